@@ -12,7 +12,7 @@ from textwrap import shorten
 from types import MappingProxyType
 from typing import NoReturn, cast
 
-from roamcast.node import capacity, wire
+from roamcast.node import capacity, schema, wire
 from roamcast.node.auth.signatures import Signatures
 from roamcast.node.filters import (
     Attributes,
@@ -34,7 +34,7 @@ MAX_SEQUENCE = 2**32 - 1
 MAX_LINGER = 10.0  # s
 MAX_NAME = 64  # characters
 MAX_SHOWN = 120  # characters of advertisements in an error
-MAX_PAYLOAD = 262144  # bytes, schema/messages.toml
+MAX_PAYLOAD = schema.bound("EVENT", "payload")
 
 Deliver = Callable[[wire.Event], object]  # returns False if the client's queue is full
 

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from roamcast.node import wire
+from roamcast.node import schema, wire
 from roamcast.node.component import Component
 from roamcast.node.config import NodeConfig
 from roamcast.node.interfaces import Channels, HopHandlers, LinkHandlers, LocalNode, TreeView
@@ -21,7 +21,7 @@ from roamcast.node.types import LinkId, NodeId, Peer
 from roamcast.node.util.containers import SeenSet
 
 MAX_TRACKED = 256  # links, and reported differences
-MAX_VALUE_BYTES = 32  # as in schema/messages.toml
+MAX_VALUE_BYTES = schema.bound("SETTINGS", "values", 0)
 _ANNOUNCED_CHOICES = {("advertisements", "on"), ("forwarding", "simple"), ("strategy", "hierarchical")}
 _COMMON_KEYS = ("strategy", "forwarding", "advertisements")
 # These apply only to subscription forwarding. SETTINGS omits trailing defaults.
@@ -31,7 +31,7 @@ _TREE_BY_MESSAGE = {
     wire.Join: "maodv",
     wire.Rreq: "maodv",
     wire.AskPlace: "colored",
-    wire.StrategyFragment: "none",
+    wire.BroadcastFragment: "none",
     wire.StrategyEvent: "none",
 }
 

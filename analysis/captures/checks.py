@@ -23,7 +23,7 @@ MIN_EVIDENCE = 10  # late or repeated datagrams; fewer may be a driver's glitch
 MIN_DUPLICATE_SHARE = 0.1
 _CAPTURE_LOSSES = {"cut", "dropped", "filtered", "unread"}  # defects of frames that were intact on the air
 # These may hold events, which are not decoded.
-_OPAQUE_MESSAGES = {"FRAGMENT", "EVENT_FRAGMENT", "STRATEGY_FRAGMENT", "PART", "HANDED"}
+_OPAQUE_MESSAGES = {"CHANNEL_FRAGMENT", "CHANNEL_EVENT_FRAGMENT", "BROADCAST_FRAGMENT", "ROUTED_FRAGMENT", "HANDED"}
 
 
 def problem(key: str, message: str, hint: str = "") -> Diagnostic:

@@ -62,7 +62,7 @@ MAX_RETRY_TIME = 1.0  # s by which retransmissions can delay an event before its
 REJECTION_INTERVAL = 1.0  # s between `event_rejected` records while their rate is limited
 MIN_AIRTIME = 1e-6  # s; the resolution of records
 # A longer payload (bytes) travels in fragments, which are retransmitted even if events are not.
-FRAGMENT_SIZE = next(field.type.bound for field in messages()["FRAGMENT"].fields if field.name == "data")
+FRAGMENT_SIZE = next(field.type.bound for field in messages()["CHANNEL_FRAGMENT"].fields if field.name == "data")
 
 
 class LossClassifier:

@@ -18,7 +18,7 @@ from roamcast.node.schema import records as record_kinds
 from roamcast.node.schema.record_values import message_families
 
 # Outside the family "events", these carry events too. ADDRESSED is a trailer of another message.
-_DATA_TYPES = ("GOSSIP_ANSWER", "PART", "PUBLISH", "HAND_OUT", "HANDED", "ADDRESSED")
+_DATA_TYPES = ("GOSSIP_ANSWER", "ROUTED_FRAGMENT", "PUBLISH", "HAND_OUT", "HANDED", "ADDRESSED")
 
 
 def by_type(sums: Mapping[str, pd.DataFrame]) -> pd.DataFrame:
@@ -46,7 +46,7 @@ def normalized(sent: pd.DataFrame, misrouted: int) -> pd.Series:
     types = set(sent["type"])
     carriers = [name for name in ("TAGGED_EVENT", "EVENT") if name in types]
     if misrouted and not carriers:  # all events were replayed, or too large for a datagram
-        carriers = [next((name for name in ("LATE", "EVENT_FRAGMENT") if name in types), "FRAGMENT")]
+        carriers = [next((name for name in ("LATE", "CHANNEL_EVENT_FRAGMENT") if name in types), "CHANNEL_FRAGMENT")]
 
     def row_cost(name: str, messages: int, filters: float) -> float:
         if name in carriers:
@@ -98,7 +98,9 @@ def protocol_facts(counts: Mapping[str, int], sent: pd.DataFrame) -> Protocol:
         tables_repaired=counts.get("table_resynced", 0),
         ordering_abandoned=counts.get("ordering_abandoned", 0),
         fragments=int(
-            sent.loc[sent["type"].isin(["FRAGMENT", "EVENT_FRAGMENT", "STRATEGY_FRAGMENT"]), "messages"].sum()
+            sent.loc[
+                sent["type"].isin(["CHANNEL_FRAGMENT", "CHANNEL_EVENT_FRAGMENT", "BROADCAST_FRAGMENT"]), "messages"
+            ].sum()
         ),
     )
 

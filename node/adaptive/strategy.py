@@ -26,7 +26,7 @@ from roamcast.node.types import LinkId, NodeId, Peer, Route
 from roamcast.node.wire.events import AnyEvent
 
 BROADCAST_HOP = ""  # holds the wildcard in dual mode; no client can have this name
-MPL_MESSAGES = (wire.StrategyEvent, wire.StrategyFragment, wire.MplSummary, wire.MplRequest)
+MPL_MESSAGES = (wire.StrategyEvent, wire.BroadcastFragment, wire.MplSummary, wire.MplRequest)
 
 
 class AdaptiveForwarding(SubscriptionForwarding):

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from roamcast.node import wire
+from roamcast.node import schema, wire
 from roamcast.node.environment import Timer
 from roamcast.node.exchange import Context
 from roamcast.node.exchange.colors import CycleLinks
@@ -19,7 +19,7 @@ from roamcast.node.overlay import Plan
 from roamcast.node.types import LinkId, NodeId, Route, route_index
 from roamcast.node.util.containers import BoundedDict
 
-MAX_CYCLE = 128  # brokers (schema/messages.toml)
+MAX_CYCLE = schema.bound("LOCK", "cycle")
 MAX_FINISHED = 64  # finished exchanges whose late messages are still handled
 MAX_ATTEMPTS = 4
 INITIAL_BACKOFF = 1 / 8  # times `exchange_wait`

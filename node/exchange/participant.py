@@ -28,7 +28,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from enum import auto
 
-from roamcast.node import wire
+from roamcast.node import schema, wire
 from roamcast.node.exchange import Context
 from roamcast.node.exchange.colors import Colors, CycleLinks
 from roamcast.node.overlay import Plan
@@ -37,15 +37,12 @@ from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, FilterHash
 from roamcast.node.types import LinkId
 from roamcast.node.util.fsm import State, Transitions, transition
 
-# Unaffected by an exchange
-BACKFILL = frozenset({wire.Late, wire.BackfillOffer, wire.BackfillRequest, wire.CatchUp})
-TABLE_UPDATES = frozenset({wire.Sub, wire.Unsub, wire.Snapshot, wire.Owned})
 REQUEST_BACKFILL = wire.Sub((), 0)  # relayed to a new end: request a backfill over the new link
 SEND_BACKFILL = wire.Sub((), MAX_SINCE)  # relayed to a new end: send a backfill over the new link
 FALLBACKS = ("link_lost", "timeout", "overflow")  # reasons for aborting an exchange
 REFUSALS = ("busy", "no_path", "refused")  # reasons for refusing LOCK
 MAX_RELAYED_BYTES = 16384  # far above a normal batch of filters
-MAX_END_HASHES = 2048  # per END (schema/messages.toml); a shorter END is the last
+MAX_END_HASHES = schema.bound("END", "held")  # a shorter END is the last
 MAX_EARLY = 64  # messages from the new link that wait for the commit
 
 
@@ -140,7 +137,9 @@ class Participant:
         if isinstance(message, wire.AnyEvent):
             self.colors.send(links, message)
             return
-        allowed = [link for link in links if type(message) in BACKFILL or not self._is_events_only(link)]
+        allowed = [
+            link for link in links if type(message) in wire.UNAFFECTED_BY_EXCHANGE or not self._is_events_only(link)
+        ]
         if len(allowed) < len(links) and _requests_backfill(message):
             self._defer_backfill_request()
         if allowed:
@@ -154,7 +153,7 @@ class Participant:
 
     def intercept(self, link: LinkId, message: wire.Message) -> bool:
         """Handle another component's message and return True, or return False if the exchange does not affect it."""
-        if not self.is_on_cycle(link) or type(message) in BACKFILL:
+        if not self.is_on_cycle(link) or type(message) in wire.UNAFFECTED_BY_EXCHANGE:
             return False
         if isinstance(message, wire.AnyEvent):
             self.colors.received(link, message, marked=False)
@@ -162,7 +161,7 @@ class Participant:
             self._listener.link_message(link, wire.Sub(message.filters, message.since))
         elif link == self.links.new:
             return self._intercept_on_new_link(message)
-        elif not self._is_events_only(link) or type(message) not in TABLE_UPDATES | {wire.Stop}:
+        elif not self._is_events_only(link) or type(message) not in wire.TABLE_UPDATES | {wire.Stop}:
             return False
         elif type(message) is wire.Stop or self._relaying_ended:
             self._endpoint.dropped("exchanging")  # a handoff's STOP would overtake the relayed filters; it is resent
@@ -176,7 +175,7 @@ class Participant:
         self._must_send_backfill |= _requests_backfill(message)
         if type(message) is wire.Stop and self.links.new not in self.unlocked:
             self._endpoint.dropped("exchanging")  # the filters that a STOP must follow are still withheld
-        elif self.committed or (type(message) in TABLE_UPDATES and self._relaying_ended):
+        elif self.committed or (type(message) in wire.TABLE_UPDATES and self._relaying_ended):
             return False
         elif len(self._early) < MAX_EARLY:
             self._early.append(message)
@@ -226,7 +225,9 @@ class Participant:
         is_first_separator = inner == wire.Separator(self.token, self.plan.left) and self.phase is not Phase.RELAYED
         if inner == REQUEST_BACKFILL:
             self._defer_backfill_request()
-        elif not self._relaying_ended and (is_first_separator or (type(inner) in TABLE_UPDATES and _can_relay(inner))):
+        elif not self._relaying_ended and (
+            is_first_separator or (type(inner) in wire.TABLE_UPDATES and _can_relay(inner))
+        ):
             self._relay(inner)
         else:
             return False

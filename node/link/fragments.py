@@ -25,7 +25,7 @@ class Fragmenter:
         self,
         now: Callable[[], float],
         on_discard: Callable[[], object] = lambda: None,
-        kind: Callable[[int, int, int, bytes], wire.Message] = wire.Part,
+        kind: Callable[[int, int, int, bytes], wire.Message] = wire.RoutedFragment,
         size: int = FRAGMENT_BYTES,
         capacity: int = MAX_REASSEMBLIES,
     ) -> None:
@@ -49,7 +49,7 @@ class Fragmenter:
         for index, offset in enumerate(offsets):
             yield self._kind(self._number, index, len(offsets), encoded[offset : offset + self._size])
 
-    def put(self, sender: NodeId | Peer, fragment: wire.Part | wire.StrategyFragment) -> wire.Message | None:
+    def put(self, sender: NodeId | Peer, fragment: wire.RoutedFragment | wire.BroadcastFragment) -> wire.Message | None:
         """Store a received fragment. Return the message that it completes, if any. Raises wire.Malformed."""
         if not fragment.index < fragment.count <= MAX_FRAGMENTS or len(fragment.data) > self._size:
             raise wire.Malformed("field", "invalid fragment")

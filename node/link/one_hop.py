@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from roamcast.node import wire
+from roamcast.node import schema, wire
 from roamcast.node.interfaces import Neighborhood, Radio, SourceRouteListener
 from roamcast.node.link.fragments import Fragmenter
 from roamcast.node.link.source_route import SourceRouter
 from roamcast.node.types import NodeId, Peer
 
-FRAGMENT_BYTES = 1100  # of a STRATEGY_FRAGMENT, as in schema/messages.toml
+FRAGMENT_BYTES = schema.bound("BROADCAST_FRAGMENT", "data")
 MAX_REASSEMBLIES = 32  # in a flood, many neighbors send their copies at the same time
 BURST_FRAGMENTS = 16  # sent back to back; a whole event could overflow the radio's queue
 BURST_INTERVAL = 0.2  # s, enough for a burst at 1 Mbit/s
@@ -28,7 +28,7 @@ class OneHopTransport:
         self._fragmenter = Fragmenter(
             endpoint.env.now,
             on_discard=lambda: endpoint.dropped("incomplete"),
-            kind=wire.StrategyFragment,
+            kind=wire.BroadcastFragment,
             size=FRAGMENT_BYTES,
             capacity=MAX_REASSEMBLIES,
         )
@@ -84,7 +84,7 @@ class OneHopTransport:
         if remaining := fragments[BURST_FRAGMENTS:]:
             self._endpoint.env.call_later(BURST_INTERVAL, lambda: self._send_burst(remaining))
 
-    def fragment_received(self, sender: Peer, fragment: wire.StrategyFragment) -> None:
+    def fragment_received(self, sender: Peer, fragment: wire.BroadcastFragment) -> None:
         """Pass a completed event to the listener as if it had been source-routed, so that its signature is verified."""
         try:
             message = self._fragmenter.put(sender, fragment)

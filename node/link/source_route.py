@@ -96,7 +96,7 @@ class SourceRouter(Component):
             self._endpoint.dropped("bad_route")
         elif index + 1 < len(route):
             self._forward(index + 1, message)
-        elif type(message.message) is wire.Part:
+        elif type(message.message) is wire.RoutedFragment:
             self.last_fragment_at = self._endpoint.env.now()
             try:
                 reassembled = self._fragmenter.put(route[0], message.message)

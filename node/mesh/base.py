@@ -47,7 +47,7 @@ class MeshStrategy(BaseStrategy):
         self.__recent: SeenSet[EventVersion] = SeenSet(RECENT_EVENTS)
         self.__change_pending = False
         self._register_handler(wire.StrategyEvent, self.__received)
-        self.hop_handlers[wire.StrategyFragment] = ctx.transport.fragment_received
+        self.hop_handlers[wire.BroadcastFragment] = ctx.transport.fragment_received
 
     # ---- callbacks
     def on_event(self, event: Event, sender: int | None, header: Any) -> None:

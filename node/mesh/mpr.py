@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Mapping, Set
 
-from roamcast.node import wire
+from roamcast.node import schema, wire
 from roamcast.node.mesh.base import RECENT_EVENTS
 from roamcast.node.mesh.event import Event
 from roamcast.node.mesh.flooding import Flooding
@@ -19,7 +19,7 @@ from roamcast.node.types import NodeId, Peer
 from roamcast.node.util.containers import SeenSet
 from roamcast.node.wire.events import EventVersion, version_of
 
-MAX_RELAYS = 32  # as in schema/messages.toml
+MAX_RELAYS = schema.bound("MPRS", "nodes")
 
 
 def select_relays(local: NodeId, neighbors: Mapping[NodeId, Set[NodeId]]) -> list[NodeId]:

@@ -23,7 +23,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, NamedTuple
 
-from roamcast.node import wire
+from roamcast.node import schema, wire
 from roamcast.node.filters import Filter
 from roamcast.node.filters.zones import EMPTY_ZONE, Size, Zone, ZoneError, measure_overlap, overlapping
 from roamcast.node.optimize import Context
@@ -34,7 +34,7 @@ from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.timers import PeriodicTimer
 from roamcast.node.util.workqueue import Job, Lane
 
-MAX_ZONE_FILTERS = 64  # filters of a zone in a message (schema/messages.toml)
+MAX_ZONE_FILTERS = schema.bound("ZONE", "filters")
 MAX_ZONE_BYTES = 8192
 MAX_ZONE_STEPS = 2900  # to decode it; a DREQ has two zones and a route, within wire.MAX_STEPS
 MAX_ROUTE = 64  # brokers, likewise

@@ -24,7 +24,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from roamcast.node import wire
+from roamcast.node import schema, wire
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Filter
 from roamcast.node.reconcile import (
@@ -45,7 +45,7 @@ from roamcast.node.routing.table import FilterHash
 from roamcast.node.types import LinkId
 from roamcast.node.util.containers import BoundedDict
 
-MAX_REMOVE = 1024  # hashes in Pdel (schema/messages.toml)
+MAX_REMOVE = schema.bound("REC", "remove")
 MAX_ADD_BYTES = 40000  # of Padd, so that REC fits one channel message
 MAX_HOLD = 4  # times `path_wait`, in all, until a new link is activated; each reservation restarts the normal timeout
 ACK_TIMEOUT = 20.0  # s until a REC counts as acknowledged; table digests do not check its link meanwhile

@@ -15,7 +15,7 @@ from collections import deque
 from collections.abc import Collection
 from typing import Final
 
-from roamcast.node import wire
+from roamcast.node import schema, wire
 from roamcast.node.environment import Runtime
 from roamcast.node.filters import Filter, Index
 from roamcast.node.interfaces import Channels, EventTest, ForwardEvent
@@ -23,7 +23,7 @@ from roamcast.node.store import EventStore, StoredEvent
 from roamcast.node.types import LinkId
 from roamcast.node.wire.events import AnyEvent, id_text
 
-MAX_OFFERED_EVENTS = 32  # events in one offer
+MAX_OFFERED_EVENTS = schema.bound("BACKFILL_OFFER", "events")
 MAX_OFFERED_BYTES = 16384  # bytes of the events in one offer
 # A large event can be under way for much longer than an outage, so it is offered even if it is older.
 LARGE_EVENT_BYTES = 16384

@@ -21,7 +21,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol
 
-from roamcast.node import wire
+from roamcast.node import schema, wire
 from roamcast.node.auth.signatures import Signatures
 from roamcast.node.interfaces import HopHandlers, LinkHandlers, Radio, RoutedHandlers, SessionRouter
 from roamcast.node.link.reliable.channels import ChannelManager
@@ -34,7 +34,7 @@ from roamcast.node.wire.events import unwrap_event
 
 BATCH_BYTES = 16384  # of events in one HANDED
 BATCH_EVENTS = 64  # a larger event goes alone
-MAX_ROUTE = 64  # brokers, schema/messages.toml
+MAX_ROUTE = schema.bound("STOP", "route")
 MAX_SEEN_STOPS = 1024  # for duplicate detection
 MIN_BUFFERS = 64  # in transit to this broker, and from it; `max_devices` if that is more
 MAX_RETRY_DELAY = 16.0  # s between two STOPs of one handoff, at most

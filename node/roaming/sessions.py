@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from roamcast.node import capacity, wire
+from roamcast.node import capacity, schema, wire
 from roamcast.node.auth.signatures import Signatures
 from roamcast.node.component import Component
 from roamcast.node.filters import Filter
@@ -29,7 +29,7 @@ from roamcast.node.roaming.mesh_handoff import MeshHandoffs
 from roamcast.node.roaming.session import Phase, Session
 from roamcast.node.types import LinkId, NodeId, Peer, Route
 
-MAX_PATH = 16  # brokers in the root path sent to a device (schema/messages.toml)
+MAX_PATH = schema.bound("ATTACHED", "path")
 SILENT_ALIVES = 3.25  # keepalive periods, with jitter, after which a device counts as away
 
 

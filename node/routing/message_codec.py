@@ -11,13 +11,13 @@ from typing import Any, Union, get_args, get_origin, get_type_hints
 
 import cbor2
 
-from roamcast.node import wire
+from roamcast.node import schema, wire
 from roamcast.node.filters import Filter
 from roamcast.node.schema import canonical
 
 MAX_DEPTH = 16
 MAX_STEPS = 50_000  # decoding cost of one message, in `canonical.steps`
-MAX_BYTES = 60_000  # as in schema/messages.toml
+MAX_BYTES = schema.bound("STRATEGY_CONTROL", "data")
 SUPPORTED = "int, float, bool, str, bytes, Filter, a NamedTuple, tuple[...], list[T], dict[K, V] or T | None"
 _SCALARS: dict[type, type] = {int: Integral, float: Real, bool: bool, str: str, bytes: bytes}
 

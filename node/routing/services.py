@@ -8,7 +8,7 @@ from random import Random
 from types import SimpleNamespace
 from typing import Any, ClassVar
 
-from roamcast.node import wire
+from roamcast.node import schema, wire
 from roamcast.node.environment import Timer
 from roamcast.node.routing import message_codec
 from roamcast.node.routing.strategy import Context, Strategy
@@ -16,7 +16,7 @@ from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.types import NodeId, Peer
 from roamcast.node.util.timers import PeriodicTimer
 
-MAX_NAME_BYTES = 32  # as in schema/messages.toml
+MAX_NAME_BYTES = schema.bound("STRATEGY_CONTROL", "kind")
 
 
 class BaseStrategy(Strategy):

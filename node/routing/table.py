@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from hashlib import blake2s
 from typing import cast
 
-from roamcast.node import capacity
+from roamcast.node import capacity, schema
 from roamcast.node.filters import Attributes, Filter, Index
 from roamcast.node.filters.cover_index import CoverIndex
 from roamcast.node.filters.language import HASH_BYTES
@@ -20,7 +20,7 @@ Hop = LinkId | str
 FilterHash = bytes  # Filter.hash
 
 MAX_FILTERS_PER_LINK = capacity.LINK_FILTERS.entries
-MAX_BATCH_FILTERS = 64  # filters in one message (schema/messages.toml)
+MAX_BATCH_FILTERS = schema.bound("SUB", "filters")
 MAX_BATCH_BYTES = 900  # of filters in one message, which then fits a datagram; a longer filter goes alone
 
 _NO_FILTERS: Mapping[FilterHash, Filter] = {}

@@ -40,13 +40,15 @@ class Field(NamedTuple):
 
 
 class MessageSchema(NamedTuple):
-    name: str  # key in messages.toml, "FRAGMENT"
+    name: str  # key in messages.toml, "CHANNEL_FRAGMENT"
     code: int  # first item of the message's array
     scope: str  # "hop" or "link"
     family: str
     inside: bool  # may be carried by a field of type `message`
     doc: str
     fields: tuple[Field, ...]
+    priority: str = "normal"  # in a channel
+    exchange: str = "normal"  # the treatment during a planned exchange
 
     @property
     def class_name(self) -> str:
@@ -95,6 +97,7 @@ class RecordSchema(NamedTuple):
 UNSIGNED = {"u8": 8, "u16": 16, "u32": 32, "u64": 64, "node": 32, "epoch": 32}
 BOUNDED = ("text", "bytes", "list")
 PLAIN = (*UNSIGNED, "f64", "bool", "attributes", "filter", "message")
+MESSAGE_OPTIONS = {"priority": ("normal", "urgent", "backfill"), "exchange": ("normal", "unaffected", "table_update")}
 RECORD_PLAIN = ("int", "float", "text", "bool")
 # The named structs of records.toml, in its own notation.
 RECORD_NAMES = {
@@ -102,6 +105,17 @@ RECORD_NAMES = {
     "attribute": "{name: text, value: value}",
     "constraint": "{name: text, op: text, values: list<value>}",
 }
+
+
+def bound(message: str, field: str, *path: int) -> int:
+    """Return the most items or bytes that a field of a message may hold. Raises KeyError for an unknown name.
+
+    `path` leads to a nested type: 0 selects a list's items, and n the n-th member of a tuple.
+    """
+    found = {one.name: one.type for one in messages()[message].fields}[field]
+    for index in path:
+        found = found.items[index]
+    return found.bound
 
 
 def parse_type(text: str) -> Type:
@@ -236,7 +250,11 @@ def check_keys(where: str, table: Collection[str], required: str, optional: str)
 
 def _message(name: str, table: dict[str, Any]) -> MessageSchema:
     where = f"messages.toml: [{name}]"
-    check_keys(where, table, required="code scope family doc fields", optional="inside")
+    check_keys(where, table, required="code scope family doc fields", optional="inside priority exchange")
+    options = {key: table[key] for key in MESSAGE_OPTIONS if key in table}
+    for key, value in options.items():
+        if value not in MESSAGE_OPTIONS[key]:
+            raise SchemaError(f"{where} {key}: {value!r} is none of {', '.join(MESSAGE_OPTIONS[key])}")
     if type(table["code"]) is not int or not 0 <= table["code"] <= 255:
         raise SchemaError(f"{where} code: {table['code']!r} is not a number from 0 to 255")
     if table["scope"] not in ("hop", "link"):
@@ -257,7 +275,9 @@ def _message(name: str, table: dict[str, Any]) -> MessageSchema:
         if "omissible" in entry and (kind.kind != "bytes" or not all("omissible" in later for later in rest)):
             raise SchemaError(f"{where} {entry['name']}: only a last field of type bytes can be omissible")
         fields.append(Field(entry["name"], kind, entry["doc"], entry.get("unit", ""), entry.get("omissible", False)))
-    return MessageSchema(name, table["code"], table["scope"], table["family"], inside, table["doc"], tuple(fields))
+    return MessageSchema(
+        name, table["code"], table["scope"], table["family"], inside, table["doc"], tuple(fields), **options
+    )
 
 
 @cache

@@ -25,6 +25,13 @@ _PYTHON = dict.fromkeys(UNSIGNED, "int") | {
     "filter": "Filter",
     "message": "Message",
 }
+# The sets of message classes, each with the key and the value in messages.toml that select its members.
+_SETS = {
+    "URGENT": ("priority", "urgent"),
+    "BACKFILL": ("priority", "backfill"),
+    "UNAFFECTED_BY_EXCHANGE": ("exchange", "unaffected"),
+    "TABLE_UPDATES": ("exchange", "table_update"),
+}
 _MESSAGES = '''\
 """Written by `python -m roamcast.node.schema.generate` from schema/messages.toml; do not edit."""
 
@@ -46,6 +53,7 @@ __all__ = [
 {classes}
 
 CLASSES: Final[dict[str, type[Message]]] = {{cls.name: cls for cls in Message.__subclasses__()}}
+{sets}
 '''
 
 
@@ -105,9 +113,15 @@ def _literal(value: object) -> str:
 def _messages() -> str:
     tables = messages().values()
     return _MESSAGES.format(
-        names="\n".join(f'    "{table.class_name}",' for table in tables),
+        names="\n".join(f'    "{name}",' for name in [*_SETS, *(table.class_name for table in tables)]),
+        sets="\n".join(_set(name, key, value) for name, (key, value) in _SETS.items()),
         classes="\n\n".join(_class(table) for table in tables),
     )
+
+
+def _set(name: str, key: str, value: str) -> str:
+    members = ", ".join(table.class_name for table in messages().values() if getattr(table, key) == value)
+    return f"{name}: Final[frozenset[type[Message]]] = frozenset({{{members}}})"
 
 
 def _class(table: MessageSchema) -> str:

@@ -11,9 +11,13 @@ from roamcast.node.wire.message import Message
 
 __all__ = [
     "Message",
+    "URGENT",
+    "BACKFILL",
+    "UNAFFECTED_BY_EXCHANGE",
+    "TABLE_UPDATES",
     "Hello",
     "Data",
-    "Fragment",
+    "ChannelFragment",
     "Ack",
     "Reset",
     "Beat",
@@ -33,7 +37,7 @@ __all__ = [
     "CarryOffer",
     "CarryRequest",
     "Carried",
-    "EventFragment",
+    "ChannelEventFragment",
     "Resync",
     "Snapshot",
     "Owned",
@@ -90,7 +94,7 @@ __all__ = [
     "Addressed",
     "StrategyControl",
     "StrategyEvent",
-    "StrategyFragment",
+    "BroadcastFragment",
     "MplSummary",
     "MplRequest",
     "Mode",
@@ -103,7 +107,7 @@ __all__ = [
     "Counters",
     "Patterns",
     "PatternDigest",
-    "Part",
+    "RoutedFragment",
     "Once",
     "Attach",
     "Attached",
@@ -187,13 +191,13 @@ class Data(Message):
 
 
 @final
-class Fragment(Message):
+class ChannelFragment(Message):
     """A fragment of a message too large for one datagram; each fragment has its own sequence number."""
 
     __slots__ = ("recipients", "last", "data")
     _fields: ClassVar = ("recipients", "last", "data")
     code: ClassVar = 3
-    name: ClassVar = "FRAGMENT"
+    name: ClassVar = "CHANNEL_FRAGMENT"
     family: ClassVar = "links"
     scope: ClassVar = "hop"
 
@@ -595,20 +599,20 @@ class Carried(Message):
 
 
 @final
-class EventFragment(Message):
-    """A FRAGMENT of a message of the family events, so that records and captures count its bytes as such."""
+class ChannelEventFragment(Message):
+    """A CHANNEL_FRAGMENT of a message of the family events, so that records and captures count its bytes as such."""
 
     __slots__ = ("recipients", "last", "data")
     _fields: ClassVar = ("recipients", "last", "data")
     code: ClassVar = 206
-    name: ClassVar = "EVENT_FRAGMENT"
+    name: ClassVar = "CHANNEL_EVENT_FRAGMENT"
     family: ClassVar = "events"
     scope: ClassVar = "hop"
 
     def __init__(self, recipients: tuple[tuple[NodeId, int, int], ...], last: bool, data: bytes) -> None:
         self.recipients: Final = recipients  # as in DATA
-        self.last: Final = last  # as in FRAGMENT
-        self.data: Final = data  # as in FRAGMENT
+        self.last: Final = last  # as in CHANNEL_FRAGMENT
+        self.data: Final = data  # as in CHANNEL_FRAGMENT
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:
@@ -1777,13 +1781,13 @@ class StrategyEvent(Message):
 
 
 @final
-class StrategyFragment(Message):
+class BroadcastFragment(Message):
     """One fragment of a STRATEGY_EVENT that is too large for a datagram; broadcast without acknowledgement."""
 
     __slots__ = ("number", "index", "count", "data")
     _fields: ClassVar = ("number", "index", "count", "data")
     code: ClassVar = 55
-    name: ClassVar = "STRATEGY_FRAGMENT"
+    name: ClassVar = "BROADCAST_FRAGMENT"
     family: ClassVar = "events"
     scope: ClassVar = "hop"
 
@@ -2052,13 +2056,13 @@ class PatternDigest(Message):
 
 
 @final
-class Part(Message):
+class RoutedFragment(Message):
     """One fragment of an off-tree message that is too large for a datagram; carried in ROUTED."""
 
     __slots__ = ("number", "index", "count", "data")
     _fields: ClassVar = ("number", "index", "count", "data")
     code: ClassVar = 88
-    name: ClassVar = "PART"
+    name: ClassVar = "ROUTED_FRAGMENT"
     family: ClassVar = "recovery"
     scope: ClassVar = "hop"
 
@@ -2756,3 +2760,7 @@ class Nrep(Message):
 
 
 CLASSES: Final[dict[str, type[Message]]] = {cls.name: cls for cls in Message.__subclasses__()}
+URGENT: Final[frozenset[type[Message]]] = frozenset({Sub, Unsub, BackfillRequest, Resync, Snapshot, Owned, Settings, Adv, Unadv, Loc, AdvResync, AdvSnapshot, Leader, Flush, SubFlush})
+BACKFILL: Final[frozenset[type[Message]]] = frozenset({Late, BackfillOffer, Carried})
+UNAFFECTED_BY_EXCHANGE: Final[frozenset[type[Message]]] = frozenset({Late, BackfillOffer, BackfillRequest, CatchUp})
+TABLE_UPDATES: Final[frozenset[type[Message]]] = frozenset({Sub, Unsub, Snapshot, Owned})

@@ -113,8 +113,8 @@ class FullBroker:
         pieces //= len(self.links + self.device_links)
         for link in self.links + self.device_links:
             for sequence in (*range(pieces), *range(pieces + 1, pieces + MAX_WINDOW)):
-                fragment = wire.Fragment(((0, link.link_token, sequence),), False, bytes(MAX_SEGMENT_BYTES))
-                channels.hop_handlers[wire.Fragment](Peer(link.high, 1), fragment)
+                fragment = wire.ChannelFragment(((0, link.link_token, sequence),), False, bytes(MAX_SEGMENT_BYTES))
+                channels.hop_handlers[wire.ChannelFragment](Peer(link.high, 1), fragment)
         while "queued_bytes" not in self.reached:
             for link in self.links:
                 channels.send([link], wire.Publish(self.event()._replace(payload=bytes(16384))))

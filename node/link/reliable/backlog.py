@@ -1,7 +1,7 @@
 """The events that wait for a channel: their priority, and which of them are dropped under overload.
 
 A message in the backlog has no sequence number yet, so it can still be overtaken or dropped. The messages of a
-channel fall into four classes:
+channel fall into four classes (`priority` in schema/messages.toml):
 
     urgent      control messages whose meaning does not depend on earlier events; they overtake the backlog
     fence       all other control messages; they follow everything that was sent before them
@@ -16,14 +16,8 @@ from collections import deque
 from collections.abc import Callable
 from typing import Final
 
-from roamcast.node import wire
 from roamcast.node.link.reliable.segment import Segment
 
-URGENT: Final = frozenset(
-    {wire.Leader, wire.Sub, wire.Unsub, wire.Owned, wire.Resync, wire.Snapshot, wire.Flush, wire.SubFlush}
-    | {wire.Loc, wire.Adv, wire.Unadv, wire.AdvResync, wire.AdvSnapshot, wire.Settings, wire.BackfillRequest}
-)
-BACKFILL: Final = frozenset({wire.Late, wire.BackfillOffer, wire.Carried})
 MIN_STANDING_BYTES: Final = 2400  # a shorter backlog leaves in two datagrams, so dropping gains nothing
 BURST_TOLERANCE: Final = 8  # times the target: how long the delay may stay at twice the target
 RELAPSE_TIME: Final = 8  # times the target

@@ -416,7 +416,7 @@ class Channel:
         return bool(self.reorder_buffer) and self.next_expected not in self.reorder_buffer
 
     def on_data(self, sequence: int, content: DataMessage, now: float) -> bool:
-        """Accept a DATA or FRAGMENT. Return True if it is next in order; otherwise it is buffered or ignored."""
+        """Accept a DATA or CHANNEL_FRAGMENT. Return True if it is next in order; otherwise it is buffered or ignored."""
         ahead = sequence - self.next_expected
         self.unacknowledged += 1
         self.ack_repeats = ACK_REPEATS
@@ -427,7 +427,7 @@ class Channel:
             self.next_expected += 1
         elif 0 < ahead < MAX_WINDOW:
             if isinstance(content, wire.Data):
-                content = wire.Fragment((), True, wire.encode_message(content.message))
+                content = wire.ChannelFragment((), True, wire.encode_message(content.message))
             self.reorder_buffer[sequence] = content
         # A duplicate means that our ACK was lost. After a gap, an ACK lets the peer retransmit at once.
         window_may_be_full = self.unacknowledged >= ACK_THRESHOLD or self.unacknowledged_bytes >= MIN_WINDOW_BYTES

@@ -1,6 +1,6 @@
 """All reliable channels of a node: queueing, packing into datagrams, timers and delivery.
 
-Each incarnation of a link has its own channel (channel.py). Every DATA, FRAGMENT and ACK carries the link token, so
+Each incarnation of a link has its own channel (channel.py). Every DATA, CHANNEL_FRAGMENT and ACK carries the link token, so
 nothing leaks from a dead incarnation into the next. Data with an unknown token is answered with RESET.
 
 Messages queued in the same instant leave together, and share datagrams with each other and with pending ACKs. A message
@@ -29,7 +29,7 @@ from roamcast.node.component import Component
 from roamcast.node.interfaces import AckListener, ChannelOwner, LinkListener, Neighborhood, Radio
 from roamcast.node.link.airtime import broadcast_cost, broadcast_is_cheaper, unicast_cost
 from roamcast.node.link.congestion import CongestionMonitor, Pacer
-from roamcast.node.link.reliable.backlog import BACKFILL, URGENT, Backlog, Waiting
+from roamcast.node.link.reliable.backlog import Backlog, Waiting
 from roamcast.node.link.reliable.bundler import Bundler
 from roamcast.node.link.reliable.channel import MAX_WINDOW, SEQUENCE_SPACE, Channel, SentSegment
 from roamcast.node.link.reliable.queue_stats import QueueStats
@@ -107,8 +107,8 @@ class ChannelManager(Component):
         self._unreliable_bytes = 0
         self.hop_handlers = {
             wire.Data: self._on_data,
-            wire.Fragment: self._on_data,
-            wire.EventFragment: self._on_data,
+            wire.ChannelFragment: self._on_data,
+            wire.ChannelEventFragment: self._on_data,
             wire.Ack: self._on_ack,
             wire.Reset: self._on_reset,
             wire.Once: self._on_once,
@@ -156,7 +156,7 @@ class ChannelManager(Component):
         first = segments[0]
         now = self._env.now()
         waiting = Waiting(segments, now)
-        backfill = kind in BACKFILL
+        backfill = kind in wire.BACKFILL
         size = waiting.size
         last_position = SEQUENCE_SPACE - MAX_WINDOW - len(segments)
         if self._may_bundle and first.droppable and not backfill:
@@ -182,7 +182,7 @@ class ChannelManager(Component):
             elif first.droppable or backfill:
                 channel.backlog.add(waiting, backfill)
             else:
-                while kind not in URGENT and channel.backlog.bytes:
+                while kind not in wire.URGENT and channel.backlog.bytes:
                     channel.advance_backlog(now)
                 channel.enqueue(segments, size)
             if first.event_id is None or channel.queued_bytes + channel.backlog.bytes > DECODED_EVENT_BYTES:

@@ -19,12 +19,12 @@ MIN_AGGREGATE_BYTES: Final = 500  # at low rates, the headers of more frames wou
 # Messages whose loss leaves the routing state consistent.
 DROPPABLE: Final = wire.EVENTS | {wire.Late, wire.Gray, wire.InColor, wire.PushGossip, wire.SubscriberPull}
 
-AnyFragment = wire.Fragment | wire.EventFragment
+AnyFragment = wire.ChannelFragment | wire.ChannelEventFragment
 DataMessage = wire.Data | AnyFragment
 
 
 class Segment:
-    """The content of one DATA or FRAGMENT. All channels that queue a segment share one object."""
+    """The content of one DATA or CHANNEL_FRAGMENT. All channels that queue a segment share one object."""
 
     __slots__ = ("data", "droppable", "event_id", "is_fragment", "last", "message", "of_event", "size")
 
@@ -48,17 +48,17 @@ class Segment:
         self.event_id = event_id
 
     def max_size(self, recipients: int) -> int:
-        """Return an upper bound of the size of the DATA or FRAGMENT, in bytes."""
+        """Return an upper bound of the size of the DATA or CHANNEL_FRAGMENT, in bytes."""
         return self.size + DATA_HEADER_BYTES + RECIPIENT_BYTES * recipients
 
     def to_message(self, recipients: tuple[tuple[NodeId, int, int], ...]) -> DataMessage:
-        """Return the DATA or FRAGMENT for these (node, link token, sequence number) triples."""
+        """Return the DATA or CHANNEL_FRAGMENT for these (node, link token, sequence number) triples."""
         if self.message is not None:
             return wire.Data(recipients, self.message)
         if not self.is_fragment:
             with suppress(wire.Malformed):  # then the peer rejects the fragment, and only the link fails
                 return wire.Data(recipients, wire.decode_message(self.data))
-        return (wire.EventFragment if self.of_event else wire.Fragment)(recipients, self.last, self.data)
+        return (wire.ChannelEventFragment if self.of_event else wire.ChannelFragment)(recipients, self.last, self.data)
 
 
 def aggregate_bytes(rate: float) -> int:

@@ -15,11 +15,12 @@ from hashlib import blake2s
 from itertools import islice
 from operator import attrgetter
 
+from roamcast.node import schema
 from roamcast.node.mesh.event import Event
 from roamcast.node.wire.events import EventVersion, version_of
 
 TAG_BYTES = 3  # in a full history, a collision hides one missing event in 4,096
-MAX_TAGS = 256  # in one message, as in schema/messages.toml
+MAX_TAGS = schema.bound("MPL_SUMMARY", "ages")
 MAX_ENTRIES = 4096
 
 Tag = bytes

@@ -10,7 +10,7 @@ import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
-from roamcast.node import wire
+from roamcast.node import schema, wire
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import Broadcaster
 from roamcast.node.link.airtime import AirtimeBudget
@@ -21,7 +21,7 @@ REQUEST_SHARE = 0.01  # of the airtime
 JITTER = 0.04
 RETRY_TIMEOUT = 0.15  # doubles with each attempt
 MAX_ATTEMPTS = 5
-MAX_REQUESTED = 32  # tags in one request, as in schema/messages.toml
+MAX_REQUESTED = schema.bound("MPL_REQUEST", "tags") // TAG_BYTES
 
 
 @dataclass(slots=True)

@@ -11,12 +11,12 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Protocol
 
-from roamcast.node import wire
+from roamcast.node import schema, wire
 from roamcast.node.overlay import Context
 from roamcast.node.overlay.colored.layer import Layer, Role
 from roamcast.node.types import LinkId, NodeId, Route, route_index
 
-MAX_CYCLE = 255  # brokers, as in schema/messages.toml
+MAX_CYCLE = schema.bound("PROPOSE", "cycle")
 MAX_EXCHANGES = 64  # per RECOLOR, likewise
 
 

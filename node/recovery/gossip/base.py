@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from random import Random
 
-from roamcast.node import wire
+from roamcast.node import schema, wire
 from roamcast.node.component import Component
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Filter, covers
@@ -22,7 +22,7 @@ from roamcast.node.types import EventId, LinkId, NodeId, Route, is_valid_route_r
 from roamcast.node.util.ratelimit import Limit, Rate
 from roamcast.node.wire.events import AnyEvent, id_of, key_of, record_fields
 
-MAX_ROUTE = 64  # node ids (schema/messages.toml)
+MAX_ROUTE = schema.bound("PUSH_GOSSIP", "route")
 MAX_MESSAGES = 256  # per neighbor and gossip interval
 BACKOFF_FACTOR = 1.5  # per idle round
 MAX_BACKOFF = 16  # times the base interval

@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Callable, Mapping
 
-from roamcast.node import wire
+from roamcast.node import schema, wire
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Attributes, Filter
 from roamcast.node.recovery.gossip import Context
@@ -22,7 +22,7 @@ from roamcast.node.types import Epoch, LinkId, NodeId
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.wire.events import AnyEvent
 
-MAX_TAGS = 16  # per event (schema/messages.toml)
+MAX_TAGS = schema.bound("TAGGED_EVENT", "counters")
 MAX_COUNTED = 8192  # patterns per publisher
 MAX_WITHDRAWN, MAX_WITHDRAWN_BYTES = 1024, 131072  # withdrawn patterns that are still counted
 MAX_COUNTERS = 16384  # per CounterTable
@@ -30,7 +30,8 @@ MAX_GAP = 256  # only the last numbers of a longer gap count as losses
 
 ANNOUNCE_DELAY = 0.25  # gossip intervals
 MAX_UNSENT = 1 << 18  # counters on all links; beyond that, only the next event reveals a loss
-MESSAGE_PATTERNS, MESSAGE_SOURCES = 32, 64  # limits of COUNTERS (schema/messages.toml)
+MESSAGE_PATTERNS = schema.bound("COUNTERS", "latest")
+MESSAGE_SOURCES = schema.bound("COUNTERS", "latest", 0, 1)
 MESSAGE_COUNTERS = 100  # at most three datagrams
 BATCH_MESSAGES = 8  # per link
 

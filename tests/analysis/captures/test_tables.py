@@ -137,7 +137,10 @@ WARNINGS = {  # cases that start with "run" are part of a field run
     "channels": ({"a": [hello(1)], "b": [patched(hello(1), 10, struct.pack("<H", 2412))]}, "2412 (b), 5180 (a)"),
     "shared id": ([hello(1), build.radiotap(9, build.hello(1, 2))], "node 1 sent from 2 MAC addresses"),
     "placeholder": ([hello(1, signal=0)], "signals of 0 dBm"),
-    "fragments": ([hello(1), frame(1, 2, message("FRAGMENT", recipients=[[2, 9, 0]], data=b"a"))], "FRAGMENT"),
+    "fragments": (
+        [hello(1), frame(1, 2, message("CHANNEL_FRAGMENT", recipients=[[2, 9, 0]], data=b"a"))],
+        "CHANNEL_FRAGMENT",
+    ),
     "empty": ([], "a: no frame holds"),
     "truncated": (timed((0, BEACONS))[:-5], "incomplete or missing (cut)"),
     "ethernet": (build.pcap([build.ethernet(1, build.hello(1, 1))]), "read as a sniffer's"),

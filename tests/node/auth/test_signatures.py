@@ -84,7 +84,7 @@ def flood(group, event):
 def flood_in_fragments(group, event):
     encoded = wire.encode_message(wire.StrategyEvent(b"", 0, event))
     for index, data in enumerate((encoded[:20], encoded[20:])):
-        group.brokers[MEMBER].endpoint.broadcast(wire.StrategyFragment(1, index, 2, data))
+        group.brokers[MEMBER].endpoint.broadcast(wire.BroadcastFragment(1, index, 2, data))
 
 
 def in_color(group, event):

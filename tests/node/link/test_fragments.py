@@ -31,11 +31,11 @@ def test_incomplete_messages_are_bounded_in_number_and_time():
     given_up = []
     receiver = Fragmenter(clock, lambda: given_up.append(clock.time))
     for sender in range(100):
-        receiver.put(sender, wire.Part(1, 0, 2, b"x"))
+        receiver.put(sender, wire.RoutedFragment(1, 0, 2, b"x"))
     assert len(receiver._waiting) == MAX_REASSEMBLIES
     assert len(given_up) == 100 - MAX_REASSEMBLIES
     clock.time = REASSEMBLY_TIMEOUT + 1
-    receiver.put(500, wire.Part(1, 0, 2, b"x"))
+    receiver.put(500, wire.RoutedFragment(1, 0, 2, b"x"))
     assert len(receiver._waiting) == 1
     assert len(given_up) == 100
 
@@ -43,10 +43,10 @@ def test_incomplete_messages_are_bounded_in_number_and_time():
 @pytest.mark.parametrize(
     "fragment",
     [
-        wire.Part(1, 2, 2, b"x"),
-        wire.Part(1, 0, 0, b"x"),
-        wire.Part(1, 0, MAX_FRAGMENTS + 1, b"x"),
-        wire.Part(1, 0, 1, b"no message"),
+        wire.RoutedFragment(1, 2, 2, b"x"),
+        wire.RoutedFragment(1, 0, 0, b"x"),
+        wire.RoutedFragment(1, 0, MAX_FRAGMENTS + 1, b"x"),
+        wire.RoutedFragment(1, 0, 1, b"no message"),
     ],
 )
 def test_invalid_fragments_are_refused(fragment):
@@ -58,15 +58,15 @@ def test_invalid_fragments_are_refused(fragment):
 
 def test_inconsistent_fragments_are_refused():
     receiver = Fragmenter(Clock())
-    receiver.put(1, wire.Part(1, 5, 6, b"x"))
+    receiver.put(1, wire.RoutedFragment(1, 5, 6, b"x"))
     with pytest.raises(wire.Malformed):
-        receiver.put(1, wire.Part(1, 0, 2, b"x"))
+        receiver.put(1, wire.RoutedFragment(1, 0, 2, b"x"))
     assert not receiver._waiting
 
 
 @pytest.mark.parametrize(("size", "count"), [(750, 0), (751, 2), (1500, 2), (1501, 3)])
 def test_a_fragment_holds_750_bytes(size, count):
-    assert sum(type(part) is wire.Part for part in Fragmenter(Clock()).split(event_of_size(size))) == count
+    assert sum(type(part) is wire.RoutedFragment for part in Fragmenter(Clock()).split(event_of_size(size))) == count
 
 
 @pytest.mark.parametrize(("count", "delay", "complete"), [(16, 10, True), (17, 0, False), (1, 10.1, False)])
@@ -82,6 +82,6 @@ def test_sixteen_messages_can_wait_ten_seconds_for_their_fragments(count, delay,
 
 def test_an_index_equal_to_a_later_count_is_refused():
     receiver = Fragmenter(Clock())
-    receiver.put(1, wire.Part(1, 2, MAX_FRAGMENTS, b"x"))
+    receiver.put(1, wire.RoutedFragment(1, 2, MAX_FRAGMENTS, b"x"))
     with pytest.raises(wire.Malformed):
-        receiver.put(1, wire.Part(1, 0, 2, b"x"))
+        receiver.put(1, wire.RoutedFragment(1, 0, 2, b"x"))

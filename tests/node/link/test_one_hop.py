@@ -66,11 +66,11 @@ def test_a_queue_of_4096_fragments_refuses_further_messages():
 
 def test_an_unacknowledged_broadcast_leaves_in_bursts_of_sixteen_fragments():
     air, sender, receiver = cell(2)
-    receiver.handlers[wire.StrategyFragment] = receiver.transport.fragment_received
+    receiver.handlers[wire.BroadcastFragment] = receiver.transport.fragment_received
     message = SHORT._replace(event=event_of_size(16 * 1100))
     assert sender.transport.broadcast_once(message)
     air.run(2.25)
-    assert [t for t, _, (first, *_) in sender.sent if type(first) is wire.StrategyFragment] == [2] * 16 + [2.2]
+    assert [t for t, _, (first, *_) in sender.sent if type(first) is wire.BroadcastFragment] == [2] * 16 + [2.2]
     assert receiver.inbox == [((1, 2), message)]
 
 
@@ -86,7 +86,7 @@ def test_invalid_foreign_and_abandoned_fragments_are_counted():
     _, station = cell(1)
     fragments = [(0, 1, 1, b""), (0, 0, 1, wire.encode_message(event(0))), *((n, 0, 2, b"") for n in range(33))]
     for fields in fragments:
-        station.transport.fragment_received(station.local, wire.StrategyFragment(*fields))
+        station.transport.fragment_received(station.local, wire.BroadcastFragment(*fields))
     assert station.drops == {"field": 1, "misplaced": 1, "incomplete": 1}
 
 

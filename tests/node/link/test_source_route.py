@@ -108,5 +108,7 @@ def test_fragment_queue_is_bounded():
 
 
 def test_an_invalid_fragment_is_dropped(core):
-    core.source_router.relay_handlers[wire.Routed](Peer(1, 1), wire.Routed((1, LOCAL), wire.Part(1, 2, 2, b"")))
+    core.source_router.relay_handlers[wire.Routed](
+        Peer(1, 1), wire.Routed((1, LOCAL), wire.RoutedFragment(1, 2, 2, b""))
+    )
     assert core.drops == ["field"]

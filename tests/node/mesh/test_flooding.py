@@ -63,7 +63,7 @@ def test_events_larger_than_a_datagram_cross_a_chain(strategy, security):
     flow = {"every": 0.35, "payload": 1200}
     delivered, sent = run(strategy, CHAIN[:3], flow=flow, flood_probability=1.0, **security)
     assert delivered == [6] * 3
-    assert sent["STRATEGY_FRAGMENT"][1] == 2 * 6
+    assert sent["BROADCAST_FRAGMENT"][1] == 2 * 6
     assert ("HELLO" in sent) == (strategy == "mpr_flood" or bool(security))
 
 
@@ -98,7 +98,7 @@ def test_fragments_from_before_and_after_a_restart_are_not_joined():
     for counter, (epoch, index) in enumerate([(1, 1), (2, 0), (2, 1)], 1):
         event = wire.Event(9, epoch, 1, 0.0, 1, {"x": 1}, bytes([epoch]) * 100)
         encoded = wire.encode_message(wire.StrategyEvent(b"", 0, event))
-        fragment = wire.StrategyFragment(1, index, 2, encoded[60:] if index else encoded[:60])
+        fragment = wire.BroadcastFragment(1, index, 2, encoded[60:] if index else encoded[:60])
         world.brokers[1].datagram_received(wire.encode(Peer(9, epoch), counter, [fragment]))
     assert [event.payload for event in received] == [bytes([2]) * 100]
 

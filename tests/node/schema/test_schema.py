@@ -21,7 +21,7 @@ GOOD = {
 
 
 def test_the_schema_files_load_completely():
-    assert list(schema.messages())[:5] == ["HELLO", "DATA", "FRAGMENT", "ACK", "RESET"]
+    assert list(schema.messages())[:5] == ["HELLO", "DATA", "CHANNEL_FRAGMENT", "ACK", "RESET"]
     assert {"published", "delivered", "traffic", "radio_up"} <= set(schema.records())
     head = schema.header()
     assert (head.magic, head.layout.size) == (b"Rc", 16)

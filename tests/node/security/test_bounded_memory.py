@@ -52,8 +52,8 @@ HOP_FLOODS = {
     "unknown links": ({}, lambda n: wire.Data(((0, scatter(n), 0),), wire.Unsub(()))),
     "joins": ({}, lambda n: wire.Relay(scatter(n), wire.Join(n, None, (), (100 + n, 1, 0), (), 0))),
     "route requests": ({}, lambda n: wire.Rreq(None, n, 2, 0, (), (100 + n, 1), None)),
-    "partial messages": ({}, lambda n: wire.Relay(n, wire.Routed((1, 0), wire.Part(n, 0, 2, bytes(700))))),
-    "partial floods": ({"tree": "none", "strategy": "flood"}, lambda n: wire.StrategyFragment(n, 0, 2, bytes(700))),
+    "partial messages": ({}, lambda n: wire.Relay(n, wire.Routed((1, 0), wire.RoutedFragment(n, 0, 2, bytes(700))))),
+    "partial floods": ({"tree": "none", "strategy": "flood"}, lambda n: wire.BroadcastFragment(n, 0, 2, bytes(700))),
     "flooded events": ({"tree": "none", "strategy": "flood"}, lambda n: wire.StrategyEvent(b"", 0, event(100 + n, 1))),
 }
 LINK_FLOODS = {

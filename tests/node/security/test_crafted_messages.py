@@ -188,7 +188,7 @@ def test_stop_with_a_long_route(invented):
 
 
 def test_fragment_nested_too_deeply_to_forward():
-    """A FRAGMENT allows deeper nesting than the DATA that forwards its content."""
+    """A CHANNEL_FRAGMENT allows deeper nesting than the DATA that forwards its content."""
     world = tree_of((0, 1), (1, 2))
     deep = event()
     for _ in range(4):
@@ -196,7 +196,10 @@ def test_fragment_nested_too_deeply_to_forward():
     piece = wire.encode_message(wire.Handed(9, 1, "events", 0, True, (deep,), (0, 1, 2)))
     link = world.brokers[0].tree.links[1]
     unicast(
-        world, 0, 1, wire.Fragment(((1, link.link_token, world.brokers[1].links.received_position(link)),), True, piece)
+        world,
+        0,
+        1,
+        wire.ChannelFragment(((1, link.link_token, world.brokers[1].links.received_position(link)),), True, piece),
     )
     world.run(8)
     assert not world.of_kind("link_lost", 2)

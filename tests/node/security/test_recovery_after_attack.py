@@ -101,7 +101,7 @@ def segments_ahead(attacker, step):
 @attack()
 def unfinished_message(attacker, step):
     for sender, victim in DIRECTIONS:
-        attacker.spoof(sender, victim, wire.Fragment(attacker.next_segment(sender, victim), False, bytes(1000)))
+        attacker.spoof(sender, victim, wire.ChannelFragment(attacker.next_segment(sender, victim), False, bytes(1000)))
 
 
 @attack()

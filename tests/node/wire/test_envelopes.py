@@ -54,7 +54,7 @@ def survives(intruder: Intruder, link: LinkId, alive: Callable[[], object], twic
     for sequence, encoded in enumerate(nested(twice)):
         alive()
         intruder.acknowledge(link)
-        intruder.say(ATTACKER, wire.Fragment(((0, link.link_token, sequence),), True, encoded))
+        intruder.say(ATTACKER, wire.ChannelFragment(((0, link.link_token, sequence),), True, encoded))
         intruder.world.run(0.07)
     return intruder.broker.links.received_position(link) == sequence + 1
 

@@ -342,7 +342,7 @@ def test_every_message_of_recovery_has_a_size():
     from roamcast.node import schema
 
     recovering = {table.class_name for table in schema.messages().values() if table.family == "recovery"}
-    unused = {"Part", "Patterns", "PatternDigest"}  # the overlay has neither fragments nor covering
+    unused = {"RoutedFragment", "Patterns", "PatternDigest"}  # the overlay has neither fragments nor covering
     unused |= {"BackfillOffer", "BackfillRequest", "History", "Outage", "CatchUp"}  # nor backfill
     unused |= {"Contact", "CarryOffer", "CarryRequest"}  # nor carrying
     unused |= {"MplSummary", "MplRequest"}  # these need a radio

@@ -157,7 +157,7 @@ def test_a_beacon_lists_64_nodes_in_rotation_and_caps_the_depth(host):
 
 
 def test_extensions_shorten_the_list_to_no_less_than_32_nodes(host):
-    extension = wire.Fragment((), True, bytes(370))
+    extension = wire.ChannelFragment((), True, bytes(370))
     host.neighbors.beacon_extensions.append(lambda: [extension] * 3)
     host.neighbors.start()
     for node in range(2, 72):

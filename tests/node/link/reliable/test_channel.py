@@ -197,7 +197,7 @@ def test_receiver_delivers_once_in_order_and_buffers_at_most_a_window(sequences)
 
 def test_reassembly_is_bounded():
     end = channel()
-    fragment = wire.Fragment(((1, 7, 0),), False, b"x" * MAX_SEGMENT_BYTES)
+    fragment = wire.ChannelFragment(((1, 7, 0),), False, b"x" * MAX_SEGMENT_BYTES)
     with pytest.raises(wire.Malformed, match=str(wire.MAX_MESSAGE)):
         for _ in range(1000):
             assert end.reassemble(fragment) is None
@@ -403,7 +403,7 @@ def test_an_ack_reports_its_delay_in_milliseconds(delay, reported):
 def test_eight_segments_or_1800_bytes_are_acknowledged_at_once(size, count):
     end = channel()
     for sequence in range(2 * count):
-        end.on_data(sequence, wire.Fragment((), False, bytes(size - 1)), 0)
+        end.on_data(sequence, wire.ChannelFragment((), False, bytes(size - 1)), 0)
         assert end.ack_now == (sequence % count == count - 1)
         if end.ack_now:
             end.take_ack(0)
@@ -411,9 +411,9 @@ def test_eight_segments_or_1800_bytes_are_acknowledged_at_once(size, count):
 
 def test_a_message_may_have_exactly_the_maximum_size():
     end = channel()
-    end.reassemble(wire.Fragment((), False, bytes(wire.MAX_MESSAGE)))
+    end.reassemble(wire.ChannelFragment((), False, bytes(wire.MAX_MESSAGE)))
     with pytest.raises(wire.Malformed):
-        end.reassemble(wire.Fragment((), False, b"x"))
+        end.reassemble(wire.ChannelFragment((), False, b"x"))
 
 
 def test_a_buffered_segment_needs_another_ack_when_it_is_delivered():

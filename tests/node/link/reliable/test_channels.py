@@ -238,7 +238,7 @@ def test_a_third_party_changes_nothing():
     c.unicast(1, wire.Reset(7))
     c.unicast(1, wire.Ack(1, 7, 2, 0, 0))
     c.unicast(2, wire.Data(((2, 7, 1),), event(66)))
-    c.unicast(2, wire.Fragment(((2, 7, 1),), True, b"x"))
+    c.unicast(2, wire.ChannelFragment(((2, 7, 1),), True, b"x"))
     air.run(2.0)
     assert a.failed == []
     assert b.failed == []
@@ -267,7 +267,7 @@ def test_a_hostile_peer_cannot_grow_memory_or_crash():
     for _ in range(3000):
         sequence = draw.choice([draw.randrange(1, 200), draw.randrange(2**32)])
         b.unicast(1, wire.Data(((1, 7, sequence),), event(0, b"x" * 900)))
-        b.unicast(1, wire.Fragment(((1, 7, draw.randrange(2**32)),), False, b"z" * 1000))
+        b.unicast(1, wire.ChannelFragment(((1, 7, draw.randrange(2**32)),), False, b"z" * 1000))
     air.run(1.0)
     state = a.links._links[link]
     assert len(state.reorder_buffer) < MAX_WINDOW
@@ -281,7 +281,7 @@ def test_a_hostile_peer_cannot_grow_memory_or_crash():
     a, b, link = pair(air)
     b.unicast(1, wire.Data(((1, 7, 50),), event(0)))
     for n in range(50):
-        b.unicast(1, wire.Fragment(((1, 7, n),), False, b"z" * 1000))
+        b.unicast(1, wire.ChannelFragment(((1, 7, n),), False, b"z" * 1000))
     air.run(2.0)
     assert [(failed, reason) for _, failed, reason in a.failed] == [(link, "malformed")]
     assert a.received == {}
@@ -291,9 +291,9 @@ def test_a_hostile_peer_cannot_grow_memory_or_crash():
 @pytest.mark.parametrize(
     "messages",
     [
-        [wire.Fragment(((1, 7, 0),), True, b"\xff no message")],
-        [wire.Fragment(((1, 7, 0),), False, b"z"), wire.Data(((1, 7, 1),), event(1))],
-        [wire.Fragment(((1, 7, 0),), True, b"")],
+        [wire.ChannelFragment(((1, 7, 0),), True, b"\xff no message")],
+        [wire.ChannelFragment(((1, 7, 0),), False, b"z"), wire.Data(((1, 7, 1),), event(1))],
+        [wire.ChannelFragment(((1, 7, 0),), True, b"")],
     ],
 )
 def test_reassembly_error_fails_the_link(messages):
@@ -515,7 +515,9 @@ def test_large_messages_to_many_neighbors_stay_below_the_datagram_bound():
     air.run(20.0)
     for link, other in zip(links, others):
         assert numbers(other, link) == list(range(5))
-    assert any(to is None and type(m) is wire.EventFragment for _, to, m in datagrams_with(a, wire.EventFragment))
+    assert any(
+        to is None and type(m) is wire.ChannelEventFragment for _, to, m in datagrams_with(a, wire.ChannelEventFragment)
+    )
 
 
 def test_broadcast_choice_counts_airtime_bystanders_and_losses():

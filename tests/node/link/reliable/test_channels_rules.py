@@ -122,7 +122,7 @@ def test_a_link_fails_if_it_exceeds_the_shared_reassembly_buffer(monkeypatch):
     monkeypatch.setattr(capacity, "REASSEMBLY_BYTES", 100)
     host = opened()
     for node in (2, 3):
-        host.receive(node, wire.Fragment(((1, 7, 0),), False, bytes(100)))
+        host.receive(node, wire.ChannelFragment(((1, 7, 0),), False, bytes(100)))
     assert (host.failed, host.limits()) == ([(10, OTHER, "overflow")], {"reassembly_bytes": 100})
 
 
@@ -180,7 +180,7 @@ def test_data_for_other_nodes_is_only_overheard():
     host = opened()
     overheard = []
     host.links.on_overheard = lambda *arguments: overheard.append(arguments)
-    host.receive(2, data(5, node=3), data(0), wire.Fragment(((3, 7, 6),), True, b""))
+    host.receive(2, data(5, node=3), data(0), wire.ChannelFragment(((3, 7, 6),), True, b""))
     assert (overheard, host.received) == ([(2, event(5))], {LINK: [event(0)]})
 
 
@@ -326,5 +326,5 @@ def test_a_partial_ack_restarts_the_timer_with_the_new_timeout():
 
 def test_a_malformed_message_is_counted():
     host = opened()
-    host.receive(2, wire.Fragment(((1, 7, 0),), True, b"\xff"))
+    host.receive(2, wire.ChannelFragment(((1, 7, 0),), True, b"\xff"))
     assert host.drops == {"malformed": 1}

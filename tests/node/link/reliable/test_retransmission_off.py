@@ -95,7 +95,7 @@ def test_fragmented_event_uses_the_channel():
     world.run(3.0)
     assert [len(event.payload) for event in world.got[2]] == [5000]
     assert not carried(world, wire.Once)
-    assert carried(world, wire.EventFragment)
+    assert carried(world, wire.ChannelEventFragment)
 
 
 def test_once_accepts_only_droppable_messages():

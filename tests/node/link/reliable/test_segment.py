@@ -12,12 +12,15 @@ def test_an_event_over_one_kib_is_fragmented(sizes):
     segments = split(event_of_size(sum(sizes)))
     assert [segment.size for segment in segments] == sizes
     assert [segment for segment in segments if segment.last] == segments[-1:]
-    assert type(segments[0].to_message(())) is (wire.Data if len(sizes) == 1 else wire.EventFragment)
+    assert type(segments[0].to_message(())) is (wire.Data if len(sizes) == 1 else wire.ChannelEventFragment)
 
 
 @pytest.mark.parametrize(
     ("message", "kind"),
-    [(wire.Unsub((bytes(8),) * 200), wire.Fragment), (wire.Late(0, event_of_size(2000)), wire.EventFragment)],
+    [
+        (wire.Unsub((bytes(8),) * 200), wire.ChannelFragment),
+        (wire.Late(0, event_of_size(2000)), wire.ChannelEventFragment),
+    ],
 )
 def test_only_the_fragments_of_events_count_as_event_traffic(message, kind):
     assert type(split(message)[0].to_message(())) is kind

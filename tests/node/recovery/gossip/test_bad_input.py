@@ -227,7 +227,7 @@ FLOODS = {
     "requests": lambda k: wire.GossipRequest(((0, 1, tuple(range(k, k + 100))),)),
     "answers": lambda k: wire.GossipAnswer(0, wire.Event(k, 1, k, 0.0, 1, {"kind": "a"}, b"x" * 200)),
     "publisher pulls": lambda k: wire.PublisherPull((1, 2, 3), 1, ((A, tuple(range(k, k + 100))),)),
-    "parts": lambda k: wire.Part(k, 0, 80, b"x" * 700),
+    "parts": lambda k: wire.RoutedFragment(k, 0, 80, b"x" * 700),
 }
 
 
