@@ -96,7 +96,7 @@ class Broker:
         self.endpoint = endpoint
         endpoint.work.budget = work_budget
         self.local = endpoint.local
-        self._monitor = monitor = CongestionMonitor(endpoint.config.data_rate, routed=config.tree == "fixed")
+        self._monitor = monitor = CongestionMonitor(endpoint.config.data_rate, routed="routed" in config.features())
         self.neighbors = tree_class.neighbors_class(endpoint, self, monitor, self._is_attached)
         self.signatures = Signatures(endpoint, signing) if config.signatures else None
         self.relay = Relay(endpoint, self.neighbors, monitor)
@@ -128,7 +128,7 @@ class Broker:
 
         # Clients
         router: SessionRouter = self.routing if self.optimizer is None else Tap(self.routing, self.optimizer)
-        advertiser = self.core.tree_routing if config.advertisements == "on" else None
+        advertiser = self.core.tree_routing if "advertised" in config.features() else None
         self.clients = LocalClients(endpoint, router, advertiser, self.signatures)
         self.sessions = Sessions(
             endpoint, self.neighbors, self.links, router, self.tree, self.source_router, self.signatures
@@ -143,7 +143,7 @@ class Broker:
         self._injector: Injector | None = None
         core.add(self.settings_check, self.sessions, self.catch_up, self.optimizer, self.make_before_break)
         self._register_handlers()
-        if config.carry != "none":
+        if "carrying" in config.features():
             self._require_carrier()
 
     # ---- construction ----------------------------------------------------------------------------------------------
@@ -352,7 +352,7 @@ class Broker:
 
     def _is_idle(self) -> bool:
         """Return whether no protocol needs to learn quickly of new and broken links."""
-        return not (self.routing.tracks_links() or self.sessions.by_device or self.config.carry != "none")
+        return not (self.routing.tracks_links() or self.sessions.by_device or "carrying" in self.core.features)
 
     def _is_attached(self, device: Peer) -> bool:
         return self.sessions.is_attached(device)

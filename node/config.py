@@ -40,9 +40,9 @@ class NodeConfig(Keys, metaclass=_PresetMeta):
         values = asdict(self)
         return values | config.parameter_values(values)
 
-    def features(self) -> set[str]:
+    def features(self) -> frozenset[str]:
         """Return the features that the selected choices supply (schema/config.toml)."""
-        return config.enabled_features({name: getattr(self, name) for name in config.keys()})
+        return _features(self)
 
     def is_active(self, mechanism: str) -> bool:
         """Return whether a mechanism runs, by its table in [rules] of config.toml."""
@@ -63,7 +63,6 @@ class NodeConfig(Keys, metaclass=_PresetMeta):
 
         `given` lists the keys that the user set explicitly, and so expects to have an effect.
         """
-        given = () if config.includes_defaults(given) else given
         values = asdict(self)
         defaults = config.defaults() | config.preset_defaults(values)
         chosen = {key for key in defaults if key in given or values[key] != defaults[key]}
@@ -88,6 +87,11 @@ class NodeConfig(Keys, metaclass=_PresetMeta):
 def _active_mechanisms(settings: NodeConfig) -> frozenset[str]:
     values = asdict(settings)
     return frozenset(name for name in config.rules() if config.is_active(name, values))
+
+
+@lru_cache(maxsize=64)
+def _features(settings: NodeConfig) -> frozenset[str]:
+    return frozenset(config.enabled_features(asdict(settings)))
 
 
 class _Implementations(UserDict[str, Any]):

@@ -163,7 +163,7 @@ class RoutingCore:
 
     def _selected_strategy(self) -> StrategyFactory:
         config = self._endpoint.config
-        if config.strategy == "subscription" and config.advertisements == "on":
+        if config.strategy == "subscription" and "advertised" in config.features():
             return AdvertisedForwarding
         if config.is_active("location_tables"):
             return LocationForwarding

@@ -62,7 +62,9 @@ class EventStore:
         self.bytes = 0
         self.on_remove: list[Callable[[StoredEvent], None]] = []
         # Gossip alone follows costa-epidemic-reliability, section 5: events in transit never displace local ones.
-        self._transit_first = config.recovery != "none" and not config.backfill_window and config.carry == "none"
+        self._transit_first = (
+            "gossip" in config.features() and not config.backfill_window and "carrying" not in config.features()
+        )
         self._pools = self._transit, self._local, self._retained = _Pool(), _Pool(), _Pool()
         self._next_expiry = math.inf  # no pool's oldest entry expires earlier
         self._serial = 0

@@ -41,7 +41,7 @@ def merge_layers(layers: Sequence[tuple[Path, Tables]]) -> Tables:
 def _without_preset_defaults(tables: Tables) -> Tables:
     """Return a layer without the defaults that a run directory lists and that would override implied ones."""
     node = tables.get("node")
-    if not isinstance(node, dict) or not config.includes_defaults(node):
+    if not isinstance(node, dict) or not tables.get("generated"):
         return tables
     defaults = config.defaults() | config.preset_defaults(node)
     implied = {name for preset in config.presets().values() for name in preset if node.get(name) == defaults[name]}

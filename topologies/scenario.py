@@ -48,11 +48,12 @@ class Scenario(Section):
     faults: Faults = Field((), description="scheduled failures of hosts, links and routing state")
     churn: Churn | None = Field(None, description="hosts that go down and return, at random or by a trace")
     parts: dict[str, str] = Field({}, description="SHA-256 of the node's plug-ins by name, recorded by a run")
+    generated: bool = Field(False, description="set by a run, whose copy lists all defaults: they count as not given")
     _replaced_lists: tuple[str, ...] = PrivateAttr(())
 
     def __eq__(self, other: object) -> bool:
         """Compare the keys only, whichever files they came from."""
-        return isinstance(other, Scenario) and dict(self) == dict(other)
+        return isinstance(other, Scenario) and dict(self) == dict(other, generated=self.generated)
 
     @property
     def replaced_lists(self) -> tuple[str, ...]:
@@ -88,11 +89,6 @@ class Scenario(Section):
         """Whether commands, real devices or a Mininet script may subscribe and publish besides the workload."""
         per_host = any(host.command or host.interface for host in self.hosts.each.values())
         return bool(self.mininet or self.hosts.command or per_host)
-
-    @property
-    def has_all_defaults(self) -> bool:
-        """Whether the file lists every default, like a run's scenario.toml, so that its keys are not the user's."""
-        return config.includes_defaults(self.node.model_fields_set)
 
     @property
     def obstacles(self) -> Obstacles | None:
@@ -192,6 +188,7 @@ class Scenario(Section):
         `sessions` of churn.trace.
         """
         tables = self.model_dump(mode="json", by_alias=True, exclude_none=True)
+        tables["generated"] = True
         tables["hosts"].update(tables["hosts"].pop("each"))
         if isinstance(self.mobility, PluginModel):  # JSON has no dates
             tables["mobility"]["parameters"] = self.mobility.parameters

@@ -39,7 +39,7 @@ def churn_trace_summary(scenario: Scenario) -> Iterator[str]:
 
 def overridden_defaults(scenario: Scenario) -> Iterator[str]:
     """Yield a line on node.preset, and one for each key that is on by default but that another switches off."""
-    return config.overridden_defaults(scenario.node.model_dump(), scenario.node.model_fields_set)
+    return config.overridden_defaults(scenario.node.model_dump(), scenario.node.model_fields_set, scenario.generated)
 
 
 def _stabilization_time(scenario: Scenario) -> Iterator[str]:

@@ -48,8 +48,8 @@ class Signatures:
         self._endpoint = endpoint
         self._env = endpoint.env
         config = endpoint.config
-        self._max_age = config.backfill_window + (0.0 if config.recovery == "none" else config.cache_lifetime)
-        if config.carry != "none":
+        self._max_age = config.backfill_window + (0.0 if "gossip" not in config.features() else config.cache_lifetime)
+        if "carrying" in config.features():
             self._max_age = math.inf  # an event may have any lifetime
         self.set_keys(keys or SigningKeys(signing.emulated_key(endpoint.local.node), None))
 

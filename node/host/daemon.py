@@ -79,7 +79,7 @@ async def _main(settings: Settings) -> None:
 
 def open_transport(settings: Settings) -> UdpTransport | GatewayTransport:
     """Open the node's sockets. Raises DaemonError."""
-    if settings.config.tree == "fixed":
+    if "routed" in settings.config.features():
         return RoutedTransport(settings)
     return GatewayTransport(settings) if settings.more_interfaces else UdpTransport(settings)
 
@@ -88,7 +88,7 @@ def _announce(settings: Settings, env: HostEnvironment) -> None:
     shared = shared_settings(asdict(settings.config))
     env.record("settings", shared=[{"key": key, "value": value} for key, value in shared.items()])
     print_status(f"node {settings.node}, epoch {env.epoch}, on {env.transport.describe()}")
-    if settings.config.tree == "fixed" and not settings.config.seeds:
+    if "routed" in settings.config.features() and not settings.config.seeds:
         print_status("node.seeds: not set, so this node waits until another one names it as a seed")
     if not settings.keyed:
         print_status(

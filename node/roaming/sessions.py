@@ -66,7 +66,7 @@ class Sessions(Component):
         self._sweep_scheduled = False
         self._watcher: FilterObserver = lambda *_: None
         args = endpoint, channels, routing, tree, self, verifier
-        may_broadcast = self._config.tree == "none" or self._config.strategy == "adaptive"
+        may_broadcast = "broadcasts" in self._config.features()
         self.handoffs = MeshHandoffs(neighbors, router, *args) if may_broadcast else Handoffs(*args)
         self.hop_handlers = {
             **self.handoffs.hop_handlers,
@@ -132,7 +132,7 @@ class Sessions(Component):
 
     def _refusal(self, sender: Peer, message: wire.Attach, session: Session | None) -> str:
         """Return the reason why a device may not attach, or "" if it may."""
-        if self._endpoint.config.advertisements == "on":  # a handoff does not carry them
+        if "advertised" in self._endpoint.config.features():  # a handoff does not carry them
             return "advertisements"
         if sender.node in self._neighbors.two_way:
             return "identity"

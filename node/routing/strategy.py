@@ -78,7 +78,7 @@ class Strategy(Component):
         self._delivery = ctx.delivery
         self._seen = ctx.seen
         self._observe = ctx.observe
-        self._carries = ctx.endpoint.config.carry != "none"
+        self._carries = "carrying" in ctx.endpoint.config.features()
         # Signatures do not cover the hop count, so a forged count must not stop a signed event.
         self._hop_limit = MAX_HOPS + 1 if ctx.endpoint.config.signatures else MAX_HOPS
         self.table = ctx.table

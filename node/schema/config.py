@@ -255,11 +255,6 @@ def implied_defaults(given: Mapping[str, Any]) -> dict[str, Any]:
     return changed
 
 
-def includes_defaults(given: Collection[str]) -> bool:
-    """Return whether a [node] table with these keys lists the defaults too, as in a run directory."""
-    return 2 * len(given) > len(keys())
-
-
 def keys_from(tables: Mapping[str, Any]) -> dict[str, Key]:
     """Parse the tables of config.toml. Raises SchemaError."""
     found = {
@@ -379,10 +374,10 @@ def switched_off(values: Mapping[str, Any]) -> dict[str, str]:
     }
 
 
-def overridden_defaults(values: Mapping[str, Any], given: Collection[str]) -> Iterator[str]:
+def overridden_defaults(values: Mapping[str, Any], given: Collection[str], generated: bool = False) -> Iterator[str]:
     """Yield a note on the preset, and one for each key that is on by default but switched off.
 
-    The keys in `given` get a warning instead.
+    The keys in `given` get a warning instead, unless they come from a `generated` file, which lists all defaults.
     """
     if preset := preset_defaults(values):
         settings = (
@@ -396,7 +391,7 @@ def overridden_defaults(values: Mapping[str, Any], given: Collection[str]) -> It
     if values["tree"] == "none":  # nobody expects the mechanisms of a tree here
         return
     for name, cause in switched_off(values).items():
-        if defaults()[name] and (name not in given or includes_defaults(given)):
+        if defaults()[name] and (name not in given or generated):
             yield f"node.{name} is off because of {cause}"
 
 

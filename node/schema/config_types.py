@@ -14,7 +14,7 @@ class Keys:
     forwarding: str = "identity"  # which subscriptions are forwarded
     advertisements: str = "off"  # whether subscriptions are routed by what publishers advertise
     recovery: str = "none"  # how lost events are recovered
-    carry: str = "none"  # whether hosts carry events for others across partitions
+    carry: str = "none"  # whether hosts carry events for others across partitions; a carrier that is alone sends fewer beacons
     optimize: str = "none"  # how the tree improves while it runs
     secret: str = ""  # passphrase of the group key; `emulated` for an experiment; empty: no authentication
     encryption: bool = False  # encrypt all messages with the group key, which adds 24 bytes to each datagram; needs the extra `encryption`

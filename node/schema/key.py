@@ -60,6 +60,7 @@ class Key(NamedTuple):
     needs: str = ""  # `with`
     keys: tuple[str, ...] = ()
     choices: Mapping[str, Choice] = {}
+    basic: bool = False
     shared: bool = False
     secret: bool = False
     required: bool = False
@@ -113,7 +114,7 @@ def table_errors(keys: Mapping[str, Key], table: Mapping[str, Any]) -> Iterator[
 def parse_key(file: str, name: str, table: Mapping[str, Any]) -> Key:
     """Return the key that a table of a schema file defines. Raises SchemaError."""
     where = f"{file}: [{name}]"
-    optional = "default range at_least at_most longest unit shared secret required with keys choices"
+    optional = "default range at_least at_most longest unit basic shared secret required with keys choices"
     check_keys(where, table, "type doc", optional)
     if table["type"] not in KINDS:
         raise SchemaError(f"{where} type: {table['type']!r} is none of {', '.join(KINDS)}")

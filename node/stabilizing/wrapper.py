@@ -64,7 +64,7 @@ def _inner(ctx: Context) -> SubscriptionForwarding:
     config = ctx.endpoint.config
     if config.hierarchical:
         return HierarchicalForwarding(ctx)
-    return AdvertisedForwarding(ctx) if config.advertisements == "on" else SubscriptionForwarding(ctx)
+    return AdvertisedForwarding(ctx) if "advertised" in config.features() else SubscriptionForwarding(ctx)
 
 
 def _union(older: Entries, newer: Entries) -> Entries:
@@ -156,7 +156,7 @@ class Wrapped(PropagatingStrategy):
 
     def subscribe_all(self, client: str, filters: Sequence[Filter]) -> None:
         # The advertisements that a subscription must follow may not be renewed yet.
-        for table in self.tables if self._config.advertisements == "on" else (self.newer,):
+        for table in self.tables if "advertised" in self._config.features() else (self.newer,):
             table.subscriptions |= {(client, subscription.hash): subscription for subscription in filters}
             table.inner.subscribe_all(client, filters)
 

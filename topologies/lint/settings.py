@@ -38,7 +38,7 @@ def _check_window(scenario: Scenario) -> Iterator[Diagnostic]:
     elif end > latest + 1e-9:
         message = f"events after {latest:g} s are not measured, because the run ends before their deadline"
         yield Diagnostic("window-mismatch", "run.window", message, "use a longer run or a shorter window")
-    elif scenario.has_all_defaults and (start != run.warm_up or end < latest - 1e-9):
+    elif scenario.generated and (start != run.warm_up or end < latest - 1e-9):
         message = f"the saved window [{start:g}, {end:g}] does not follow run.duration, warm_up and deadline"
         yield Diagnostic("window-mismatch", "run.window", message, f"use [{run.warm_up:g}, {latest:g}]")
 

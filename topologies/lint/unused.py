@@ -19,7 +19,7 @@ def check(scenario: Scenario) -> Iterator[Diagnostic]:
         section = getattr(scenario, table)
         fields = type(section).model_fields
         preset = config.preset_defaults(vars(section)) if table == "node" else {}
-        explicit = () if scenario.has_all_defaults else section.model_fields_set
+        explicit = () if scenario.generated else section.model_fields_set
         for name in names:
             if name in explicit or getattr(section, name) != preset.get(name, fields[name].default):
                 yield Diagnostic("unused-key", f"{table}.{name}", f"has no effect without {requirement}")

@@ -204,7 +204,7 @@ class Connection:
             return {"held": self._filters.pop(request["filter"], "") is None}
         if operation == "advertise":
             self._broker.advertise(self._name, request["filter"])
-            return {"routed": self._broker.config.advertisements == "on"}
+            return {"routed": "advertised" in self._broker.config.features()}
         if operation == "unadvertise":
             return {"held": self._broker.unadvertise(self._name, request["filter"])}
         if operation == "position":

@@ -50,8 +50,8 @@ class BeaconBackoff:
         self._neighbors = 0
         self._since_beacon = 0
         self._since_change = 0
-        self._has_sparse_mode = config.carry != "none" and self._max_factor > 1
-        self._stays_sparse = config.carry == "epidemic" and config.tree == "maodv"
+        self._has_sparse_mode = "sparse_mode" in config.features() and self._max_factor > 1
+        self._stays_sparse = "brief_contacts" in config.features() and config.tree == "maodv"
         self._hello_up = config.hello_up
         self._quick_beacons = 0  # still to be sent in sparse mode
         self._contact_time = 0  # in units of `hello_interval` for which this node has had neighbors in sparse mode

@@ -185,7 +185,7 @@ class Repair:
         Congestion must not be the cause.
         """
         tree = self._tree
-        exchanges_links = self._config.make_before_break == "on" or self._config.optimize != "none"
+        exchanges_links = "exchanges" in self._config.features()
         if not self._by_etx or exchanges_links or not tree.has_leader:
             return False
         cost = link_cost(self._neighbors.etx(parent))

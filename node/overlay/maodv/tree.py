@@ -236,7 +236,7 @@ class RootedTree(Tree, ABC):
 
     # ---- leader beacons
     def _tick(self) -> None:
-        if not self.links and self.state is TreeState.LEADER and self._config.carry != "none":
+        if not self.links and self.state is TreeState.LEADER and "sparse_mode" in self._config.features():
             self._timer_stopped = True  # a carrier may be alone for most of its time
             return
         interval = self._config.leader_interval * self._env.random.uniform(0.9, 1.1)

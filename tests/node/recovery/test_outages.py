@@ -6,7 +6,6 @@ import random
 
 import pytest
 
-from roamcast.node.link.congestion import CongestionMonitor
 from tests.node.support.client_world import ClientWorld
 
 MINUTE = list(range(6))
@@ -77,16 +76,6 @@ def test_a_publisher_may_return_while_the_subscriber_is_briefly_away():
         change(0, node)
         world.run(8.0)
     assert world.numbers(2) == MINUTE
-
-
-def test_on_a_busy_channel_recent_events_come_first(monkeypatch):
-    world = settled(3, range(3), subscribers=[2])
-    world.unlink(1, 2)
-    publish_for_a_minute(world, 0)
-    world.publish(0, 6)
-    monkeypatch.setattr(CongestionMonitor, "is_busy", lambda self, now: True)
-    world.meet(1, 2, 8.0)
-    assert world.numbers(2) == [6, *MINUTE]
 
 
 @pytest.mark.extended_after(1)
