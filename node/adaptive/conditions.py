@@ -22,18 +22,18 @@ BACKLOG_LIMIT = 0.05  # share of the time
 LOAD_LIMIT = 0.1  # share of `base_rate`
 
 MAX_LEVEL = 1.3  # bounds the time until an estimate has decayed
-MAX_SPLIT = 0.3  # of a sample: one short repair near the root must not weigh much
-LIGHT_LOAD = 0.5  # level; a backlog at a higher load is no fault of the tree
-REPORT_LEVEL = 0.5  # below which a node on the tree does not report its estimate
+MAX_SPLIT = 0.3  # Largest share of split neighbors in a sample: one short repair near the root must not weigh much.
+LIGHT_LOAD = 0.5  # Load level above which a backlog is no fault of the tree.
+REPORT_LEVEL = 0.5  # Level below which a node on the tree does not report its estimate.
 TIME_CONSTANT = 12.0  # s
 INITIAL_TIME_CONSTANT = 2.0  # s, since a new node has no earlier samples
 MIN_DEGREE = 6  # a smaller neighborhood is padded with stable links, or a single break would decide
-GOOD_ETX = 1.5
+GOOD_ETX = 1.5  # Most expected transmissions per frame on a link whose break counts.
 MIN_SILENCE = 5.0  # s from which a link counts as broken, even if the neighbor table still waits
-SILENT_BEACONS = 3  # likewise
-DISCOVERY_BEACONS = 6  # until the first links can have broken
-FORMATION_BEACONS = 10  # for which separate trees are normal, after the tree has started
-MIN_BEACON_INTERVAL = 0.5  # s, for these two
+SILENT_BEACONS = 3  # Missed beacons that make a link count as broken, if they take longer than MIN_SILENCE.
+DISCOVERY_BEACONS = 6  # Beacon intervals until the first links can have broken.
+FORMATION_BEACONS = 10  # Beacon intervals after the tree's start in which separate trees are normal.
+MIN_BEACON_INTERVAL = 0.5  # Shortest interval assumed for those two counts, in seconds.
 
 
 class Conditions(NamedTuple):

@@ -10,35 +10,29 @@ receive the same floods, so their cursors roughly agree, and the latest events o
 from __future__ import annotations
 
 from bisect import insort
-from collections.abc import Callable
 
 from roamcast.node.link.airtime import AirtimeBudget
 from roamcast.node.mesh.base import LATE_AFTER
 from roamcast.node.mesh.event import Event
 from roamcast.node.mesh.mpl.history import tag_of
-from roamcast.node.mesh.mpl.strategy import Header, Mpl
+from roamcast.node.mesh.mpl.strategy import Deliver, Header, Mpl
 from roamcast.node.mesh.mpl.transmitter import wire_size
 from roamcast.node.routing.strategy import Context
 from roamcast.node.types import EventId, NodeId
 from roamcast.node.wire.events import AnyEvent, id_of, untagged
 
-HANDOVER_SHARE = 0.01  # of the airtime, for one copy of each old event
-MAX_WAITING = 256  # events
-STEP_INTERVAL = 0.2  # on average
-CURSOR_STEP = 0.5
-RELAY_LAG = 1.5  # by which other holders let the publisher go first
+HANDOVER_SHARE = 0.01  # Share of the airtime for one copy of each old event.
+MAX_WAITING = 256  # Most events that wait for the cursor.
+STEP_INTERVAL = 0.2  # Mean seconds between two steps of the cursor.
+CURSOR_STEP = 0.5  # Seconds by which one step moves the cursor back.
+RELAY_LAG = 1.5  # Seconds that a relay waits, so that the publisher sends first.
 
 
 class MplWithHandover(Mpl):
-    """`mpl` in a node that has run since `started_at`.
+    """`mpl` in a node that has used the tree so far. The arguments are those of `Mpl`."""
 
-    Each new event from a neighbor goes to `deliver` instead of the clients, with its publication time if it is late.
-    """
-
-    def __init__(self, ctx: Context, started_at: float, deliver: Callable[[AnyEvent, float | None], None]) -> None:
-        super().__init__(ctx)
-        self._started_at = self._summaries.wanted_since = started_at
-        self._deliver = deliver
+    def __init__(self, ctx: Context, started_at: float, deliver: Deliver) -> None:
+        super().__init__(ctx, started_at, deliver)
         self._budget = AirtimeBudget(ctx.endpoint, HANDOVER_SHARE)
         self._cursor = self.now()
         self._waiting: list[tuple[float, EventId]] = []  # sorted by the cursor's position at which each is due
@@ -63,16 +57,14 @@ class MplWithHandover(Mpl):
             self._budget.sent(wire_size(event))
         super().on_event(event, sender, header)
 
-    def _adopt(self, event: Event, sender: int, header: Header) -> bool:
+    def on_duplicate(self, event: Event, sender: int, header: Header) -> None:
         """Relay the first broadcast of an event, even if the tree has brought the event before."""
-        stored = self.stored_event(event.id)
-        if stored is None or tag_of(stored) != tag_of(event):
-            return False
-        self.on_event(stored, sender, header)
-        return True
-
-    def _deliver_locally(self, event: AnyEvent, published_at: float | None = None) -> None:
-        self._deliver(event, published_at)
+        tag = tag_of(event)
+        stored = None if tag in self._history.by_tag else self.stored_event(event.id)
+        if stored is not None and tag_of(stored) == tag:
+            self.on_event(stored, sender, header)
+        else:
+            super().on_duplicate(event, sender, header)
 
     def _enqueue(self, event: AnyEvent, published_at: float) -> None:
         if not self._waiting:

@@ -20,10 +20,10 @@ from roamcast.node.types import NodeId, Peer
 from roamcast.node.util.containers import BoundedDict
 
 INFINITY = 5  # hops
-OVERLOAD_LEVEL = 1.3  # of the load, at which a node stops broadcasting. It starts only below 1.
-UPDATE_INTERVAL = 0.8  # at least
-OVERLAP_TIME = 3.0  # for which a node goes on broadcasting while its tree forms
-LEVEL_UNIT = 0.01  # in MODE
+OVERLOAD_LEVEL = 1.3  # Load level at which a node stops broadcasting. A node starts only below level 1.
+UPDATE_INTERVAL = 0.8  # Shortest time between two updates of the mode, in seconds.
+OVERLAP_TIME = 3.0  # Seconds for which a node goes on broadcasting while its tree forms.
+LEVEL_UNIT = 0.01  # Resolution of the levels in the message MODE.
 
 
 class Mode(IntEnum):

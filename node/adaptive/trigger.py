@@ -10,12 +10,12 @@ import math
 
 from roamcast.node.adaptive.conditions import Conditions
 
-SUPPORT_LEVEL = 0.85  # replaces the threshold of 1 at a node that already broadcasts
-RELEASE_LEVEL = 0.75
-STALL_WEIGHT = 0.5  # beside the breaks: fewer breaks are too many if their repairs are slow
-HOLD_TIME = 10.0
-RETRY_TIME = 60.0  # the first hold time after stalls
-MAX_RETRY_TIME = 960.0
+SUPPORT_LEVEL = 0.85  # Level that sets the trigger, in place of 1, at a node that already broadcasts.
+RELEASE_LEVEL = 0.75  # Level below which the trigger is released.
+STALL_WEIGHT = 0.5  # Weight of the stalls beside the breaks: fewer breaks are too many if their repairs are slow.
+HOLD_TIME = 10.0  # Shortest time for which the trigger stays set after breaks, in seconds.
+RETRY_TIME = 60.0  # First hold time after stalls, in seconds.
+MAX_RETRY_TIME = 960.0  # Longest hold time after stalls, in seconds.
 
 
 class Trigger:

@@ -22,9 +22,9 @@ from roamcast.node.routing.table import batches
 from roamcast.node.types import LinkId
 from roamcast.node.wire.events import age_of
 
-BATCH_DELAY = 0.05  # in which a client makes its other subscriptions
-RETRY_INTERVAL = 4.0
-REQUEST_TIME = 15.0  # for which a request is repeated
+BATCH_DELAY = 0.05  # Seconds that a request waits for the client's other subscriptions.
+RETRY_INTERVAL = 4.0  # Seconds between two repetitions of a request.
+REQUEST_TIME = 15.0  # Seconds for which a request is repeated.
 
 
 class _Request(NamedTuple):

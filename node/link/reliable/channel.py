@@ -416,7 +416,7 @@ class Channel:
         return bool(self.reorder_buffer) and self.next_expected not in self.reorder_buffer
 
     def on_data(self, sequence: int, content: DataMessage, now: float) -> bool:
-        """Accept a DATA or CHANNEL_FRAGMENT. Return True if it is next in order; otherwise it is buffered or ignored."""
+        """Accept a DATA or a fragment. Return True if it is next in order; otherwise it is buffered or ignored."""
         ahead = sequence - self.next_expected
         self.unacknowledged += 1
         self.ack_repeats = ACK_REPEATS

@@ -1,6 +1,6 @@
 """All reliable channels of a node: queueing, packing into datagrams, timers and delivery.
 
-Each incarnation of a link has its own channel (channel.py). Every DATA, CHANNEL_FRAGMENT and ACK carries the link token, so
+Each incarnation of a link has its own channel (channel.py). Every DATA, fragment and ACK carries the link token, so
 nothing leaks from a dead incarnation into the next. Data with an unknown token is answered with RESET.
 
 Messages queued in the same instant leave together, and share datagrams with each other and with pending ACKs. A message

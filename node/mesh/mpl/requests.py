@@ -17,9 +17,9 @@ from roamcast.node.link.airtime import AirtimeBudget
 from roamcast.node.mesh.mpl.history import MAX_ENTRIES, TAG_BYTES, Tag
 from roamcast.node.types import NodeId
 
-REQUEST_SHARE = 0.01  # of the airtime
-JITTER = 0.04
-RETRY_TIMEOUT = 0.15  # doubles with each attempt
+REQUEST_SHARE = 0.01  # Share of the airtime for requests.
+JITTER = 0.04  # Longest random delay of a request, in seconds.
+RETRY_TIMEOUT = 0.15  # Seconds until the first retry; each attempt doubles the time.
 MAX_ATTEMPTS = 5
 MAX_REQUESTED = schema.bound("MPL_REQUEST", "tags") // TAG_BYTES
 

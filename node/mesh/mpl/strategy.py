@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Callable
 from typing import NamedTuple
 
 from roamcast.node import wire
@@ -14,7 +15,7 @@ from roamcast.node.mesh.mpl.summaries import SETTLING_TIME, Summaries
 from roamcast.node.mesh.mpl.transmitter import Transmitter, wire_size
 from roamcast.node.routing.strategy import Context
 from roamcast.node.types import Peer
-from roamcast.node.wire.events import AGE_ERROR
+from roamcast.node.wire.events import AGE_ERROR, AnyEvent
 
 MAX_FLOODED_BYTES = 4400  # a larger event rarely keeps all its broadcast fragments, so neighbors fetch it
 SPREADING_TIME = 5.0  # s after its publication for which fetching such an event replaces the flood, and is no repair
@@ -23,25 +24,33 @@ AGE_RESOLUTION = 1.0  # s, of the ages in a summary
 REPLY_JITTERS = 3  # times the usual jitter, for a request that all neighbors may answer
 FRAGMENT_GAP = 0.2  # s without a fragment, after which the transfer of a large event has ended
 
+Deliver = Callable[[AnyEvent, float | None], None]
+
 
 class Header(NamedTuple):
     is_repair: bool
 
 
 class Mpl(MeshStrategy):
-    """Floods each event with suppression, and repairs losses from the neighbors' stores within `backfill_window`."""
+    """Floods each event with suppression, and repairs losses from the neighbors' stores within `backfill_window`.
+
+    Args:
+        started_at: The node's start (s), if the node has run before this instance.
+        deliver: Takes each new event from a neighbor in place of the clients, with its publication time if it is late.
+    """
 
     header = Header
 
-    def __init__(self, ctx: Context) -> None:
+    def __init__(self, ctx: Context, started_at: float | None = None, deliver: Deliver | None = None) -> None:
         super().__init__(ctx)
         assert ctx.transport is not None
         self._transport = ctx.transport
-        self._started_at = self.now()
+        self._started_at = self.now() if started_at is None else started_at
+        self._deliver: Deliver = deliver or self._deliver_locally
         self._unicasts_until = -math.inf
         self._history = History()
         self._transmitter = Transmitter(ctx.endpoint, self._broadcast)
-        self._summaries = Summaries(ctx.endpoint, self._history, ctx.store)
+        self._summaries = Summaries(ctx.endpoint, self._history, ctx.store, self._started_at)
         self._requests = Requests(ctx.endpoint, self._busy_for)
         self.hop_handlers[wire.MplSummary] = self._summary_received
         self.hop_handlers[wire.MplRequest] = self._request_received
@@ -69,8 +78,6 @@ class Mpl(MeshStrategy):
         tag = tag_of(event)
         entry = self._history.by_tag.get(tag)
         if entry is None:
-            if self._adopt(event, sender, header):
-                return
             entry = self._history.add(event, self.now())
             self._requests.remove(tag)
         entry.heard_at = self._env.now()
@@ -78,19 +85,15 @@ class Mpl(MeshStrategy):
         if header.is_repair:
             self._repair_overheard(event)
 
-    def _adopt(self, event: Event, sender: int, header: Header) -> bool:
-        """Return True after handling a duplicate that is missing from the history like a new event."""
-        return False
-
     def _deliver_received(self, event: Event, header: Header) -> None:
         is_late = header.is_repair or event.published_at < self.now() - LATE_AFTER
         if self._summaries.wanted_since < event.published_at < self._started_at:  # for a client that catches up
-            self._deliver_locally(event.message, event.published_at)
+            self._deliver(event.message, event.published_at)
         elif event.published_at <= self._started_at + (AGE_ERROR if is_late else 0.0):
             # The previous incarnation may have delivered the event, so date it before all subscriptions.
-            self._deliver_locally(event.message, event.published_at - AGE_ERROR)
+            self._deliver(event.message, event.published_at - AGE_ERROR)
         else:
-            self._deliver_locally(event.message, event.published_at if is_late else None)
+            self._deliver(event.message, event.published_at if is_late else None)
 
     def _broadcast(self, events: list[Event], is_repair: bool) -> None:
         self._broadcast_together(events, Header(is_repair))

@@ -21,28 +21,28 @@ from roamcast.node.wire.events import AGE_ERROR, age_of
 # Of the airtime. Larger shares collide with the floods, and a common one would let long summaries starve the offers.
 SUMMARY_SHARE = 0.02
 OFFER_SHARE = 0.01
-MIN_WINDOW = 10.0  # repair is part of the protocol, so turning the tree's backfill off must not stop it
-SPAN = 4.0  # that a beacon's summary covers, times Trickle's interval: rare summaries can be longer
+MIN_WINDOW = 10.0  # Seconds for which events are repaired even if the tree's backfill is off.
+SPAN = 4.0  # Seconds that a summary covers per beacon of Trickle's interval: rare summaries can be longer.
 OLDER_SAMPLES = 8  # older events in each summary, which reveal an earlier outage
-REDUNDANCY = 2
-MAX_INTERVAL = 16  # beacons
-SETTLING_TIME = 0.1  # after a copy, during which the flood may still reach a neighbor
-OFFER_JITTER = 0.05
-OFFER_INTERVAL = 2.0  # between two offers of an event after an outage
+REDUNDANCY = 2  # Consistent summaries that suppress this node's own (Trickle's k).
+MAX_INTERVAL = 16  # Trickle's longest interval, in beacons.
+SETTLING_TIME = 0.1  # Seconds after a copy in which the flood may still reach a neighbor.
+OFFER_JITTER = 0.05  # Longest random delay of an offer, in seconds.
+OFFER_INTERVAL = 2.0  # Seconds between two offers of an event after an outage.
 MIN_OUTAGE = SPAN / 2  # the age of a missing event from which older ones are probably missing too
 
 
 class Summaries:
     """Sends this node's summaries and offers, and compares the neighbors' with the history."""
 
-    def __init__(self, node: Broadcaster, history: History, store: EventStore) -> None:
+    def __init__(self, node: Broadcaster, history: History, store: EventStore, wanted_since: float) -> None:
         self._node = node
         self._env = node.env
         self._history = history
         self._store = store
         self._summary_budget = AirtimeBudget(node, SUMMARY_SHARE)
         self._offer_budget = AirtimeBudget(node, OFFER_SHARE)
-        self.wanted_since = node.env.now()  # no client here is subscribed to older events
+        self.wanted_since = wanted_since  # no client here is subscribed to older events
         self._offers: dict[Tag, Entry] = {}
         self._outage_start = math.inf  # of the events to add to the next offer
         self._scheduled = False

@@ -40,10 +40,10 @@ from roamcast.node.wire.events import (
 )
 from roamcast.node.wire.options import options_of
 
-BATCH_EVENTS = 32  # of the events in one offer
-BATCH_BYTES = 16384  # a larger event goes alone
+BATCH_EVENTS = 32  # Most events in one offer.
+BATCH_BYTES = 16384  # Most bytes of events in one offer; a larger event goes alone.
 BATCH_DELAY = 0.1  # s before new events are offered, in which the routing usually delivers them
-SUMMARY_EVENTS = 256  # in a summary vector, which then fits a datagram
+SUMMARY_EVENTS = 256  # Most events in a summary vector, which then fits a datagram.
 MAX_DISCARDED = 16384  # events that are no longer carried, and must not be fetched again
 
 
