@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import tempfile
-from pathlib import Path
 from typing import Any, NamedTuple
 
 from roamcast import topologies
@@ -11,15 +9,21 @@ from roamcast.emulation.observe import observe
 
 CRASH = 12  # s
 END = 32  # s
-SCENARIO = """
-run = {{ duration = {end}, warm_up = 5, seed = {seed} }}
-hosts = {{ count = {hosts} }}
-mobility = {{ model = "random_waypoint", area = [80, 80], speed = [0.5, 2], pause = [0, 30] }}
-radio = {{ range = 150 }}
-node = {{ strategy = "subscription" }}
-workload = {{ kinds = 20, subscriptions = 2, publish_interval = 5 }}
-faults = [{{ at = {crash}, host = 0, action = "crash" }}]
-"""
+
+
+def cell(hosts: int, seed: int, **node: Any) -> topologies.Scenario:
+    """Return the scenario, with these settings of the node."""
+    return topologies.build(
+        {
+            "run": {"duration": END, "warm_up": 5, "seed": seed},
+            "hosts": {"count": hosts},
+            "mobility": {"model": "random_waypoint", "area": [80, 80], "speed": [0.5, 2], "pause": [0, 30]},
+            "radio": {"range": 150},
+            "node": node,
+            "workload": {"kinds": 20, "subscriptions": 2, "publish_interval": 5},
+            "faults": [{"at": CRASH, "host": 0, "action": "crash"}],
+        }
+    )
 
 
 class Settling(NamedTuple):
@@ -30,6 +34,7 @@ class Settling(NamedTuple):
 
 
 def settling(hosts: int, seed: int) -> Settling:
+    """Measure the tree alone. The default node may broadcast instead of replacing the leader."""
     leaders: dict[int, int | None] = dict.fromkeys(range(hosts))
     found: dict[bool, float] = {}  # whether after the crash -> s
 
@@ -41,8 +46,5 @@ def settling(hosts: int, seed: int) -> Settling:
             if leaders[node] in living and all(leaders[host] == leaders[node] for host in living):
                 found.setdefault(crashed, t - crashed * CRASH)
 
-    with tempfile.TemporaryDirectory() as folder:
-        path = Path(folder, "cell.toml")
-        path.write_text(SCENARIO.format(hosts=hosts, seed=seed, crash=CRASH, end=END))
-        observe(topologies.load(path), listen)
+    observe(cell(hosts, seed, strategy="subscription"), listen)
     return Settling(found.get(False), found.get(True))

@@ -8,13 +8,9 @@ All rows take processor hours.
 from __future__ import annotations
 
 import argparse
-import math
-import tomllib
 from collections.abc import Iterator
 from statistics import fmean
 from typing import Any
-
-import numpy as np
 
 from roamcast import topologies
 from roamcast.analysis.metrics.streaming import MetricsCollector
@@ -28,18 +24,13 @@ SCENARIOS = measured.ROOT / "topologies/envelope"
 PROTOCOLS = {name: {"node.strategy": name} for name in ("subscription", "flood", "counter_flood")}
 LOADS = {f"load-{rate}": rate for rate in (50, 100, 200, 400, 600)}  # events per second
 QUIET = ("park", "room-60", "churn", "fading-100")
-STEADY_TRAFFIC = tomllib.loads((SCENARIOS / "burst.toml").read_text())["workload"]["publish"][:1]
 ROWS: dict[str, tuple[str, dict[str, Any]]] = {  # the scenario's file, and overrides
     "broch": ("broch", {}),
     "burst": ("burst", {}),
-    "burst-keyed": ("burst", {"node.secret": "emulated"}),
-    "burst-control": ("burst", {"workload.publish": STEADY_TRAFFIC}),
     **{name: ("load", {"workload.publish_interval": 30 / rate}) for name, rate in LOADS.items()},
     **{name: (name, {}) for name in ("gray-zone", *QUIET, "walkers-300")},
 }
-UNLISTED = ("burst-keyed", "burst-control", "walkers-300")
-EARLY = 2.0  # s at the start of the measured window, which in `burst` opens 5 s after the burst
-NORMAL_LATENCY = 1.5  # times that of `burst-control`
+UNLISTED = ("walkers-300",)
 COLUMNS = {  # heading: metric, scale, digits
     "% of the bound": ("ratio_to_bound", 100, 1),
     "p95 latency, ms": ("latency_p95", 1000, 0),
@@ -54,26 +45,18 @@ def simulate(row: str, overrides: dict[str, Any]) -> dict[str, float]:
     collector = MetricsCollector(scenario)
     (first, last) = scenario.run.window
     changes = []
-    early = []
 
     def record(t: float, node: int, kind: str, fields: dict[str, Any]) -> None:
         collector.record(t, node, kind, fields)
         if kind in repairs.KINDS:
             changes.append({"t": t, "node": node, "kind": kind, **fields})
-        elif kind == "delivered" and fields["hops"] and first <= fields["published"] < first + EARLY:
-            early.append(t - fields["published"])
 
     observe(scenario, record)
     numbers = collector.metrics()
     return numbers | {
         "goodput": numbers["delivered"] / (last - first),
-        "early_p95": percentile(early, 95),
         "closed_in_range": repairs.closed_in_range(changes),
     }
-
-
-def percentile(values: list[float], percent: float) -> float:
-    return float(np.percentile(values, percent)) if values else math.nan
 
 
 def cells(row: str, seeds: range) -> Iterator[str]:

@@ -6,11 +6,12 @@ import statistics
 
 import pytest
 
+from roamcast.emulation.studies.backends import measure_scenario
 from roamcast.node import wire
 from roamcast.node.overlay.maodv.repair import BACKOFF_SLOT, BUSY_BACKOFF, DENSE_CELL, DENSE_CELL_REPLIES, MAX_BACKOFF
 from tests.node.support.intruder import Intruder
 from tests.node.support.radio_world import RadioWorld
-from tests.support.crowded_cell import settling
+from tests.support.crowded_cell import cell, settling
 
 REQUESTS = 60
 
@@ -97,3 +98,10 @@ def test_a_leader_backs_off_only_among_many_trees(trees, maximum):
 @pytest.mark.slow
 def test_a_cell_of_80_forms_a_tree_and_replaces_its_leader():
     assert None not in settling(80, 2)
+
+
+@pytest.mark.slow
+def test_default_nodes_in_a_cell_of_80_deliver_while_they_lose_their_leader():
+    runs = [measure_scenario(cell(80, seed))["numbers"] for seed in (1, 2, 3)]
+    assert not any(run["twice"] or run["unpublished"] or run["unsubscribed"] for run in runs)
+    assert statistics.mean(run["ratio_to_bound"] for run in runs) > 0.98
