@@ -61,7 +61,6 @@ class RecentEvents:
 
         From now on they count as having crossed it. `only` selects further.
         """
-        self.store.check_complete(since)
         earliest = since - TRANSFER_TIME if self._large_added_at >= since - TRANSFER_TIME else since
         stored = self.store.added_since(earliest)
         recent = [entry for entry in stored if entry.added_at >= since or entry.size > LARGE_EVENT_BYTES]
@@ -82,12 +81,13 @@ class RecentEvents:
 class _Transfer:
     """The backfill in progress on one link."""
 
-    __slots__ = ("offered", "offered_at", "waiting")
+    __slots__ = ("offered", "offered_at", "since", "waiting")
 
     def __init__(self) -> None:
         self.waiting: deque[StoredEvent] = deque()  # oldest first
         self.offered: list[StoredEvent] = []  # in the unanswered offer
         self.offered_at = 0.0  # s
+        self.since = math.inf  # s, the earliest time that the peer has asked for since its last answer
 
 
 class Backfill:
@@ -112,7 +112,9 @@ class Backfill:
 
     def start(self, link: LinkId, filters: Collection[Filter], since: float, only: EventTest | None = None) -> None:
         transfer = self._links.setdefault(link, _Transfer())
-        transfer.waiting.extend(self._recent.missed(link, filters, since, only))
+        if missed := self._recent.missed(link, filters, since, only):
+            transfer.waiting.extend(missed)
+            transfer.since = min(transfer.since, since)
         self._drop_evicted(link, transfer)
         # A request does not name its offer, so only one offer may be open.
         if not transfer.offered or self._env.now() - transfer.offered_at > OFFER_TIMEOUT:
@@ -122,6 +124,9 @@ class Backfill:
         if (transfer := self._links.get(link)) is None:
             return
         wanted = [entry for index, entry in enumerate(transfer.offered) if message.wanted >> index & 1]
+        if message.wanted & 1:  # a peer that lacks the oldest event probably lacks the evicted ones too
+            self._recent.store.check_complete(transfer.since)
+        transfer.since = math.inf
         self._record(link, wanted, 0)
         for entry in wanted:
             self._forward(entry.event, None, [link], entry.published_at)

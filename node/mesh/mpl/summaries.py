@@ -16,7 +16,7 @@ from roamcast.node.link.airtime import AirtimeBudget
 from roamcast.node.mesh.mpl.history import MAX_ENTRIES, MAX_TAGS, TAG_BYTES, Entry, History, Tag
 from roamcast.node.mesh.mpl.trickle import Trickle
 from roamcast.node.store import EventStore
-from roamcast.node.wire.events import AGE_ERROR, age_of
+from roamcast.node.wire.events import age_of
 
 # Of the airtime. Larger shares collide with the floods, and a common one would let long summaries starve the offers.
 SUMMARY_SHARE = 0.02
@@ -27,6 +27,9 @@ OLDER_SAMPLES = 8  # older events in each summary, which reveal an earlier outag
 REDUNDANCY = 2  # Consistent summaries that suppress this node's own (Trickle's k).
 MAX_INTERVAL = 16  # Trickle's longest interval, in beacons.
 SETTLING_TIME = 0.1  # Seconds after a copy in which the flood may still reach a neighbor.
+# Seconds at the start of a neighbor's span whose events are not offered. The typical error of an age suffices, since
+# a needless offer does no harm.
+SPAN_MARGIN = 0.5
 OFFER_JITTER = 0.05  # Longest random delay of an offer, in seconds.
 OFFER_INTERVAL = 2.0  # Seconds between two offers of an event after an outage.
 MIN_OUTAGE = SPAN / 2  # the age of a missing event from which older ones are probably missing too
@@ -74,7 +77,7 @@ class Summaries:
                     self._offers.pop(tag, None)
             return
         listed = set(tags)
-        since = now - span + AGE_ERROR
+        since = now - span + SPAN_MARGIN
         lacking = [
             entry
             for entry in self._history.received_since(since)

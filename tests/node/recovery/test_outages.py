@@ -99,6 +99,19 @@ def test_expired_events_are_not_sent():
     assert world.sent("LATE") == 2
 
 
+@pytest.mark.parametrize("missed", [1, 20])
+def test_a_full_store_is_reported_only_if_the_outage_exceeds_it(missed):
+    world = settled(2, (0, 1), subscribers=[1], cache_bytes=10_000)
+    for n in range(30):
+        if n == 30 - missed:
+            world.unlink(0, 1)
+        world.publish(0, n, bytes(800))
+        world.run(0.1)
+    world.run(15.0)
+    world.meet(0, 1)
+    assert bool(world.of_kind("limit_reached")) == (len(world.numbers(1)) < 30) == (missed == 20)
+
+
 def test_a_short_outage_resends_no_old_events():
     world = settled(2, (0, 1), subscribers=[1])
     publish_for_a_minute(world, 0)
