@@ -12,13 +12,7 @@ from roamcast.node import schema, wire
 from roamcast.node.auth.keys import Key
 from roamcast.node.filters import covers, parse
 from roamcast.node.types import Peer
-from tests.node.support.radio_world import RadioWorld
-
-
-def chain(nodes, **options):
-    world = RadioWorld(nodes, **options)
-    world.link(*range(nodes))
-    return world
+from tests.node.support.radio_world import RadioWorld, chain
 
 
 def settle(world, seconds=12.0):
@@ -69,20 +63,20 @@ def test_a_chain_becomes_a_tree_and_events_cross_it():
 
 
 @pytest.mark.parametrize("forwarding", ["identity", "covering"])
-def test_datagram_loss_loses_no_event_on_a_stable_tree(forwarding):
-    world = RadioWorld(9, seed=2, loss=0.15, forwarding=forwarding)
+@pytest.mark.parametrize("seed", range(1, 21))
+@pytest.mark.extended_after(2)
+def test_datagram_loss_loses_no_event_even_if_the_tree_moves(forwarding, seed):
+    world = RadioWorld(9, seed=seed, loss=0.15, forwarding=forwarding)
     for row in range(3):
         world.link(*range(3 * row, 3 * row + 3))
         world.link(row, row + 3, row + 6)
     settle(world, 20.0)
     got = {node: attach(world, node, f"x > {node}", f"x > {node + 2}") for node in range(9)}
     world.run(5.0)
-    lost_before = len(world.of_kind("link_lost"))
     for i in range(40):
         world.brokers[i % 9].publish("c", {"x": i % 12})
         world.run(0.1)
     world.run(5.0)
-    assert len(world.of_kind("link_lost")) == lost_before, "choose another seed: the tree moved"
     counts = {node: len(events) for node, events in got.items()}
     assert counts == {node: sum(i % 12 > node for i in range(40)) for node in range(9)}
 

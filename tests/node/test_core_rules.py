@@ -133,3 +133,9 @@ def test_discovery_starts_after_the_strategy_and_before_the_other_components(cor
 def test_the_exchange_consumes_its_messages(core, calls):
     core.link_message(OLD, wire.Separator(7, True))
     assert calls == []
+
+
+def test_a_link_into_another_tree_does_not_count_as_a_repair(core):
+    core.tree_routing.note_repair = Mock()
+    core.replaced(OLD, OLD, NEW, None, "new_near")
+    assert not core.tree_routing.note_repair.called

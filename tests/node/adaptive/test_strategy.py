@@ -7,76 +7,18 @@ from itertools import combinations
 
 import pytest
 
+from roamcast.node import wire
 from roamcast.node.adaptive import mode
-from tests.node.support.radio_world import RadioWorld
+from roamcast.node.types import Peer
+from tests.node.support.adaptive_world import AdaptiveChain, set_trigger
 from tests.node.support.roaming_world import World
 
 SIGNED = {"secret": "emulated", "signatures": True}
 KINDS = range(2)
 
 
-def set_trigger(broker, cause="stalls"):
-    """Make a broker's region broadcast: for a minute after stalls, and for ten seconds after breaks."""
-    broker.routing.modes._trigger._set(cause, broker.env.now())
-
-
-class Chain(RadioWorld):
-    def __init__(self, hosts, **config):
-        self.events = []  # time, publisher and kind; the index is the event's number
-        self.delivered = {host: [] for host in range(hosts)}  # numbers
-        self.subscribed_at = {}  # by host and kind
-        self.booted_at = {}
-        super().__init__(hosts, **config)
-        self.link(*range(hosts))
-        self.run(6)
-
-    def boot(self, node):
-        latest = {}
-
-        def recovered(event):
-            assert event.attributes["kind"] in self.subscribed_at[node], "unsubscribed"
-            assert event.attributes["n"] not in self.delivered[node], "twice"
-            self.delivered[node].append(event.attributes["n"])
-
-        def in_order(event):
-            assert event.sequence > latest.get((event.source, event.epoch), -1), "out of order"
-            latest[event.source, event.epoch] = event.sequence
-            recovered(event)
-
-        broker = super().boot(node)
-        broker.attach("app", in_order, recovered)
-        self.booted_at[node] = self.time
-        self.subscribed_at[node] = {}
-        self.toggle_subscription(node, 0)
-        return broker
-
-    def toggle_subscription(self, host, kind):
-        if self.subscribed_at[host].pop(kind, None) is None:
-            self.subscribed_at[host][kind] = self.time
-            self.brokers[host].subscribe("app", f"kind = {kind}")
-        else:
-            self.brokers[host].unsubscribe("app", f"kind = {kind}")
-
-    def publish(self, host, kind=0, size=0):
-        self.events.append((self.time, host, kind))
-        self.brokers[host].publish("app", {"n": len(self.events) - 1, "kind": kind}, bytes(size))
-
-    def modes(self):
-        """Return the first letter of each host's mode."""
-        return "".join(broker.routing.mode()[0] for broker in self.brokers.values())
-
-    def missing(self):
-        """Return the lost pairs of host and event, among the publishers and subscriptions that have lasted."""
-        return [
-            (host, number)
-            for number, (at, source, kind) in enumerate(self.events)
-            for host, subscribed_at in self.subscribed_at.items()
-            if at > max(subscribed_at.get(kind, at) + 2, self.booted_at[source]) and number not in self.delivered[host]
-        ]
-
-
 def test_a_stable_network_runs_exactly_like_the_tree_alone():
-    networks = [Chain(4), Chain(4, strategy="subscription")]
+    networks = [AdaptiveChain(4), AdaptiveChain(4, strategy="subscription")]
     for network in networks:
         network.publish(0)
         network.run(5)
@@ -86,7 +28,7 @@ def test_a_stable_network_runs_exactly_like_the_tree_alone():
 
 @pytest.mark.parametrize(("config", "size"), [({}, 0), (SIGNED, 3000), ({}, 20_000)])
 def test_events_cross_the_border_in_both_directions(config, size):
-    network = Chain(8, **config)
+    network = AdaptiveChain(8, **config)
     set_trigger(network.brokers[0])
     network.run(5)
     assert network.modes() == "bbbbbdtt"
@@ -101,7 +43,7 @@ def test_events_cross_the_border_in_both_directions(config, size):
 
 
 def test_events_that_the_tree_has_lost_are_handed_over_to_the_broadcasts():
-    network = Chain(3)
+    network = AdaptiveChain(3)
     network.unlink(1, 2)
     network.publish(0)
     for host in (0, 2):
@@ -115,7 +57,7 @@ def test_events_that_the_tree_has_lost_are_handed_over_to_the_broadcasts():
 
 
 def test_the_tree_returns_and_backfills_the_events_that_were_broadcast():
-    network = Chain(4)
+    network = AdaptiveChain(4)
     network.unlink(2, 3)
     set_trigger(network.brokers[0], "breaks")
     network.run(3)
@@ -134,8 +76,22 @@ def test_the_tree_returns_and_backfills_the_events_that_were_broadcast():
     assert not network.of_kind("forwarded", 3)
 
 
+def test_a_node_that_returns_to_the_tree_only_briefly_goes_on_broadcasting():
+    network = AdaptiveChain(2)
+    passing_host = Peer(9, 1)
+    network.brokers[0].hop_handlers[wire.Mode](passing_host, wire.Mode(mode.Mode.BROADCAST, mode.INFINITY, 0, 0, 0))
+    assert network.modes() == "dt"
+    network.run(7)
+    assert network.modes() == "tt"
+    set_trigger(network.brokers[0])
+    network.run(10)
+    network.publish(0)
+    network.run(5)
+    assert network.delivered[1] == [0]
+
+
 def test_a_load_that_is_too_high_for_broadcasts_brings_the_tree_back():
-    network = Chain(3, base_rate=2e5)
+    network = AdaptiveChain(3, base_rate=2e5)
     set_trigger(network.brokers[0])
     network.run(2)
     assert network.modes() == "bbb"
@@ -172,7 +128,7 @@ def check_history(seed, monkeypatch):
     rng = random.Random(seed)
     monkeypatch.setattr(mode, "INFINITY", rng.choice([1, 2, 5]))  # small regions have more borders
     hosts = range(5)
-    network = Chain(len(hosts), seed=seed, loss=rng.choice([0, 0.2]))
+    network = AdaptiveChain(len(hosts), seed=seed, loss=rng.choice([0, 0.2]))
     weights = {"publish": 12, "link": 2, "unlink": 4, "crash": 0.5, "stop": 0.5, "trigger": 1, "subscribe": 2}
     actions = [*rng.choices(list(weights), list(weights.values()), k=50), "trigger"]
     rng.shuffle(actions)

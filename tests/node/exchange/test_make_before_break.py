@@ -20,6 +20,7 @@ from roamcast.node.host.network.netlink import attribute
 from roamcast.node.link.quality import Trend
 from roamcast.node.types import Peer
 from roamcast.node.util.ratelimit import LIMITS
+from tests.node.support.radio_world import chain
 from tests.node.support.reroot_world import World
 
 SENSITIVITY = -91  # dBm below which nothing arrives
@@ -56,11 +57,9 @@ class FadingWorld(World):
         )
 
 
-def chain(nodes, *spares, **options):
+def chain_with_spares(nodes, *spares, **options):
     """Return the chain 0 - 1 - ... with leader 0. The pairs in `spares` are also in range."""
-    world = FadingWorld(nodes, **options)
-    world.link(*range(nodes))
-    world.run(8)
+    world = chain(nodes, FadingWorld, settle=8, **options)
     for pair in spares:
         world.link(*pair)
     for node, broker in world.brokers.items():
@@ -101,7 +100,7 @@ def test_a_trend_is_the_weighted_least_squares_line(seed):
 
 @pytest.mark.parametrize(("slope", "weak"), [(-2, True), (0, False), (0.3, False)])
 def test_the_same_signal_level_counts_as_weak_only_while_falling(slope, weak):
-    world = chain(2)
+    world = chain_with_spares(2)
     for step in range(-200, 1):
         world.set(0, 1, -84.4 + slope * step / 10)
         world.run(0.1)
@@ -111,7 +110,7 @@ def test_the_same_signal_level_counts_as_weak_only_while_falling(slope, weak):
 
 
 def test_four_missed_beacons_make_a_link_weak_but_one_does_not():
-    world = chain(3, (0, 2), usual=None, hello_losses=6)
+    world = chain_with_spares(3, (0, 2), usual=None, hello_losses=6)
     neighbors = world.brokers[2].neighbors
     qualities = world.brokers[2].qualities
     assert qualities.of_neighbor(0).value == 1
@@ -124,7 +123,7 @@ def test_four_missed_beacons_make_a_link_weak_but_one_does_not():
 
 @pytest.mark.parametrize(("sent", "repeated", "weak"), [(1, 1, False), (20, 2, False), (20, 14, True)])
 def test_retransmissions_lower_the_quality_temporarily(monkeypatch, sent, repeated, weak):
-    world = chain(2)
+    world = chain_with_spares(2)
     broker = world.brokers[1]
     (link,) = world.edges()
     before = broker.links.transmissions(link)
@@ -135,7 +134,7 @@ def test_retransmissions_lower_the_quality_temporarily(monkeypatch, sent, repeat
 
 
 def test_a_channel_counts_its_retransmissions():
-    world = chain(2)
+    world = chain_with_spares(2)
     (link,) = world.edges()
     sent, repeated = world.brokers[1].links.transmissions(link)
     world.losses[1, 0] = 1
@@ -149,7 +148,7 @@ def test_a_channel_counts_its_retransmissions():
 # ---- the exchange ---------------------------------------------------------------------------------------------
 @pytest.mark.parametrize("spare", [(0, 2), (1, 3), (0, 5)], ids=str)
 def test_a_fading_link_is_exchanged_without_loss(spare):
-    world = chain(6, spare, order="fifo")
+    world = chain_with_spares(6, spare, order="fifo")
     assert fade(world, 1, 2) == 0
     assert spare in world.pairs()
     assert not world.of_kind("repair_started")
@@ -158,14 +157,14 @@ def test_a_fading_link_is_exchanged_without_loss(spare):
 
 
 def test_fading_link_loses_events_when_disabled():
-    world = chain(6, (0, 2), make_before_break="off")
+    world = chain_with_spares(6, (0, 2), make_before_break="off")
     assert fade(world, 1, 2) > 0
     assert world.of_kind("repair_started")
 
 
 @pytest.mark.parametrize("spare", [(0, 6), (2, 4)], ids=["too far below", "within the subtree"])
 def test_unsuccessful_searches_back_off(spare):
-    world = chain(7, spare)
+    world = chain_with_spares(7, spare)
     world.set(1, 2, -88)
     world.run(40)
     searches = world.of_kind("link_fading")
@@ -184,7 +183,7 @@ def test_unsuccessful_searches_back_off(spare):
     ("old", "spare", "exchanged"), [(-86, -84, False), (-86, -82, True), (-84, -60, False), (-87, -85, False)]
 )
 def test_only_a_weak_link_is_exchanged_and_only_for_a_clearly_better_one(old, spare, exchanged):
-    world = chain(3, usual=old)
+    world = chain_with_spares(3, usual=old)
     world.set(0, 2, spare)
     world.link(0, 2)
     world.run(30)
@@ -193,7 +192,7 @@ def test_only_a_weak_link_is_exchanged_and_only_for_a_clearly_better_one(old, sp
 
 @pytest.mark.parametrize(("to_0", "to_2", "chosen"), [(-82, -60, 2), (-76, -60, 0)])
 def test_spares_are_ranked_by_quality_and_depth(to_0, to_2, chosen):
-    world = chain(5, (0, 4), (2, 4))
+    world = chain_with_spares(5, (0, 4), (2, 4))
     world.set(0, 4, to_0)
     world.set(2, 4, to_2)
     world.run(10)
@@ -203,7 +202,7 @@ def test_spares_are_ranked_by_quality_and_depth(to_0, to_2, chosen):
 
 @pytest.mark.parametrize(("direction", "cause"), [((1, 2), "beacons"), ((2, 1), "parent")])
 def test_without_rssi_loss_in_either_direction_triggers_an_exchange(direction, cause):
-    world = chain(3, (0, 2), usual=None, tries=1, hello_losses=10)
+    world = chain_with_spares(3, (0, 2), usual=None, tries=1, hello_losses=10)
     for loss in np.linspace(0.1, 0.5, 60):
         world.losses[direction] = loss
         world.run(0.5)
@@ -231,7 +230,7 @@ def test_a_replay_with_signal_levels_reproduces_the_records(tmp_path):
 
 # ---- bad input ------------------------------------------------------------------------------------------------
 def test_an_implausible_signal_level_is_counted_and_ignored():
-    world = chain(3, (0, 2))
+    world = chain_with_spares(3, (0, 2))
     world.set(1, 2, 10**6)
     world.run(3)
     assert world.dropped(2)["bad_signal"]
@@ -258,7 +257,7 @@ def forged(rng, world):
 
 
 def test_forged_messages_are_counted_and_change_no_link():
-    world = chain(5, (0, 2), (1, 4))
+    world = chain_with_spares(5, (0, 2), (1, 4))
     rng = random.Random(1)
     before = world.edges()
     for _ in range(1500):
@@ -276,7 +275,7 @@ def test_forged_messages_are_counted_and_change_no_link():
 
 
 def test_unsolicited_take_spare_is_dropped():
-    world = chain(4, (0, 3))
+    world = chain_with_spares(4, (0, 3))
     world.brokers[2].source_router.send((2, 3), wire.TakeSpare(1, (3, 2, 1, 0)))
     world.run(1)
     assert world.dropped(3)["unsolicited"] == 1
@@ -284,7 +283,7 @@ def test_unsolicited_take_spare_is_dropped():
 
 
 def test_scout_replies_are_rate_limited():
-    world = chain(3, (0, 2))
+    world = chain_with_spares(3, (0, 2))
     for request in range(200):
         world.brokers[0].make_before_break.hop_handlers[wire.Scout](
             Peer(2, 1), wire.Scout(request, (2, 1, 0), 0, 0, 255)
@@ -295,7 +294,7 @@ def test_scout_replies_are_rate_limited():
 
 
 def test_spares_are_validated_and_bounded():
-    world = chain(3)
+    world = chain_with_spares(3)
     fading = world.brokers[2].make_before_break
     (_, link) = world.edges()
     fading.routed_handlers[wire.Fading]((1, 2), wire.Fading(link.link_token, 255))

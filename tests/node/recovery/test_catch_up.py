@@ -2,6 +2,7 @@
 
 import pytest
 
+from roamcast.node import wire
 from roamcast.node.local_clients import RequestError
 from roamcast.node.wire.events import id_text
 from roamcast.node.wire.options import EventOptions
@@ -27,7 +28,7 @@ def subscribe(node, received, since=0.0):
         node.subscribe("reader", text, since)
 
 
-class Chain(RadioWorld):
+class PublishingChain(RadioWorld):
     """Host 0 publishes."""
 
     def __init__(self, hosts, **config):
@@ -46,7 +47,7 @@ class Chain(RadioWorld):
     "config", [{}, {"strategy": "mpl"}, *(pytest.param(c, marks=pytest.mark.extended) for c in OTHER_CONFIGS)], ids=str
 )
 def test_a_subscriber_gets_exactly_the_events_that_it_missed(config, restarted):
-    world = Chain(3, **config)
+    world = PublishingChain(3, **config)
     world.publish()  # before the subscription
     world.run(2)
     start = world.time
@@ -78,7 +79,7 @@ def test_a_subscriber_gets_exactly_the_events_that_it_missed(config, restarted):
 @pytest.mark.extended
 @pytest.mark.parametrize(("trigger", "mode"), [(0, "tree"), (1, "dual"), (6, "broadcast")])
 def test_the_default_node_catches_up_in_every_mode(trigger, mode):
-    world = Chain(7, secret="emulated")
+    world = PublishingChain(7, secret="emulated")
     world.brokers[trigger].routing.modes._trigger._set("stalls", world.envs[trigger].now())
     world.run(6)
     world.crash(6 if trigger < 6 else 5)
@@ -96,7 +97,7 @@ def test_the_default_node_catches_up_in_every_mode(trigger, mode):
 @pytest.mark.parametrize("strategy", ["adaptive", "mpl"])
 @pytest.mark.extended
 def test_hosts_that_restart_together_catch_up_when_they_meet_the_others(strategy, apart):
-    world = Chain(3, strategy=strategy)
+    world = PublishingChain(3, strategy=strategy)
     world.crash(1)
     world.crash(2)
     world.unlink(0, 1)
@@ -114,7 +115,7 @@ def test_hosts_that_restart_together_catch_up_when_they_meet_the_others(strategy
 
 
 def test_only_the_current_retained_value_arrives_even_if_the_client_has_had_it():
-    world = Chain(2)
+    world = PublishingChain(2)
     world.publish(retain="valve")
     value = world.publish(retain="valve")
     world.run(2)
@@ -150,3 +151,13 @@ def test_a_device_catches_up_at_the_pace_of_its_buffer(restarted):
     subscribe(world.sim.brokers[2], received, 3)
     world.run(6)
     assert sorted(received) == sorted(expected)
+
+
+def test_a_request_reaches_each_other_broker_once():
+    world = PublishingChain(3)
+    received = {node: [] for node in world.brokers}
+    for node, broker in world.brokers.items():
+        broker.core.link_filters.append(lambda link, message, node=node: received[node].append(type(message)))
+    subscribe(world.brokers[2], [], since=5)
+    world.run(2)
+    assert [kinds.count(wire.CatchUp) for kinds in received.values()] == [1, 1, 0]

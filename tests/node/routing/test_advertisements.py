@@ -22,7 +22,7 @@ from roamcast.node.routing.advertisements import AdvertisedForwarding
 from roamcast.node.routing.damage import Damage
 from roamcast.node.routing.resync import MAX_DIGESTS
 from roamcast.node.routing.table import batches
-from tests.node.support.radio_world import RadioWorld
+from tests.node.support.radio_world import RadioWorld, chain
 from tests.node.support.tree_world import TreeWorld
 
 WINDOW = 4.0  # s of backfill, and of lingering
@@ -44,11 +44,10 @@ def sent(world, name):
     return sorted((core.local.node, to) for core in world.cores for to, kind, _ in core.take_sent() if kind == name)
 
 
-def chain(nodes, **config):
+def chain_with_subscriber(nodes, **config):
     """Return a chain of brokers whose last one subscribes to `x > 0`, and the values of x that it receives."""
-    world = RadioWorld(nodes, advertisements="on", backfill_window=WINDOW, **config)
+    world = chain(nodes, advertisements="on", backfill_window=WINDOW, **config)
     received = []
-    world.link(*range(nodes))
     for broker in world.brokers.values():
         broker.attach("c", lambda event: received.append(event.attributes["x"]))
     world.brokers[nodes - 1].subscribe("c", "x > 0")
@@ -105,7 +104,7 @@ def test_a_pull_requests_backfill_even_after_a_covering_subscription():
 
 @pytest.mark.parametrize("loss", [0.0, 0.1])
 def test_a_program_may_advertise_publish_and_exit_at_once(loss):
-    world, received = chain(5)
+    world, received = chain_with_subscriber(5)
     before = tables(world)
     publisher = world.brokers[0]
     world.loss = loss
@@ -119,7 +118,7 @@ def test_a_program_may_advertise_publish_and_exit_at_once(loss):
 
 
 def test_an_advertisement_lingers_for_a_window_after_its_latest_withdrawal_and_stays_if_renewed():
-    world, _ = chain(2)
+    world, _ = chain_with_subscriber(2)
     publisher = world.brokers[0]
     far = world.brokers[1].routing.advertisements.table
     for _ in range(3):
@@ -134,7 +133,7 @@ def test_an_advertisement_lingers_for_a_window_after_its_latest_withdrawal_and_s
 
 @pytest.mark.parametrize("reconcile", ["strawman", "timed", "notified"])
 def test_no_event_is_lost_while_the_tree_is_repaired(reconcile):
-    world, received = chain(4, reconcile=reconcile)
+    world, received = chain_with_subscriber(4, reconcile=reconcile)
     world.brokers[0].advertise("c", "*")
     world.link(0, 3)
     world.run(3)
@@ -149,7 +148,7 @@ def test_no_event_is_lost_while_the_tree_is_repaired(reconcile):
 
 
 def test_the_digest_repairs_both_tables():
-    world, received = chain(3)
+    world, received = chain_with_subscriber(3)
     world.brokers[0].advertise("c", "x < 9")
     world.run(2)
     right = tables(world)
@@ -172,7 +171,7 @@ def test_the_digests_of_a_broker_with_many_links_rotate():
 
 def test_a_journal_with_advertisements_replays(tmp_path):
     with open_journal(tmp_path / "journal") as file:
-        world, _ = chain(
+        world, _ = chain_with_subscriber(
             2, shift=0.0, make=lambda node, *rest: (Broker if node else partial(JournaledBroker, file))(node, *rest)
         )
         broker = world.brokers[0]

@@ -227,7 +227,7 @@ class History:
 
     # ---- the model
     def own(self, node, client):
-        return self.world.cores[node].clients._filters[client]
+        return self.world.cores[node].clients._subscriptions_of(client)
 
     def local(self, node):
         core = self.world.cores[node]

@@ -139,3 +139,12 @@ def send_on_link(world: RadioWorld, sender: int, receiver: int, *messages: wire.
     broker = world.brokers[sender]
     for message in messages:
         broker.links.send([link for link in broker.routing.links if link.other_end(sender) == receiver][:1], message)
+
+
+def chain(nodes, world_class=RadioWorld, settle=0.0, **options):
+    """Return a world of hosts in a row, after `settle` seconds."""
+    world = world_class(nodes, **options)
+    world.link(*range(nodes))
+    if settle:
+        world.run(settle)
+    return world

@@ -8,12 +8,12 @@ from roamcast.node import wire
 from roamcast.node.filters import parse
 from roamcast.node.link.reliable.segment import DROPPABLE
 from roamcast.node.types import Peer
-from tests.node.support.radio_world import RadioWorld
+from tests.node.support.radio_world import chain
 
 
-def chain(lose=lambda message: False, **config):
+def logged_chain(lose=lambda message: False, **config):
     """Return a chain of three brokers that subscribe to everything. `sent` logs (sender, message) per datagram."""
-    world = RadioWorld(3, seed=1, **{"retransmission": False, **config})
+    world = chain(3, **{"retransmission": False, **config})
     world.sent = []
     world.got = {node: [] for node in range(3)}
     transmit = world.transmit
@@ -24,7 +24,6 @@ def chain(lose=lambda message: False, **config):
         return True if any(map(lose, messages)) else transmit(sender, receiver, datagram)
 
     world.transmit = heard
-    world.link(0, 1, 2)
     for node, broker in world.brokers.items():
         broker.attach("c", world.got[node].append)
         broker.subscribe("c", "x exists")
@@ -38,7 +37,7 @@ def carried(world, kind):
 
 
 def test_events_are_sent_once_without_acks():
-    world = chain()
+    world = logged_chain()
     for k in range(10):
         world.brokers[0].publish("c", {"x": k})
         world.run(0.2)
@@ -61,7 +60,7 @@ def test_lost_frame_loses_the_event_only_without_retransmission(retransmission):
         lost.append(key)
         return True
 
-    world = chain(first_frame, retransmission=retransmission)
+    world = logged_chain(first_frame, retransmission=retransmission)
     for k in range(5):
         world.brokers[0].publish("c", {"x": k})
         world.run(1.0)
@@ -80,7 +79,7 @@ def test_subscriptions_stay_reliable():
         lost.append(inner)
         return True
 
-    world = chain(first_frame)
+    world = logged_chain(first_frame)
     world.brokers[2].subscribe("c", "y exists")
     world.run(3.0)
     assert lost
@@ -90,7 +89,7 @@ def test_subscriptions_stay_reliable():
 
 
 def test_fragmented_event_uses_the_channel():
-    world = chain()
+    world = logged_chain()
     world.brokers[0].publish("c", {"x": 1}, bytes(5000))
     world.run(3.0)
     assert [len(event.payload) for event in world.got[2]] == [5000]
@@ -99,7 +98,7 @@ def test_fragmented_event_uses_the_channel():
 
 
 def test_once_accepts_only_droppable_messages():
-    world = chain()
+    world = logged_chain()
     broker = world.brokers[1]
     link = next(link for link in broker.routing.links if 0 in link[:2])
     dropped = []
@@ -125,7 +124,7 @@ def test_once_accepts_only_droppable_messages():
 
 
 def test_unreliable_queue_is_bounded():
-    world = chain(channel_queue=4096)
+    world = logged_chain(channel_queue=4096)
     for k in range(200):
         world.brokers[0].publish("c", {"x": k}, bytes(100))
     world.run(2.0)

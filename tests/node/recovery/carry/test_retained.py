@@ -10,13 +10,12 @@ from roamcast.node.filters.nested import flatten
 from roamcast.node.local_clients import MAX_PAYLOAD, RequestError
 from roamcast.node.wire.options import EventOptions, default_key
 from tests.node.support.client_world import ClientWorld
+from tests.node.support.radio_world import chain
 from tests.node.support.roaming_world import APP, DEVICE, world_with_device
 
 
-def chain(nodes=4, **config):
-    world = ClientWorld(nodes, range(nodes), **config)
-    world.run(6.0)
-    return world
+def settled_chain(nodes=4, **config):
+    return chain(nodes, ClientWorld, settle=6, **config)
 
 
 @pytest.mark.parametrize(
@@ -29,7 +28,7 @@ def chain(nodes=4, **config):
     ids=str,
 )
 def test_a_late_subscriber_gets_the_last_value_of_each_key_once(config):
-    world = chain(**config)
+    world = settled_chain(**config)
     world.subscribe(1)
     for n, key in enumerate("aab"):
         world.run(1.0)
@@ -44,7 +43,7 @@ def test_a_late_subscriber_gets_the_last_value_of_each_key_once(config):
 
 
 def test_a_host_that_starts_much_later_gets_the_value():
-    world = chain(2)
+    world = settled_chain(2)
     world.crash(1)
     world.publish(0, 1, retain=True)
     world.publish(0, 2, retain="brief", lifetime=100)
@@ -56,7 +55,7 @@ def test_a_host_that_starts_much_later_gets_the_value():
 
 
 def test_a_returning_host_does_not_revive_a_cleared_value():
-    world = chain()
+    world = settled_chain()
     world.subscribe(1)
     world.publish(3, 1, retain="a")
     world.run(2.0)
@@ -70,7 +69,7 @@ def test_a_returning_host_does_not_revive_a_cleared_value():
 
 
 def test_a_restarted_publisher_replaces_its_value():
-    world = chain(2)
+    world = settled_chain(2)
     for n in range(3):
         world.publish(0, n, retain=True)
     world.run(2.0)
@@ -85,7 +84,7 @@ def test_a_restarted_publisher_replaces_its_value():
 
 @pytest.mark.parametrize("seed", range(5))
 def test_concurrent_publishers_converge(seed):
-    world = chain(seed=seed)
+    world = settled_chain(seed=seed)
     rng = random.Random(seed)
     world.subscribe(*range(4))
     for n in range(20):
@@ -97,7 +96,7 @@ def test_concurrent_publishers_converge(seed):
 
 
 def test_the_largest_payload_is_retained():
-    world = chain(3)
+    world = settled_chain(3)
     payload = random.Random(1).randbytes(MAX_PAYLOAD)
     world.publish(0, 1, payload, retain=True)
     world.run(1.0)

@@ -18,7 +18,7 @@ from roamcast.node.routing.table import digest_of
 from roamcast.node.util.workqueue import SLICE_INTERVAL, WorkQueue
 from tests.node.support import histories, lease_oracle
 from tests.node.support.lease_histories import untouched_history
-from tests.node.support.radio_world import RadioWorld
+from tests.node.support.radio_world import chain
 from tests.node.support.tree_world import TreeWorld
 
 TEXTS = ["*", "x exists", "x > 2", "x > 5", "x < 4", "y = 1", "x > 2 and y = 1", *(f"x = {n}" for n in range(9))]
@@ -156,11 +156,10 @@ def test_leases_lose_no_event_at_a_limit(forwarding, variant, limit, monkeypatch
         untouched_history(seed, faults=False, forwarding=forwarding, variant=variant, lease=1.6)
 
 
-def chain(budget=None, **config):
+def chain_with_clients(budget=None, **config):
     """Return three brokers in a row, and the events that the client "c" of the first receives."""
-    world = RadioWorld(3, make=partial(Broker, work_budget=budget), **config)
+    world = chain(3, make=partial(Broker, work_budget=budget), **config)
     received = []
-    world.link(0, 1, 2)
     world.brokers[0].attach("c", received.append)
     world.brokers[2].attach("p", print)
     world.run(5)
@@ -183,7 +182,7 @@ def limits_reached(world):
 )
 def test_the_wildcard_is_recorded_and_lasts_until_the_filters_fit(limit, record, strategy, forwarding, monkeypatch):
     restrict(monkeypatch, **{limit: 4})
-    world, received = chain(strategy=strategy, forwarding=forwarding, refresh=1.0, lease=3.0, diameter=2)
+    world, received = chain_with_clients(strategy=strategy, forwarding=forwarding, refresh=1.0, lease=3.0, diameter=2)
     filters = [world.brokers[0].subscribe("c", f"x = {x}") for x in range(8)]
     world.run(8)
     for x in range(9):
@@ -199,7 +198,7 @@ def test_the_wildcard_is_recorded_and_lasts_until_the_filters_fit(limit, record,
 
 @pytest.mark.parametrize(("count", "wildcard"), [(10, False), (100, True)])
 def test_flush_follows_deferred_subscriptions_and_only_a_long_wait_needs_the_wildcard(count, wildcard):
-    world, _ = chain(budget=100, forwarding="covering", reconcile="informed")
+    world, _ = chain_with_clients(budget=100, forwarding="covering", reconcile="informed")
     near = world.brokers[0]
     far = world.brokers[2]
     held = set()
@@ -215,7 +214,7 @@ def test_flush_follows_deferred_subscriptions_and_only_a_long_wait_needs_the_wil
 @pytest.mark.parametrize("strategy", ["subscription", "leased"])
 def test_changes_wait_on_a_congested_channel_and_cancel_out(strategy, monkeypatch):
     monkeypatch.setattr(capacity, "CONTROL_HIGH_WATER", 200)
-    world, _ = chain(strategy=strategy)
+    world, _ = chain_with_clients(strategy=strategy)
     broker = world.brokers[0]
     (link,) = broker.routing.links
     before = broker.links.sent_position(link)

@@ -1,0 +1,65 @@
+"""Brokers with the strategy `adaptive`, whose triggers the tests set."""
+
+from tests.node.support.radio_world import RadioWorld
+
+
+def set_trigger(broker, cause="stalls"):
+    """Make a broker's region broadcast: for a minute after stalls, and for ten seconds after breaks."""
+    broker.routing.modes._trigger._set(cause, broker.env.now())
+
+
+class AdaptiveChain(RadioWorld):
+    """Brokers in a row, whose clients check each delivery."""
+
+    def __init__(self, hosts, **config):
+        self.events = []  # time, publisher and kind; the index is the event's number
+        self.delivered = {host: [] for host in range(hosts)}  # numbers
+        self.subscribed_at = {}  # by host and kind
+        self.booted_at = {}
+        super().__init__(hosts, **config)
+        self.link(*range(hosts))
+        self.run(6)
+
+    def boot(self, node):
+        latest = {}
+
+        def recovered(event):
+            assert event.attributes["kind"] in self.subscribed_at[node], "unsubscribed"
+            assert event.attributes["n"] not in self.delivered[node], "twice"
+            self.delivered[node].append(event.attributes["n"])
+
+        def in_order(event):
+            assert event.sequence > latest.get((event.source, event.epoch), -1), "out of order"
+            latest[event.source, event.epoch] = event.sequence
+            recovered(event)
+
+        broker = super().boot(node)
+        broker.attach("app", in_order, recovered)
+        self.booted_at[node] = self.time
+        self.subscribed_at[node] = {}
+        self.toggle_subscription(node, 0)
+        return broker
+
+    def toggle_subscription(self, host, kind):
+        if self.subscribed_at[host].pop(kind, None) is None:
+            self.subscribed_at[host][kind] = self.time
+            self.brokers[host].subscribe("app", f"kind = {kind}")
+        else:
+            self.brokers[host].unsubscribe("app", f"kind = {kind}")
+
+    def publish(self, host, kind=0, size=0):
+        self.events.append((self.time, host, kind))
+        self.brokers[host].publish("app", {"n": len(self.events) - 1, "kind": kind}, bytes(size))
+
+    def modes(self):
+        """Return the first letter of each host's mode."""
+        return "".join(broker.routing.mode()[0] for broker in self.brokers.values())
+
+    def missing(self):
+        """Return the lost pairs of host and event, among the publishers and subscriptions that have lasted."""
+        return [
+            (host, number)
+            for number, (at, source, kind) in enumerate(self.events)
+            for host, subscribed_at in self.subscribed_at.items()
+            if at > max(subscribed_at.get(kind, at) + 2, self.booted_at[source]) and number not in self.delivered[host]
+        ]
