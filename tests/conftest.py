@@ -16,19 +16,24 @@ from hypothesis import HealthCheck, settings
 # Many tests replace methods and constants, which compiled code would not notice. tests/cli/compiler tests the build.
 os.environ.setdefault("ROAMCAST_PURE_PYTHON", "1")
 
-# No deadlines, so that a busy machine fails no test. `roamcast test --all` selects the profile "thorough".
+# No deadlines, so that a busy machine fails no test. cli/commands/test.py selects the profile of each tier.
 settings.register_profile("thorough", max_examples=100, deadline=None, suppress_health_check=[HealthCheck.too_slow])
+settings.register_profile("medium", settings.get_profile("thorough"), max_examples=35)
 settings.register_profile("quick", settings.get_profile("thorough"), max_examples=15)
 settings.load_profile("quick")
 
 # The markers of the tests that are left out by default. A test is counted under its first.
 TIER_HINTS = {
-    "slow": "roamcast test --slow runs them too",
+    "slow": "roamcast test --all runs them too",
     "wifi": "roamcast test --wifi runs them",
-    "extended": "roamcast test --all runs them too",
+    "extended": "roamcast test --extended runs them too",
 }
 DESELECTED = pytest.StashKey[Counter]()  # tests, by marker
 PARAMETER_SETS = pytest.StashKey[Counter]()  # collected so far, by test function
+
+
+def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
+    pluginmanager.import_plugin("tests.ci.plugin")
 
 
 def pytest_configure(config: pytest.Config) -> None:

@@ -15,7 +15,7 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-latest
-    timeout-minutes: 120
+    timeout-minutes: 90
     container:
       image: debian:12
       options: --init --privileged # the tests create namespaces and TAP devices
@@ -23,8 +23,8 @@ jobs:
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git python3
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # a test looks up the commits that the docs cite
+          fetch-depth: 0 # for the changed files, the rotation, and the commits that the docs cite
           persist-credentials: false
       - run: ./roamcast run topologies/park-30.toml
-      - run: ./roamcast test
-      - run: ./roamcast test --extended
+      - run: git config --global --add safe.directory "$PWD"
+      - run: bash .ci/run --since "${{ github.event.pull_request.base.sha || !github.event.created && !github.event.forced && github.event.before || '' }}"

@@ -51,8 +51,9 @@ EXTENDED_PROGRAMS = (
     "qemu-aarch64",
 )
 STATIC_CHECKS = ("ruff check", "ruff format --check", "lint-imports", "mypy", "mkdocs build --strict")
-# Tracing makes simulations two or three times slower and disturbs real-time tests. Coverage is therefore measured in a
-# pass of its own, over the default tier's tests of these packages.
+REGRESSION_CHECK = (sys.executable, "-m", "tests.baseline")
+# Tracing makes simulations two or three times slower and disturbs real-time tests. Coverage is therefore measured only
+# on request, over the default tier's tests of these packages.
 COVERED_PACKAGES = (
     "node/adaptive",
     "node/link",
@@ -70,35 +71,42 @@ class Tier(NamedTuple):
     """A selection of tests other than the default, which is in pyproject.toml."""
 
     help: str
-    markers: str  # pytest's -m
+    markers: str | None  # pytest's -m; None for all tiers, with the 802.11 tests if the guest is built
     programs: tuple[str, ...] = ()  # installed first, if possible
-    static_checks: bool = False
-    coverage: bool = False  # measured first, unless there are arguments for pytest
+    options: tuple[str, ...] = ("--hypothesis-profile=thorough",)  # for pytest
+    checks: bool = True  # the static checks and the regression check run first
+    extra: str | None = "test-extended"  # installed first
     guest: bool = False  # built first
 
 
 TIERS = {
-    "all": Tier(
-        "also run the extended tier, the static checks and branch coverage",
+    "extended": Tier(
+        "also run the extended tier, the static checks and the regression check",
         "not (slow or wifi)",
         EXTENDED_PROGRAMS,
-        static_checks=True,
-        coverage=True,
     ),
-    "extended": Tier(
-        "run only the part that --all adds, including the property tests with more examples",
-        "(extended or hypothesis) and not (slow or wifi)",
+    "ci": Tier(
+        "run the default tier, both checks, and the other tests whose subject has changed or whose turn it is",
+        None,
         EXTENDED_PROGRAMS,
-        static_checks=True,
-        coverage=True,
+        ("--hypothesis-profile=medium", "--within-budget", "--durations=50", "--junitxml=build/junit.xml"),
     ),
-    "slow": Tier("also run the extended tier and the long sweeps", "not wifi", EXTENDED_PROGRAMS),
-    "wifi": Tier("run only the 802.11 tests in the user-mode Linux guest", "wifi", WIFI_PROGRAMS, guest=True),
+    "wifi": Tier(
+        "run only the 802.11 tests in the user-mode Linux guest",
+        "wifi",
+        WIFI_PROGRAMS,
+        checks=False,
+        extra=None,
+        guest=True,
+    ),
+    "all": Tier("run everything, which takes hours; the 802.11 tests need a built guest", None, EXTENDED_PROGRAMS),
 }
 
 
 class Arguments(argparse.Namespace):
     tier: Tier | None
+    regression: bool
+    since: str | None
     mutants: bool
     coverage: bool
     seed: int | None
@@ -110,6 +118,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     for name, tier in TIERS.items():
         choice.add_argument(f"--{name}", dest="tier", action="store_const", const=tier, help=tier.help)
     choice.add_argument(
+        "--regression",
+        action="store_true",
+        help="only compare a dozen scenarios with their stored results; add --write to store new ones, or --seed-set N",
+    )
+    choice.add_argument(
         "--mutants",
         action="store_true",
         help="run the tests against a random sample of small bugs; other arguments go to `python -m tests.mutants`",
@@ -118,17 +131,24 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--coverage", action="store_true", help="only measure branch coverage of the protocols and delivery analysis"
     )
     parser.add_argument(
+        "--since",
+        metavar="COMMIT",
+        help="for --ci: test the changes since this commit (default: the latest four hours of commits)",
+    )
+    parser.add_argument(
         "--seed", type=integer(0, 2**32 - 1), metavar="N", help="seed for the test order and examples (default: random)"
     )
 
 
 def run(args: Arguments) -> int:
-    """Replace this process with pytest. Return an exit code instead after --coverage, or if a prior check fails."""
+    """Replace this process with pytest. Return an exit code instead if no tier is to run, or if a check fails."""
     if not (ROOT / "tests").is_dir():
         raise UserError(f"{ROOT} has no tests folder; run this in a checkout of the source")
     os.chdir(ROOT)
     # Debian has `ip` and babeld outside an ordinary user's PATH.
     os.environ["PATH"] = os.pathsep.join([os.environ.get("PATH", os.defpath), "/usr/sbin", "/sbin"])
+    if args.regression:
+        return subprocess.call([*REGRESSION_CHECK, *args.others])
     seed = random.SystemRandom().randrange(2**32) if args.seed is None else args.seed
     print(f"roamcast test: seed {seed}; --seed {seed} repeats this order and these examples", flush=True)
     if args.mutants:
@@ -142,17 +162,31 @@ def run(args: Arguments) -> int:
         extras.require("test-extended")
         return _measure_coverage([*options, *args.others])
     if tier := args.tier:
-        if not tier.guest:
-            extras.require("test-extended")
-        if tier.static_checks and not _run_static_checks():
+        if tier.extra:
+            extras.require(tier.extra)
+        if tier.checks and not _run_static_checks():
             return 1
-        if tier.coverage and not args.others and _measure_coverage(options) != 0:
+        if tier.checks and not args.others and subprocess.call(REGRESSION_CHECK) != 0:
             return 1
-        _install_programs(tier.programs)
-        if tier.guest:
-            guest.build()
-        options += ["-m", tier.markers, "--hypothesis-profile=thorough"]
+        options += ["-m", _prepare(tier), *tier.options]
+    if args.since:
+        options.append(f"--since={args.since}")
     os.execv(sys.executable, [sys.executable, "-m", "pytest", *options, *args.others])
+
+
+def _prepare(tier: Tier) -> str:
+    """Install a tier's prerequisites, and return the markers of the tests that can then run."""
+    from roamcast.emulation.guest import cache
+
+    _install_programs(tier.programs)
+    if tier.guest:
+        guest.build()
+    if tier.markers is not None:
+        return tier.markers
+    if not cache.is_built():
+        return "not wifi"
+    _install_programs(WIFI_PROGRAMS)
+    return ""
 
 
 def _run_static_checks() -> bool:

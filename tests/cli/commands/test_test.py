@@ -20,8 +20,12 @@ pytestmark = pytest.mark.extended
 def small_suite(tmp_path):
     """A checkout with four tests: one passes, one fails, one is slow, and one lacks a prerequisite."""
     copy_checkout(tmp_path)
+    (tmp_path / "bin").mkdir()
+    (tmp_path / "bin/git").symlink_to(shutil.which("git") or "missing")
     (tmp_path / "tests/support").mkdir(parents=True)
     shutil.copy(ROOT / "tests/support/real_time.py", tmp_path / "tests/support")
+    shutil.copytree(ROOT / "tests/ci", tmp_path / "tests/ci", ignore=shutil.ignore_patterns("test_*"))
+    limit_static_checks(tmp_path, "ruff check tests/conftest.py")
     shutil.copy(ROOT / "tests/conftest.py", tmp_path / "tests")
     (tmp_path / "tests/test_small.py").write_text(
         "import pytest\n"
@@ -34,12 +38,12 @@ def small_suite(tmp_path):
 
 
 def run_suite(root: Path, *arguments: str) -> subprocess.CompletedProcess:
-    """Run the suite with an empty PATH, like a user without apt."""
+    """Run the suite with only git on the PATH, like a user without apt."""
     return subprocess.run(
         [sys.executable, "-P", "-m", "roamcast.cli", "test", *arguments],
         capture_output=True,
         text=True,
-        env={**os.environ, "PYTHONPATH": str(root / "src"), "PATH": "/nowhere"},
+        env={**os.environ, "PYTHONPATH": str(root / "src"), "PATH": str(root / "bin")},
         timeout=600,
     )
 
@@ -53,7 +57,7 @@ def test_the_suite_prints_its_seed_and_closes_with_the_count(small_suite):
     assert "FAILED tests/test_small.py::test_bad" in done.stdout
     assert (
         lines[-2]
-        == "not run here: 2 tests: 1 (no-such-program is not installed); 1 (slow: roamcast test --slow runs them too)"
+        == "not run here: 2 tests: 1 (no-such-program is not installed); 1 (slow: roamcast test --all runs them too)"
     )
     assert "apt-get" not in done.stderr
 
@@ -113,7 +117,7 @@ def test_a_seed_repeats_the_order_and_the_examples(small_suite):
 
 
 def test_other_arguments_go_to_pytest_and_slow_ones_run_when_asked(small_suite):
-    done = run_suite(small_suite, "--slow", "-k", "good or long", "-n0")
+    done = run_suite(small_suite, "--all", "-k", "good or long", "-n0")
     assert done.returncode == 0
     assert re.search(r"^2 passed\b.* in ", done.stdout.strip().splitlines()[-1])
     assert re.search(r"as root: apt-get install .*chromium chromium-driver .*tshark\n", done.stderr)
@@ -128,12 +132,10 @@ def limit_static_checks(root: Path, check: str) -> None:
     ("options", "expected"),
     [
         ([], {"test_quick", "test_sets[0]"}),
-        (["--extended"], {"test_long", "test_sets[1]"}),
-        (["--all"], {"test_quick", "test_sets[0]", "test_long", "test_sets[1]"}),
+        (["--extended"], {"test_quick", "test_sets[0]", "test_long", "test_sets[1]"}),
     ],
 )
 def test_tiers(small_suite, options, expected):
-    limit_static_checks(small_suite, "ruff check tests/conftest.py")
     (small_suite / "tests/test_small.py").write_text(
         "import pytest, hypothesis, hypothesis.strategies as st\n"
         "def test_quick(): pass\n"
@@ -150,15 +152,15 @@ def test_tiers(small_suite, options, expected):
 def test_a_layering_violation_fails_the_static_checks(small_suite):
     limit_static_checks(small_suite, "lint-imports")
     (small_suite / "node/planted.py").write_text("import roamcast.mobility\n")
-    done = run_suite(small_suite, "--all", "-k", "good")
+    done = run_suite(small_suite, "--extended", "-k", "good")
     assert done.returncode == 1
     assert "roamcast.node.planted -> roamcast.mobility" in done.stdout
 
 
-@pytest.mark.parametrize(("option", "expected", "code"), [("--extended", 1, 0), ("--coverage", 2, 1)])
-def test_branch_coverage_is_reported_if_its_tests_pass(small_suite, option, expected, code):
+@pytest.mark.parametrize(("expected", "code"), [(1, 0), (2, 1)])
+def test_branch_coverage_is_reported_if_its_tests_pass(small_suite, expected, code):
     with (small_suite / "cli/commands/test.py").open("a") as file:
-        file.write("STATIC_CHECKS = []\nCOVERED_PACKAGES = ['node/sample']\nMAX_WORKERS = 1\n")
+        file.write("COVERED_PACKAGES = ['node/sample']\nMAX_WORKERS = 1\n")
     files = {
         "node/sample/__init__.py": "def sign(x):\n    if x < 0:\n        return -1\n    return 1\n",
         "tests/node/sample/test_sign.py": "import pytest\nfrom roamcast.node.sample import sign\n"
@@ -168,6 +170,40 @@ def test_branch_coverage_is_reported_if_its_tests_pass(small_suite, option, expe
     for name, text in files.items():
         (small_suite / name).parent.mkdir(parents=True)
         (small_suite / name).write_text(text)
-    done = run_suite(small_suite, option)
+    done = run_suite(small_suite, "--coverage")
     assert done.returncode == code, done.stdout
     assert ("node/sample 1 of 2 branches 50 %" in " ".join(done.stdout.split())) == (code == 0)
+
+
+def commit(root: Path) -> None:
+    git = ["git", "-C", root, "-c", "user.name=Tester", "-c", "user.email=tester@example.org"]
+    for arguments in (["init"], ["add", "."], ["commit", "--allow-empty", "-m", "A change"]):
+        subprocess.run([*git, *arguments], check=True, capture_output=True)
+
+
+@pytest.mark.needs("git")
+def test_ci_runs_the_default_tier_the_changed_subjects_and_the_rest_in_rotation(small_suite):
+    def passed(*options):
+        done = run_suite(small_suite, "--ci", "--since", "HEAD", "-rA", "-n1", *options)
+        assert "selected in rotation: 1 slow tests" in done.stdout, done.stdout + done.stderr
+        return set(re.findall(r"(?m)^PASSED .*::test_(.*)", done.stdout))
+
+    (small_suite / "tests/test_small.py").write_text("def test_quick(): pass\n")
+    (small_suite / "tests/node").mkdir()
+    for name in ("core", "store"):
+        text = f"import pytest\n@pytest.mark.slow\ndef test_{name}(): pass\n"
+        (small_suite / f"tests/node/test_{name}.py").write_text(text)
+    commit(small_suite)
+    assert passed() == {"quick", "store"}
+    commit(small_suite)
+    assert passed() == {"quick", "core"}
+    with (small_suite / "node/store.py").open("a") as file:
+        file.write("# changed\n")
+    assert passed("--store-durations") == {"quick", "core", "store"}
+    assert (small_suite / "tests/ci/durations.csv").read_text().count(",slow,") == 2
+
+
+def test_a_failed_regression_check_fails_ci(small_suite):
+    (small_suite / "tests/baseline.py").write_text("raise SystemExit('delivery has dropped')\n")
+    done = run_suite(small_suite, "--ci")
+    assert (done.returncode, done.stderr.splitlines()[-1]) == (1, "delivery has dropped")
