@@ -19,7 +19,6 @@ _BSD_MCS = range(0x80, 0x90)  # values of the field Rate that stand for MCS 0 to
 _WIDTH, _WIDE, _SHORT_GUARD, _GREENFIELD, _STBC = 0x03, 0x01, 0x04, 0x08, 0x60  # of the flags of the field MCS
 _KNOWN = {0x01: _WIDTH, 0x04: _SHORT_GUARD, 0x08: _GREENFIELD, 0x20: _STBC}  # a bit -> the flags that it makes valid
 _INDEX_KNOWN = 0x02
-_HT_BITS = (26, 52, 78, 104, 156, 208, 234, 260)  # in a symbol of one stream, at 20 MHz
 
 
 class Modulation(NamedTuple):
@@ -89,9 +88,9 @@ def _ht(index: int, flags: int, clock_divisor: int) -> Modulation | None:
         return None
     streams = index // 8 + 1
     stbc = (flags & _STBC) >> 5
-    bits = _HT_BITS[index % 8] * streams * (108 if flags & _WIDTH == _WIDE else 52) // 52
+    rate = ieee80211.ht_rate(index, wide=flags & _WIDTH == _WIDE, short_guard=bool(flags & _SHORT_GUARD))
     symbol = clock_divisor * (ieee80211.SHORT_SYMBOL if flags & _SHORT_GUARD else ieee80211.SYMBOL)
     training = streams + stbc if streams + stbc < 3 else 4
     preamble = ieee80211.GREENFIELD_PREAMBLE if flags & _GREENFIELD else ieee80211.HT_PREAMBLE
     preamble += (training - 1) * ieee80211.SYMBOL
-    return Modulation(float(round(bits / symbol)), clock_divisor * preamble, symbol * (2 if stbc else 1), True)
+    return Modulation(float(round(rate / clock_divisor)), clock_divisor * preamble, symbol * (2 if stbc else 1), True)

@@ -5,9 +5,10 @@ from __future__ import annotations
 import struct
 from typing import NamedTuple
 
+from roamcast.node.schema.ieee80211 import ht_rate
+
 RATE, CHANNEL, SIGNAL, TX_FLAGS, RETRIES = 2, 3, 5, 15, 17  # bits of the fields, in the order of the fields
 MCS = 19
-HT_RATES = (6.5e6, 13e6, 19.5e6, 26e6, 39e6, 52e6, 58.5e6, 65e6)  # bit/s of one stream at 20 MHz
 OFDM, GHZ_2, GHZ_5 = 0x0040, 0x0080, 0x0100  # flags of a channel
 _HEAD = struct.Struct("<BBHIBxHH")
 _SIGNAL = struct.Struct("<b")
@@ -36,9 +37,7 @@ def transmit_status(data: bytes) -> TransmitStatus | None:
     flags, retries = _TX_STATUS.unpack_from(data, position)
     if fields & 1 << MCS:
         _, options, index = struct.unpack_from("3B", data, position + _TX_STATUS.size)
-        width = 108 / 52 if options & 3 == 1 else 1
-        guard = 10 / 9 if options & 4 else 1
-        rate = HT_RATES[index % 8] * (index // 8 + 1) * width * guard
+        rate = ht_rate(index, wide=options & 3 == 1, short_guard=bool(options & 4))
     return TransmitStatus(rate, retries, bool(flags & 1), data[size:])
 
 

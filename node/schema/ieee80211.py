@@ -25,6 +25,7 @@ SHORT_PREAMBLE = 96e-6  # s, of DSSS above 1 Mbit/s
 HT_PREAMBLE = 36e-6  # s, for one stream
 GREENFIELD_PREAMBLE = 24e-6  # each further training field adds a symbol
 SHORT_SYMBOL = 3.6e-6  # s, with HT's short guard interval
+HT_BITS = (26, 52, 78, 104, 156, 208, 234, 260)  # data bits in a symbol of one stream at 20 MHz, for MCS 0 to 7
 TYPICAL_FRAME_TIME = 2e-4  # s
 
 MAC_BYTES = 24 + 4  # header and frame check sequence
@@ -97,6 +98,14 @@ STANDARDS = {
         symbol=2 * SYMBOL,
     ),
 }
+
+
+def ht_rate(index: int, wide: bool, short_guard: bool) -> float:
+    """Return the rate (bit/s) of the HT MCS `index`, from 0 to 31, at 40 MHz if `wide` (clause 19.5)."""
+    streams = index // 8 + 1
+    subcarriers = 108 if wide else 52
+    bits = HT_BITS[index % 8] * streams * subcarriers // 52
+    return bits / (SHORT_SYMBOL if short_guard else SYMBOL)
 
 
 def default_rates(standard: object) -> dict[str, float]:
