@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 
 MAX_DEFAULT_REPORTS = 10  # a report costs more than its run's analysis
 OVERVIEW_METRICS = ("ratio", "ratio_all", "latency_median", "bytes_per_delivery")
-PLOTTED_METRICS = ("ratio", "latency_mean", "routing_load")
+PLOTTED_METRICS = ("ratio", "latency_mean", "airtime_per_delivery")
 Keys = str | Sequence[str]
 T = TypeVar("T")
 

@@ -15,6 +15,7 @@ from roamcast.analysis.io.run import Run
 from roamcast.analysis.io.warehouse import RunTables
 from roamcast.analysis.metrics.aggregate import Breakdown
 from roamcast.analysis.metrics.facts import Healing
+from roamcast.analysis.metrics.window import WindowSums
 from roamcast.analysis.network import tree
 from roamcast.analysis.quality.outsiders import Outsiders
 from roamcast.analysis.stabilization import recovery_time
@@ -53,17 +54,14 @@ class RunResult:
     # Delivery
     breakdown: Breakdown
     totals: Counter[str]  # EventTotals.counts
-    deliveries: dict[str, int]  # remote, local and duplicates, also outside the window
     violations: list[safety.Violation]
     order: ordering.Order | None  # None unless the scenario sets node.order
     recoveries: pd.DataFrame  # recovery.recoveries
     unrecorded: pd.DataFrame  # publications without a record
 
-    # Overhead
-    sent: pd.DataFrame  # overhead.by_type, with overhead.normalized as `cost`
-    misrouted: dict[str, int]  # event messages on tree links: sent, misrouted
-    drops: pd.DataFrame  # overhead.drops
-    traffic: dict[str, float]  # overhead.totals
+    # Overhead in the measurement window
+    sums: WindowSums
+    sent: pd.DataFrame  # overhead.by_type
 
     # Recovery from corrupted state
     episodes: list[recovery_time.Episode]

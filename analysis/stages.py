@@ -31,6 +31,7 @@ from roamcast.analysis.io.run import Run, with_end
 from roamcast.analysis.io.warehouse import RunTables, read_batches
 from roamcast.analysis.metrics import aggregate, overhead, recovery
 from roamcast.analysis.metrics.collect import run_metrics
+from roamcast.analysis.metrics.window import SUMMED_KINDS, WindowSums
 from roamcast.analysis.network import modes, outages, roaming, tree, uptime
 from roamcast.analysis.network.intervals import Intervals, build_intervals
 from roamcast.analysis.quality import unrecorded
@@ -38,6 +39,7 @@ from roamcast.analysis.quality.checks import check_run
 from roamcast.analysis.quality.outsiders import Outsiders, outsiders
 from roamcast.analysis.result import RunResult
 from roamcast.analysis.stabilization import recovery_time
+from roamcast.node.config import NodeConfig
 
 BUCKET_RECORDS = 200_000  # evaluated together, as Python objects
 
@@ -130,9 +132,7 @@ def build_result(network: Network, buckets: Sequence[BucketResult], tables: RunT
     records = network.ingest.tables
     buckets = buckets or [evaluate_bucket(network, 0, [], tables)]
     totals = EventTotals.merge([bucket.totals for bucket in buckets])
-    sums = totals.counts
-    sent = overhead.by_type(ingest.sums)
-    sent["cost"] = overhead.normalized(sent, sums["misrouted"])
+    sums = _sum_window(run, ingest, tables)
     broker_uptime = spans.uptime[~spans.uptime["node"].isin(network.non_brokers)]
     broker_contacts = spans.contacts[~spans.contacts[["i", "j"]].isin(network.non_brokers).any(axis=1)]
     episodes = recovery_time.evaluate_faults(run, records["corrupted"], network.audit, list(totals.error_times))
@@ -154,28 +154,25 @@ def build_result(network: Network, buckets: Sequence[BucketResult], tables: RunT
         breakdown=aggregate.merge_counts([bucket.counts for bucket in buckets], run.window, run.grace),
         violations=totals.safety.violations(),
         order=order,
-        sent=sent,
-        misrouted={"sent": sums["sent"], "misrouted": sums["misrouted"]},
-        drops=overhead.drops(ingest.sums),
-        traffic=overhead.totals(ingest.sums),
-        repairs=tree.repairs(records),
-        seeking_times=tree.seeking_times(records),
+        sums=sums,
+        sent=overhead.by_type(sums, totals.counts["misrouted"]),
+        repairs=tree.repairs(records, run.window),
+        seeking_times=tree.seeking_times(records, run.window),
         outages=outages.censor_at_suspensions(tree_outages, suspended),
-        links=tree.link_changes(records),
+        links=tree.link_changes(records, run.window),
         shape=tree.sample_shape(
             broker_uptime, broker_contacts, spans.tree_links, run.ended, network.host_count, suspended
         ),
-        deliveries={"remote": sums["remote"], "local": sums["local"], "duplicates": ingest.counts.get("duplicate", 0)},
         uptime=spans.uptime,
         contacts=spans.contacts,
         tree_links=spans.tree_links,
         tree_ends=spans.tree_ends,
         tree_states=records["tree_state"].sort_values(["node", "t", "line"])[["t", "node", "leader", "repairing"]],
         moves=moves,
-        recoveries=recovery.recoveries(records),
+        recoveries=recovery.recoveries(records, run.window),
         signals=signals,
         unrecorded=unrecorded.unrecorded(totals.sequences, network.state.publications.last),
-        totals=sums,
+        totals=totals.counts,
         truncated=network.truncated,
         episodes=episodes,
         healing=recovery_time.healing_facts(episodes, network.audit),
@@ -186,6 +183,15 @@ def build_result(network: Network, buckets: Sequence[BucketResult], tables: RunT
     result.numbers = run_metrics(result)
     result.diagnostics = check_run(result)
     return result
+
+
+def _sum_window(run: Run, ingest: RecordSummary, tables: RunTables) -> WindowSums:
+    """Read the summed records back, because the window of a killed run is unknown until all records are parsed."""
+    sums = WindowSums(run.window, run.scenario.get("node", {}).get("traffic_interval", NodeConfig().traffic_interval))
+    for kind in filter(ingest.counts.get, SUMMED_KINDS):
+        for batch in tables.batches(kind):
+            sums.add(kind, batch)
+    return sums
 
 
 def _read_movement(run: Run) -> mobility.Movement | None:

@@ -21,6 +21,7 @@ from roamcast.analysis.captures.pcap import FileSplit, read_packets
 from roamcast.analysis.io.filesystem import AnyPath, local_copy
 from roamcast.analysis.io.run import Run
 from roamcast.analysis.metrics.facts import Fades, Signals
+from roamcast.analysis.network.timeline import Window, in_window
 from roamcast.analysis.quality.messages import enumerate_briefly
 from roamcast.diagnostics import Diagnostic
 
@@ -36,10 +37,11 @@ class SignalResult(NamedTuple):
     table: pa.Table
     warnings: list[Diagnostic]
 
-    def facts(self) -> tuple[Signals | None, Fades | None]:
+    def facts(self, window: Window) -> tuple[Signals | None, Fades | None]:
         """Return the inputs of the signal and fading metrics, or None for those without data."""
-        levels = self.table["signal"].to_numpy()
-        fades = self.table["fade"].drop_null().to_numpy()
+        measured = self.table.filter(in_window(self.table["t"].to_numpy(), window))
+        levels = measured["signal"].to_numpy()
+        fades = measured["fade"].drop_null().to_numpy()
         return (
             Signals(np.sort(levels.astype(np.int16))) if len(levels) else None,
             Fades(float(fades.mean()), float(fades.std())) if len(fades) else None,

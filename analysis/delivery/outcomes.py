@@ -29,7 +29,7 @@ from roamcast.analysis.delivery.safety import SafetyLog
 from roamcast.analysis.delivery.state import NetworkState
 from roamcast.analysis.io.schema import arrow_schema
 from roamcast.analysis.network.roaming import AssociationIndex
-from roamcast.analysis.network.timeline import round_time
+from roamcast.analysis.network.timeline import in_window, round_time
 from roamcast.analysis.quality.unrecorded import SequenceCounts
 
 if TYPE_CHECKING:
@@ -42,10 +42,10 @@ _ROW_FIELDS = [column for column in OUTCOMES if column.name not in ("speed", "si
 
 @dataclass
 class EventTotals:
-    """Totals over a set of events, inside and outside the measurement window. The keys of `counts` are:
+    """Totals over a set of events. The keys of `counts` are:
 
-    sent, misrouted         event messages over tree links
-    local, remote           clients that received an event, on the publisher's host and elsewhere
+    sent, misrouted         event messages over tree links, of the events first forwarded in the measurement window
+    remote                  first deliveries in the window, to clients that are not on the publisher's host
     published_twice         events with several publication records
     repeats_after_restart   deliveries that an earlier incarnation of the host had already made
     left, left_served       remote subscribers that withdrew before the deadline, and those of them served in time
@@ -223,13 +223,13 @@ def _count(state: NetworkState, event: Event, subscribers: Subscribers | None, t
     if subscribers is not None:
         totals.error_times.update(totals.safety.check_subscriptions(event, subscribers, state.positions))
 
-    if "forwarded" in event.kinds:
+    window = state.config.window
+    if "forwarded" in event.kinds and in_window(min(record[0] for record in event.records("forwarded")), window):
         sent, misrouted = count_messages(event, interested_brokers(state, event, subscribers))
         counts["sent"] += sent
         counts["misrouted"] += misrouted
-    local = [host for host, _ in event.deliveries].count(event.source)
-    counts["local"] += local
-    counts["remote"] += len(event.deliveries) - local
+    for (host, _), deliveries in event.deliveries.items():
+        counts["remote"] += host != event.source and in_window(deliveries[0][0], window)
     counts["published_twice"] += publications > 1
 
     beyond = event.sequence > state.publications.last.get(event.incarnation, 0)

@@ -194,7 +194,7 @@ TABLES = {
         ),
     ),
     "messages": Table(
-        "one row per message type, with the totals that all nodes sent during the run",
+        "one row per message type, with the totals that all nodes sent in the measured window",
         (
             Column("type", "string", "", "the message type"),
             Column("family", "string", "", "the protocol that the type belongs to"),

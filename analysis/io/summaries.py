@@ -13,7 +13,7 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from roamcast.analysis.io.records import LINE, NO_NODE, Lines, ParsedLines, schemas
+from roamcast.analysis.io.records import LINE, NO_NODE, Lines, ParsedLines
 from roamcast.node.schema.duplicate_records import DELIVERY_KINDS, UNIQUE_KINDS
 
 # The kinds that describe the state of the network. Every record is kept, with these fields.
@@ -39,6 +39,8 @@ KEPT = {
     "tree_state": ["leader", "repairing", "parent"],
     "repair_started": ["cause"],
     "repair_ended": ["cause", "outcome", "seconds"],
+    "exchange_started": [],
+    "exchange_ended": ["initiator", "outcome", "seconds", "queued", "queued_seconds"],
     "event_recovered": ["event", "received_from", "rounds", "seconds"],
     "event_rejected": ["event", "received_from", "reason"],
     "corrupted": ["fault", "what", "changes"],
@@ -56,22 +58,17 @@ KEPT = {
 COUNTED = {
     "identity_conflict": (["peer", "epochs"], [], []),
     "limit_reached": (["name", "limit"], [], []),
-    "counted": (["name"], ["amount"], []),
     "queue_overflow": (["message"], [], []),
     "radio_overflow": (["host", "t"], ["frames"], []),
     "queueing": (["t"], ["dropped"], ["max_delay"]),
-    "table_resynced": ([], ["added", "removed"], []),
     "settings_differ": (["setting"], [], []),
     "diameter_exceeded": ([], [], ["hops"]),
-    "link_abandoned": ([], [], []),
-    "exchange_ended": (["initiator", "outcome"], ["seconds", "queued", "queued_seconds"], []),
-    "ordering_abandoned": (["reason"], [], []),
     "interface": (["state"], [], []),
     "records_lost": ([], ["records"], []),
     "records_thinned": ([], ["records"], ["t"]),
     "slow_sync": ([], [], ["seconds"]),
 }
-AGGREGATES = (*COUNTED, "sent", "dropped", "datagrams", "radio_traffic", "sequences", "last_forwarded")
+AGGREGATES = (*COUNTED, "dropped", "sequences", "last_forwarded")
 
 
 def summarize_block(lines: Lines, parsed: ParsedLines, max_gap: float) -> Iterator[tuple[str, pa.Table]]:
@@ -98,11 +95,7 @@ def summarize_records(kind: str, table: pa.Table) -> Iterator[tuple[str, pa.Tabl
     elif kind == "forwarded":
         yield "last_forwarded", _last_forwarded(table)
     elif kind == "traffic":
-        yield "sent", _sum_items(table["sent"], "type")
         yield "dropped", _sum_items(table["dropped"], "reason")
-        yield "datagrams", _sum_columns(table, ["datagrams_sent", "datagrams_received"])
-    elif kind == "radio_traffic":
-        yield kind, _sum_columns(table, schemas()[kind].names)
 
 
 def count_records(table: pa.Table, keys: list[str], sums: list[str], maxima: list[str]) -> pa.Table:
@@ -179,7 +172,3 @@ def _sum_items(lists: pa.ChunkedArray, key: str) -> pa.Table:
     items = pa.Table.from_struct_array(pc.list_flatten(lists.combine_chunks()))
     sums = [name for name in items.column_names if name != key]
     return items.group_by(key).aggregate([(name, "sum") for name in sums]).rename_columns([key, *sums])
-
-
-def _sum_columns(table: pa.Table, names: list[str]) -> pa.Table:
-    return pa.table({name: pa.array([pc.sum(table[name], min_count=0)]) for name in names})

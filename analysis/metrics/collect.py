@@ -1,36 +1,156 @@
-"""Collects the facts of an analysed run, and computes all its metrics."""
+"""Collects the facts of a run, and computes its metrics.
+
+FACTS serves both the full analysis and streaming.py. ANALYSIS_FACTS need the stages that only the full analysis has.
+"""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator
-from typing import TYPE_CHECKING
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcast.analysis.metrics import aggregate, energy, facts, overhead, recovery, registry
 from roamcast.analysis.network import modes, outages, roaming, tree, uptime
+from roamcast.analysis.network.timeline import within
 
 if TYPE_CHECKING:
     import pandas as pd
 
+    from roamcast.analysis.delivery.safety import Violation
+    from roamcast.analysis.io.run import MeasurementConfig
+    from roamcast.analysis.metrics.window import WindowSums
+    from roamcast.analysis.network.intervals import Tables
     from roamcast.analysis.result import RunResult
+
+
+class Measurements(NamedTuple):
+    """The input of FACTS."""
+
+    config: MeasurementConfig
+    node: Mapping[str, Any]  # this and the next: the scenario's tables
+    radio: Mapping[str, Any]
+    hosts: int
+    host_seconds: float  # the uptime of the hosts with records, within the window
+    records: Tables  # of the kinds in summaries.KEPT
+    uptime: pd.DataFrame  # this and the next: intervals.build_intervals
+    contacts: pd.DataFrame
+    classes: pd.DataFrame  # aggregate.by_class
+    flows: facts.Flows
+    violations: list[Violation]
+    totals: Counter[str]  # EventTotals.counts
+    sums: WindowSums
+
+
+def collect_facts(measured: Measurements) -> list[object]:
+    """Return the groups of FACTS, for `registry.compute_metrics`."""
+    return [group for function in FACTS for group in function(measured)]
 
 
 def run_metrics(result: RunResult) -> dict[str, float]:
     """Return every metric by key. It is NaN if it is undefined, or if the run has no data for it."""
-    groups = (*_delivery(result), *_overhead(result), *_network(result), *_optional(result))
+    groups = collect_facts(_measurements(result))
+    groups += [group for function in ANALYSIS_FACTS for group in function(result)]
     unknown = ("hops_mean", "path_stretch", "recovered_in_time") if result.run.middleware else ()
     metrics = dict.fromkeys(registry.BY_KEY, math.nan) | registry.compute_metrics(*groups)
     return metrics | dict.fromkeys(unknown, math.nan)
 
 
-def _delivery(result: RunResult) -> Iterator[object]:
-    classes = result.breakdown.classes
-    counted, local, down, local_down = (
-        aggregate.class_totals(classes, name) for name in ("counted", "local", "node_down", "local_down")
+def _measurements(result: RunResult) -> Measurements:
+    run = result.run
+    return Measurements(
+        config=run.measurement,
+        node=run.scenario.get("node", {}),
+        radio=run.scenario.get("radio", {}),
+        hosts=len({*run.hosts, *result.uptime["node"]}),
+        host_seconds=_host_seconds(result),
+        records=result.ingest.tables,
+        uptime=result.uptime,
+        contacts=result.contacts,
+        classes=result.breakdown.classes,
+        flows=result.breakdown.flows,
+        violations=result.violations,
+        totals=result.totals,
+        sums=result.sums,
     )
-    yield aggregate.delivery_facts(counted, result.run.radio_known)
-    yield aggregate.all_pairs(classes, result.run.radio_known)
-    yield result.breakdown.flows
+
+
+def _host_seconds(result: RunResult) -> float:
+    """Return the uptime of the hosts with records. A host without a start record counts for the whole window."""
+    start, end = result.run.window
+    recorded = result.uptime[~result.uptime["node"].isin(result.run.missing_hosts)]
+    never_started = set(result.ingest.nodes) - set(recorded["node"])
+    return uptime.total_uptime(recorded, start, end) + len(never_started) * (end - start)
+
+
+def _delivery(measured: Measurements) -> Iterator[object]:
+    radio_known = measured.config.radio_known
+    yield aggregate.delivery_facts(aggregate.class_totals(measured.classes, "counted"), radio_known)
+    yield aggregate.all_pairs(measured.classes, radio_known)
+    yield measured.flows
+    yield facts.Safety(**{violation.name: violation.deliveries for violation in measured.violations})
+
+
+def _overhead(measured: Measurements) -> Iterator[object]:
+    config = measured.config
+    start, end = config.window
+    sums = measured.sums
+    deliveries = measured.totals["remote"]
+    by_type = overhead.by_type(sums, measured.totals["misrouted"])
+    traffic = overhead.totals(sums)
+
+    def total(rows: pd.DataFrame) -> facts.Sent:
+        if math.isnan(traffic["datagrams_sent"]):
+            return facts.Sent(deliveries, math.nan, math.nan, measured.host_seconds)
+        return facts.Sent(deliveries, int(rows["messages"].sum()), int(rows["bytes"].sum()), measured.host_seconds)
+
+    sent = total(by_type)._replace(control=traffic["control_datagrams_sent"])
+    yield sent
+    yield facts.Families({family: total(by_type[by_type["family"] == family]) for family in registry.FAMILIES})
+    yield facts.Cost(
+        normalized=overhead.cost(by_type, config.treeless),
+        lost_links=tree.link_changes(measured.records, config.window).broken,
+        event_messages=measured.totals["sent"],
+        misrouted=measured.totals["misrouted"],
+        duplicates=math.nan if config.treeless else sums.counts["duplicate"],
+    )
+    yield facts.Airtime(
+        total=traffic["airtime"] + traffic["ack_airtime"],
+        first_attempts=traffic["airtime"] - traffic["retry_airtime"],
+        busy=traffic["busy_time"],
+        on=traffic["on_time"],
+        seconds=end - start,
+        deliveries=deliveries,
+    )
+    yield energy.energy_facts(measured.radio, traffic, sent)
+    yield overhead.protocol_facts(sums.counts, by_type)
+    yield facts.Counters(dict(sums.counters))
+
+
+def _network(measured: Measurements) -> Iterator[object]:
+    config = measured.config
+    records = measured.records
+    contacts = measured.contacts if config.radio_known else None
+    yield uptime.measure_churn(measured.uptime, contacts, records["host_absent"], measured.hosts, config.window)
+    if config.treeless:
+        return
+    if measured.node.get("strategy") == "adaptive":
+        yield modes.mode_facts(records, measured.uptime, config.window)
+    if measured.node.get("tree") != "colored":  # which records no repairs
+        repairs = tree.repairs(records, config.window)
+        links = tree.link_changes(records, config.window)
+        seeking = tree.seeking_times(records, config.window)
+        yield facts.Repairs(tree.count_joins(repairs, "repair"))
+        yield facts.Tree(tree.count_joins(repairs, "merge"), links.elections, links.gained, seeking)
+
+
+FACTS = (_delivery, _overhead, _network)
+
+
+def _losses(result: RunResult) -> Iterator[object]:
+    local, down, local_down = (
+        aggregate.class_totals(result.breakdown.classes, name) for name in ("local", "node_down", "local_down")
+    )
     yield facts.Excluded(
         local_expected=local["expected"],
         local_delivered=local["delivered"],
@@ -38,70 +158,25 @@ def _delivery(result: RunResult) -> Iterator[object]:
         unrecorded=int(result.unrecorded["missing"].sum()),
     )
     yield facts.Lost(result.breakdown.reasons.groupby("reason")["expected"].sum().to_dict())
-    yield facts.Safety(**{violation.name: violation.deliveries for violation in result.violations})
 
 
-def _overhead(result: RunResult) -> Iterator[object]:
+def _connectivity(result: RunResult) -> Iterator[object]:
     run = result.run
-    sent = result.sent
-    host_seconds = _host_seconds(result)
-
-    def total(rows: pd.DataFrame) -> facts.Sent:
-        recorded = result.ingest.counts.get("traffic")
-        messages, size = (int(rows[column].sum()) if recorded else math.nan for column in ("messages", "bytes"))
-        control = overhead.control_messages(rows) if recorded else math.nan
-        return facts.Sent(result.deliveries["remote"], messages, size, host_seconds, control)
-
-    yield total(sent)
-    yield energy.energy_facts(run.scenario.get("radio", {}), result.traffic, total(sent))
-    yield facts.Families({family: total(sent[sent["family"] == family]) for family in registry.FAMILIES})
-    yield facts.Cost(
-        normalized=overhead.cost(sent, run.treeless),
-        lost_links=result.links.broken,
-        event_messages=result.misrouted["sent"],
-        misrouted=result.misrouted["misrouted"],
-        duplicates=math.nan if run.treeless else result.deliveries["duplicates"],
-        airtime=result.traffic["airtime"],
-        retry_airtime=result.traffic["retry_airtime"],
-        seconds=run.ended,
-    )
-    yield overhead.protocol_facts(result.ingest.counts, sent)
-
-
-def _host_seconds(result: RunResult) -> float:
-    """Return the uptime of the hosts with records. A host without a start record counts for the whole run."""
-    recorded = result.uptime[~result.uptime["node"].isin(result.run.missing_hosts)]
-    never_started = set(result.ingest.nodes) - set(recorded["node"])
-    return uptime.total_uptime(recorded, 0.0, result.run.ended) + len(never_started) * result.run.ended
-
-
-def _network(result: RunResult) -> Iterator[object]:
-    run = result.run
-    hosts = len({*run.hosts, *result.uptime["node"]})
-    contacts = result.contacts if run.radio_known else None
-    yield uptime.measure_churn(result.uptime, contacts, result.ingest.tables["host_absent"], hosts, run.window)
-    if run.treeless:
-        return
-    if run.scenario.get("node", {}).get("strategy") == "adaptive":
-        yield modes.mode_facts(result.ingest.tables, result.uptime, run.window)
-    if run.scenario.get("node", {}).get("tree") != "colored":  # which records no repairs
-        yield facts.Repairs(tree.count_joins(result.repairs, "repair"))
-        merges = tree.count_joins(result.repairs, "merge")
-        yield facts.Tree(merges, result.links.elections, result.links.gained, result.seeking_times)
-    if run.radio_known and not result.outsiders.brokers:
-        yield outages.outage_facts(result.outages)
-        yield facts.Shape(result.shape["radio_pairs"].to_numpy(), result.shape["tree_pairs"].to_numpy())
+    if run.radio_known and not run.treeless and not result.outsiders.brokers:
+        yield outages.outage_facts(within(result.outages, run.window, "lost"))
+        shape = within(result.shape, run.window)
+        yield facts.Shape(shape["radio_pairs"].to_numpy(), shape["tree_pairs"].to_numpy())
 
 
 def _optional(result: RunResult) -> Iterator[object]:
     """Yield the facts of optional features, or None for those that the run does not use."""
-    counts = result.ingest.counts
+    window = result.run.window
     yield result.order.facts if result.order else None
     yield result.healing
-    yield overhead.counter_facts(result.ingest.sums["counted"])
-    yield tree.exchange_facts(
-        result.ingest.sums["exchange_ended"], counts.get("exchange_started", 0), result.run.exchanges
-    )
-    yield roaming.roaming_facts(result.moves, result.sent, counts)
+    yield tree.exchange_facts(result.ingest.tables, window, result.run.exchanges)
+    yield roaming.roaming_facts(result.moves, window, result.sent, result.sums.counts)
     yield recovery.recovery_facts(result.recoveries, result.sent)
-    yield from result.signals.facts()
+    yield from result.signals.facts(window)
+
+
+ANALYSIS_FACTS = (_losses, _connectivity, _optional)

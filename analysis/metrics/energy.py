@@ -9,11 +9,11 @@ from roamcast.analysis.metrics.facts import Energy, Sent
 
 
 def energy_facts(radio: Mapping[str, Any], traffic: Mapping[str, float], sent: Sent) -> Energy | None:
-    """Return the energy of a whole run, or None without the powers. Its values are NaN without the medium's records.
+    """Return the energy of all radios, or None without the powers. Its values are NaN without a recorded busy time.
 
     `radio` is the scenario's table, and `traffic` is from `overhead.totals`. A host that is down draws no power.
     """
-    if "idle_consumption" not in radio or (traffic["airtime"] > 0 and not traffic["busy_time"]):  # as with wmediumd
+    if "idle_consumption" not in radio:
         return None
     idle = radio["idle_consumption"]
     transmitting = traffic["airtime"] + traffic["ack_airtime"]

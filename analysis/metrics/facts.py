@@ -1,6 +1,7 @@
 """Groups of facts about a run, from which registry.py computes the metrics.
 
 A group is absent if the run has no data for it, for example without roaming clients or recorded radio links.
+The facts cover the measurement window, except for the checks: Safety, Ordered, Healing and unrecorded publications.
 """
 
 from __future__ import annotations
@@ -101,11 +102,11 @@ class Exchanges(NamedTuple):
 class Sent(NamedTuple):
     """The traffic that nodes sent, of all types or of one; nan if it was not recorded."""
 
-    deliveries: float  # to hosts other than the publisher's, in the whole run
+    deliveries: float  # to hosts other than the publisher's
     messages: float
     bytes: float
     host_seconds: float = math.nan  # how long the hosts that left records were up, summed
-    control: float = math.nan  # the messages that carry no event
+    control: float = math.nan  # the datagrams that carry no event
 
 
 class Families(NamedTuple):
@@ -122,24 +123,25 @@ class Cost(NamedTuple):
     event_messages: int  # over tree links
     misrouted: int  # of these
     duplicates: float  # nan for a flood, whose nodes do not record them
-    airtime: float  # s; nan on real radios
-    retry_airtime: float  # s, part of `airtime`
-    seconds: float  # over which all this was counted
+
+
+class Airtime(NamedTuple):
+    """The use of the channel, in s and summed over hosts; nan where the world does not record it."""
+
+    total: float  # of all frames, with the radio's retries and ACK frames
+    first_attempts: float  # without those
+    busy: float  # the part of `on` in which a radio sent or sensed a frame
+    on: float  # for which radios were on
+    seconds: float  # length of the measurement window
+    deliveries: float  # as in Sent
 
 
 class Energy(NamedTuple):
-    """The energy (J) of all radios in the whole run."""
+    """The energy (J) of all radios."""
 
     total: float
     above_idle: float  # the part that traffic causes
     deliveries: float  # as in Sent
-
-
-class AfterWarmUp(NamedTuple):
-    """The overhead without the warm-up, in which the first subscriptions flood the tree."""
-
-    sent: Sent
-    cost: Cost
 
 
 class LatencyParts(NamedTuple):
@@ -165,7 +167,7 @@ class Fades(NamedTuple):
 class Roaming(NamedTuple):
     """Facts about roaming clients."""
 
-    attachments: pd.DataFrame  # roaming.moves; not empty
+    attachments: pd.DataFrame  # roaming.moves
     control: int  # messages of all brokers and devices
     dropped: int  # events that buffers dropped
 
@@ -198,7 +200,7 @@ class Healing(NamedTuple):
 class Counters(NamedTuple):
     """A strategy's own counters."""
 
-    totals: Mapping[str, float]  # by name, over all hosts and the whole run
+    totals: Mapping[str, float]  # by name, over all hosts
 
 
 class Protocol(NamedTuple):
@@ -216,7 +218,7 @@ class Modes(NamedTuple):
     broadcast: float
     dual: float
     uptime: float
-    suspensions: int  # of the tree at a node, over the whole run
+    suspensions: int  # of the tree at a node
 
 
 class Repairs(NamedTuple):
@@ -252,7 +254,7 @@ class Outages(NamedTuple):
 
 
 class Shape(NamedTuple):
-    """Counts of host pairs, sampled over the run, as arrays of equal length."""
+    """Counts of host pairs, sampled over the window, as arrays of equal length."""
 
     radio_pairs: np.ndarray  # connected by radio
     tree_pairs: np.ndarray  # and in one tree

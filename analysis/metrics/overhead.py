@@ -1,7 +1,7 @@
 """Network overhead: messages, bytes and the papers' normalized cost by type, datagrams and airtime.
 
 Types and their families are defined in node/schema/messages.toml. A message in a reliable channel counts under its own
-type, once per transmission. The argument `sums` holds the partial sums of io/summaries.py.
+type, once per transmission.
 """
 
 from __future__ import annotations
@@ -11,31 +11,24 @@ from collections.abc import Mapping
 
 import pandas as pd
 
-from roamcast.analysis.metrics.facts import Counters, Protocol
+from roamcast.analysis.metrics.facts import Protocol
 from roamcast.analysis.metrics.weights import WEIGHTS, Weight
+from roamcast.analysis.metrics.window import DATAGRAM_FIELDS, WindowSums
 from roamcast.analysis.network.intervals import iter_rows
 from roamcast.node.schema import records as record_kinds
 from roamcast.node.schema.record_values import message_families
 
-# Outside the family "events", these carry events too. ADDRESSED is a trailer of another message.
-_DATA_TYPES = ("GOSSIP_ANSWER", "PART", "PUBLISH", "HAND_OUT", "HANDED", "ADDRESSED")
 
+def by_type(sums: WindowSums, misrouted: int) -> pd.DataFrame:
+    """Return `type`, `messages`, `bytes`, `filters`, `family` and `cost` of the sent messages, by descending bytes.
 
-def by_type(sums: Mapping[str, pd.DataFrame]) -> pd.DataFrame:
-    """Return `type`, `messages`, `bytes`, `filters` and `family` of the sent messages, by descending bytes."""
-    sent = _sum_by(sums["sent"], "type", {"messages": "int64", "bytes": "int64", "filters": "float64"})
+    `cost` is from `normalized`, given the number of `misrouted` event messages.
+    """
+    sent = _rounded(sums.sent, "type", {"messages": "int64", "bytes": "int64", "filters": "float64"})
     families = message_families()
     sent["family"] = [families.get(name, "other") for name in sent["type"]]
+    sent["cost"] = normalized(sent, misrouted)
     return sent.sort_values(["bytes", "type"], ascending=[False, True], ignore_index=True)
-
-
-def control_messages(sent: pd.DataFrame) -> int:
-    """Count the messages of `by_type` that carry no event, once per hop.
-
-    Per delivery, this is the normalized routing load of Das, Perkins and Royer, "Performance comparison of two
-    on-demand routing protocols for ad hoc networks", INFOCOM 2000.
-    """
-    return int(sent.loc[(sent["family"] != "events") & ~sent["type"].isin(_DATA_TYPES), "messages"].sum())
 
 
 def normalized(sent: pd.DataFrame, misrouted: int) -> pd.Series:
@@ -63,32 +56,19 @@ def cost(sent: pd.DataFrame, treeless: bool) -> float:
     return float(weighted["cost"].sum(skipna=False)) if len(weighted) and not treeless else math.nan
 
 
-def totals(sums: Mapping[str, pd.DataFrame]) -> dict[str, float]:
-    """Return the totals of the `radio_traffic` fields, and `datagrams_sent`, `_received` and `_dropped`.
+def totals(sums: WindowSums) -> dict[str, float]:
+    """Return the totals of the `radio_traffic` fields and the DATAGRAM_FIELDS, and `datagrams_dropped`.
 
-    `airtime` (s) is NaN on real radios, which do not record it.
+    A total is NaN if no record has its field, such as `airtime` on real radios.
     """
-
-    def total(name: str, column: str) -> float:
-        return sums[name][column].sum().item() if len(sums[name]) else 0
-
-    result = {field: total("radio_traffic", field) for field in record_kinds()["radio_traffic"].fields}
-    result |= {column: total("datagrams", column) for column in ("datagrams_sent", "datagrams_received")}
-    result["datagrams_dropped"] = total("dropped", "datagrams")
-    if sums["radio_traffic"].empty:
-        result["airtime"] = math.nan
-    return result
+    unknown = dict.fromkeys([*record_kinds()["radio_traffic"].fields, *DATAGRAM_FIELDS], math.nan)
+    return unknown | sums.totals | {"datagrams_dropped": sum(row["datagrams"] for row in sums.dropped.values())}
 
 
-def drops(sums: Mapping[str, pd.DataFrame]) -> pd.DataFrame:
+def drops(sums: WindowSums) -> pd.DataFrame:
     """Return the number of `datagrams` that nodes dropped for each `reason`, in descending order."""
-    dropped = _sum_by(sums["dropped"], "reason", {"datagrams": "int64"})
+    dropped = _rounded(sums.dropped, "reason", {"datagrams": "int64"})
     return dropped.sort_values(["datagrams", "reason"], ascending=[False, True], ignore_index=True)
-
-
-def counter_facts(counted: pd.DataFrame) -> Counters:
-    """Return the totals of a strategy's counters, from partial sums with the columns `name` and `amount`."""
-    return Counters(counted.groupby("name")["amount"].sum().to_dict() if len(counted) else {})
 
 
 def protocol_facts(counts: Mapping[str, int], sent: pd.DataFrame) -> Protocol:
@@ -103,7 +83,6 @@ def protocol_facts(counts: Mapping[str, int], sent: pd.DataFrame) -> Protocol:
     )
 
 
-def _sum_by(parts: pd.DataFrame, key: str, types: dict[str, str]) -> pd.DataFrame:
-    if parts.empty:
-        return pd.DataFrame(columns=[key, *types]).astype(types)
-    return parts.groupby(key, as_index=False)[list(types)].sum(min_count=1).astype(types)
+def _rounded(sums: Mapping[str, Mapping[str, float]], key: str, types: dict[str, str]) -> pd.DataFrame:
+    rows = [{key: name, **fields} for name, fields in sums.items()]
+    return pd.DataFrame(rows, columns=[key, *types]).round().astype(types)

@@ -8,11 +8,12 @@ import pandas as pd
 
 from roamcast.analysis.metrics.facts import Recovery
 from roamcast.analysis.network.intervals import Tables
+from roamcast.analysis.network.timeline import Window, within
 
 
-def recoveries(tables: Tables) -> pd.DataFrame:
-    """Return the `event_recovered` records in chronological order, with each event's `source`."""
-    records = tables["event_recovered"][["t", "node", "event", "received_from", "rounds", "seconds"]]
+def recoveries(tables: Tables, window: Window) -> pd.DataFrame:
+    """Return the window's `event_recovered` records in chronological order, with each event's `source`."""
+    records = within(tables["event_recovered"], window)[["t", "node", "event", "received_from", "rounds", "seconds"]]
     sources = records["event"].str.split(".").str[0].astype("int64")
     return records.assign(source=sources).sort_values(["t", "node", "event"], ignore_index=True)
 

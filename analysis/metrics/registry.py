@@ -17,7 +17,7 @@ import numpy as np
 from roamcast.analysis.delivery.reasons import REASONS
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.metrics.facts import (
-    AfterWarmUp,
+    Airtime,
     AllPairs,
     Churn,
     Cost,
@@ -252,16 +252,20 @@ METRICS: list[Metric] = [
     Metric("misordered_recovered", "Order", "out of order after a loss", "count", LOWER,
            of(Ordered, lambda f: f.recovered), "those of them that replay or recovery brought late", shown="some"),
 
+    Metric("airtime_per_delivery", "Overhead", "airtime per delivery", "seconds", LOWER,
+           of(Airtime, lambda f: share(f.total, f.deliveries)), "all frames, with retries and ACK frames",
+           shown="known", compared=True),
+    # Das, Perkins and Royer, "Performance comparison of two on-demand routing protocols for ad hoc networks", 2000.
     Metric("routing_load", "Overhead", "normalized routing load", "number", LOWER,
-           of(Sent, lambda f: share(f.control, f.deliveries)), "control messages per delivery, in the whole run",
+           of(Sent, lambda f: share(f.control, f.deliveries)), "packets without an event, per delivery",
            compared=True),
     Metric("messages_per_delivery", "Overhead", "messages per delivery", "number", LOWER,
            of(Sent, _messages_per_delivery),
-           "messages sent in the whole run, per delivery to a host other than the publisher's", compared=True,
+           "messages sent per delivery to a host other than the publisher's", compared=True,
            plain=True),
     Metric("bytes_per_delivery", "Overhead", "bytes per delivery", "bytes", LOWER,
            of(Sent, _bytes_per_delivery),
-           "bytes sent in the whole run, per delivery to a host other than the publisher's", compared=True,
+           "bytes sent per delivery to a host other than the publisher's", compared=True,
            plain=True),
     *(_family_metric(family, "messages", "number", _messages_per_delivery) for family in FAMILIES),
     *(_family_metric(family, "bytes", "bytes", _bytes_per_delivery) for family in FAMILIES),
@@ -269,7 +273,7 @@ METRICS: list[Metric] = [
            of(Cost, lambda f: f.normalized), "table II: subscriptions, reconciliation, misrouted events",
            shown="known"),
     Metric("cost_per_loss", "Overhead", "normalized cost per lost link", "number", LOWER,
-           of(Cost, lambda f: share(f.normalized, f.lost_links)), "cost of the whole run, divided by tree links lost",
+           of(Cost, lambda f: share(f.normalized, f.lost_links)), "the cost divided by tree links lost",
            shown="known"),
     Metric("misrouted_share", "Overhead", "events misrouted", "share", LOWER,
            of(Cost, lambda f: share(f.misrouted, f.event_messages)),
@@ -279,15 +283,16 @@ METRICS: list[Metric] = [
            plain=True),
     Metric("duplicates", "Overhead", "duplicates on arrival", "count", LOWER,
            of(Cost, lambda f: f.duplicates), "events that arrived again and were discarded"),
-    Metric("airtime_share", "Overhead", "radio busy", "share", LOWER,
-           of(Cost, lambda f: share(f.airtime, f.seconds)), "airtime with radio retries, divided by the run's duration",
-           compared=True),
-    Metric("first_attempt_airtime_share", "Overhead", "radio busy, first attempts", "share", LOWER,
-           of(Cost, lambda f: share(f.airtime - f.retry_airtime, f.seconds)),
-           "the same without radio retries, as in Ethernet captures", shown="known"),
+    Metric("airtime_share", "Overhead", "airtime", "share", LOWER, of(Airtime, lambda f: share(f.total, f.seconds)),
+           "of all hosts per second, with retries and ACK frames; can exceed 100 %", compared=True),
+    Metric("first_attempt_airtime_share", "Overhead", "airtime, first attempts", "share", LOWER,
+           of(Airtime, lambda f: share(f.first_attempts, f.seconds)),
+           "the same without retries and ACK frames, as in Ethernet captures", shown="known"),
+    Metric("busy_share", "Overhead", "radio busy", "share", LOWER, of(Airtime, lambda f: share(f.busy, f.on)),
+           "share of the time in which a radio sent or sensed a frame", shown="known", compared=True),
 
     Metric("energy", "Energy", "radio energy", "energy", LOWER, of(Energy, lambda f: f.total),
-           "of all hosts in the whole run: transmitting, receiving and idle", shown="known", compared=True),
+           "of all hosts: transmitting, receiving and idle", shown="known", compared=True),
     Metric("energy_above_idle", "Energy", "energy above idle", "energy", LOWER, of(Energy, lambda f: f.above_idle),
            "the part that traffic causes", shown="known", compared=True),
     Metric("energy_per_delivery", "Energy", "energy per delivery", "energy", LOWER,
@@ -351,7 +356,7 @@ METRICS: list[Metric] = [
            "corruptions without a verdict; a note says why", shown="some", compared=True),
 
     Metric("recovered_events", "Recovery", "events recovered", "count", NEITHER,
-           of(Recovery, lambda f: len(f.events)), "from another host's cache, in the whole run",
+           of(Recovery, lambda f: len(f.events)), "from another host's cache",
            shown="known"),
     Metric("recovered_from_source", "Recovery", "from the publisher itself", "share", NEITHER,
            of(Recovery, lambda f: float((f.events["received_from"] == f.events["source"]).mean())),
@@ -376,7 +381,7 @@ METRICS: list[Metric] = [
            of(Modes, lambda f: share(f.dual, f.uptime)),
            "share of the hosts' time at a border, or returning to the tree", shown="some"),
     Metric("suspensions", "Forwarding", "changes to broadcast", "count", NEITHER, of(Modes, lambda f: f.suspensions),
-           "at all hosts, including the warm-up", shown="some"),
+           "at all hosts", shown="some"),
 
     Metric("repairs", "Tree", "repairs", "count", NEITHER, of(Repairs, lambda f: f.joined),
            "repairs of lost links that ended in a join", shown="known", compared=True),
@@ -449,29 +454,16 @@ METRICS: list[Metric] = [
            of(Excluded, lambda f: f.local_expected), "event-subscriber pairs at the publisher's own host",
            shown="never"),
     Metric("deliveries", "Totals", "deliveries", "count", NEITHER, of(Sent, lambda f: f.deliveries),
-           "deliveries to hosts other than the publisher's, in the whole run", shown="never"),
+           "deliveries to hosts other than the publisher's", shown="never"),
     Metric("messages", "Totals", "messages", "count", LOWER, of(Sent, lambda f: f.messages),
-           "sent in the whole run", shown="never"),
-    Metric("bytes", "Totals", "bytes", "count", LOWER, of(Sent, lambda f: f.bytes), "sent in the whole run",
+           "sent by all nodes", shown="never"),
+    Metric("bytes", "Totals", "bytes", "count", LOWER, of(Sent, lambda f: f.bytes), "sent by all nodes",
            shown="never"),
     Metric("links_lost", "Totals", "tree links lost", "count", NEITHER, of(Cost, lambda f: f.lost_links),
-           "tree links that broke, in the whole run", shown="never"),
+           "tree links that broke", shown="never"),
 ]  # fmt: skip
 BUILTIN_METRICS = tuple(METRICS)  # without plugins
 _STREAMING_SECTION = "Only with `roamcast run --measure --json`"
-
-
-def _after_warm_up(metric: Metric) -> Metric:
-    """Return the variant of a metric of `Sent` or `Cost` that leaves out the warm-up."""
-    group, function = metric.formula
-    return replace(
-        metric,
-        key=f"{metric.key}_after_warm_up",
-        section=_STREAMING_SECTION,
-        label=f"{metric.label} after the warm-up",
-        formula=of(AfterWarmUp, lambda f: function(f.sent if group is Sent else f.cost)),
-        description=f"as {metric.key}, but without the warm-up",
-    )
 
 
 # Only streaming.py has the facts for these, so they are not columns of the tables.
@@ -482,7 +474,6 @@ STREAMING_METRICS = (
     Metric("latency_added_p95", _STREAMING_SECTION, "added latency", "seconds", LOWER,
            of(LatencyParts, lambda f: float(f.added.quantile(0.95))),
            "95th percentile of the time from the physical bound to delivery"),
-    *(_after_warm_up(metric) for metric in BUILTIN_METRICS if metric.formula.facts in (Sent, Cost)),
 )  # fmt: skip
 
 
@@ -547,7 +538,7 @@ def find_metric(key: str) -> Metric | None:
         return BY_KEY.get(key)
     name = key.removeprefix(COUNTER_PREFIX)
     formula = of(Counters, lambda f: f.totals[name])
-    description = "counted by the strategy, on all hosts in the whole run"
+    description = "counted by the strategy, on all hosts"
     return Metric(
         key, "Counters", name.replace("_", " "), "number", NEITHER, formula, description, compared=True, plain=True
     )

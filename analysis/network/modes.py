@@ -8,6 +8,7 @@ import pandas as pd
 
 from roamcast.analysis.metrics.facts import Modes
 from roamcast.analysis.network.intervals import Tables, iter_rows
+from roamcast.analysis.network.timeline import within
 from roamcast.analysis.network.uptime import total_uptime
 
 _COLUMNS = {"node": "int64", "mode": object, "up": float, "down": float}
@@ -43,7 +44,7 @@ def mode_facts(tables: Tables, uptime: pd.DataFrame, window: tuple[float, float]
         broadcast=total_uptime(intervals[~is_dual], *window),
         dual=total_uptime(intervals[is_dual], *window),
         uptime=total_uptime(uptime, *window),
-        suspensions=int((~is_dual).sum()),
+        suspensions=len(within(intervals[~is_dual], window, "up")),
     )
 
 

@@ -16,6 +16,7 @@ import pandas as pd
 
 from roamcast.analysis.metrics.facts import Roaming
 from roamcast.analysis.network.intervals import Tables, iter_rows
+from roamcast.analysis.network.timeline import Window, within
 from roamcast.node.schema.record_values import message_families
 
 if TYPE_CHECKING:
@@ -168,12 +169,16 @@ def moves(
     ]
 
 
-def roaming_facts(moves: pd.DataFrame | None, sent: pd.DataFrame, counts: Mapping[str, int]) -> Roaming | None:
+def roaming_facts(
+    moves: pd.DataFrame | None, window: Window, sent: pd.DataFrame, counts: Mapping[str, int]
+) -> Roaming | None:
     """Return None if no client attached. `sent` is from `overhead.by_type`, and `counts` has the records by kind."""
     if moves is None or moves.empty:
         return None
     control = int(sent.loc[sent["type"].isin(CONTROL), "messages"].sum())
-    return Roaming(moves, control, counts.get("buffer_dropped", 0) + counts.get("publication_dropped", 0))
+    return Roaming(
+        within(moves, window, "at"), control, counts.get("buffer_dropped", 0) + counts.get("publication_dropped", 0)
+    )
 
 
 def by_speed(moves: pd.DataFrame) -> list[dict[str, object]]:

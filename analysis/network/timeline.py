@@ -9,8 +9,22 @@ import numpy as np
 
 if TYPE_CHECKING:
     import pandas as pd
+from typing import Any
+
+Window = tuple[float, float]  # the start and the end of the measurement, in s
 
 STRIDE = 256  # minimum number of intervals between two checkpoints
+
+
+def in_window(times: Any, window: Window) -> Any:
+    """Return whether a time (s), or each of an array of times, is in the window. The window's end is not."""
+    start, end = window
+    return (start <= times) & (times < end)
+
+
+def within(rows: pd.DataFrame, window: Window, column: str = "t") -> pd.DataFrame:
+    """Return the rows whose time in `column` is in the window."""
+    return rows[in_window(rows[column], window)]
 
 
 def round_time(t: float) -> float:

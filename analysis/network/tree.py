@@ -13,6 +13,7 @@ import pandas as pd
 
 from roamcast.analysis.metrics.facts import Exchanges, percentiles
 from roamcast.analysis.network.intervals import Tables, iter_rows
+from roamcast.analysis.network.timeline import Window, in_window, within
 
 MAX_SAMPLES = 1200
 SAMPLES_PER_BATCH = 50  # bounds the memory for large networks
@@ -33,32 +34,35 @@ class LinkChanges(NamedTuple):
         return sum(count for reason, count in self.lost.items() if reason not in PLANNED)
 
 
-def link_changes(tables: Tables, since: float = -np.inf) -> LinkChanges:
-    """Count the changes after `since` (s)."""
-    gained, lost, ended = (
-        records[records["t"] > since]
-        for records in (tables["link_gained"], _first_closings(tables["link_lost"]), tables["repair_ended"])
-    )
+def link_changes(tables: Tables, window: Window) -> LinkChanges:
+    """Count the changes in the window. A link changes with the first of its two ends."""
+    gained = within(_first_by_link(tables["link_gained"]), window)
+    lost = within(_first_by_link(tables["link_lost"]), window)
+    ended = _begun_within(tables["repair_ended"], window)
     reasons = dict(Counter(sorted(lost["reason"])).most_common())
-    return LinkChanges(gained["link"].nunique(), reasons, int((ended["outcome"] == "elected").sum()))
+    return LinkChanges(len(gained), reasons, int((ended["outcome"] == "elected").sum()))
 
 
-def _first_closings(link_lost: pd.DataFrame) -> pd.DataFrame:
-    """Return the first `link_lost` record of each link."""
-    return link_lost.sort_values(["t", "line"]).drop_duplicates("link")
+def _first_by_link(records: pd.DataFrame) -> pd.DataFrame:
+    return records.sort_values(["t", "line"]).drop_duplicates("link")
 
 
-def repairs(tables: Tables) -> pd.DataFrame:
+def _begun_within(ended: pd.DataFrame, window: Window) -> pd.DataFrame:
+    """Return the records that end a repair or an exchange which began in the window, `seconds` earlier."""
+    return ended[in_window((ended["t"] - ended["seconds"]).astype(float).round(6), window)]
+
+
+def repairs(tables: Tables, window: Window) -> pd.DataFrame:
     """Return `count` and the durations `median`, `p95` and `max` (s) by `cause` and `outcome`.
 
-    Repairs that never ended have the outcome "open".
+    Repairs count if they began in the window. Those that never ended have the outcome "open".
     """
-    ended = tables["repair_ended"]
+    ended = _begun_within(tables["repair_ended"], window)
     rows = [
         (cause, outcome, len(seconds), *np.percentile(seconds, [50, 95, 100]))
         for (cause, outcome), seconds in ended.groupby(["cause", "outcome"])["seconds"]
     ]
-    unfinished = Counter(tables["repair_started"]["cause"]) - Counter(ended["cause"])
+    unfinished = Counter(within(tables["repair_started"], window)["cause"]) - Counter(ended["cause"])
     rows += [(cause, "open", count, np.nan, np.nan, np.nan) for cause, count in unfinished.items()]
     rows.sort(key=lambda row: (row[0], -row[2]))
     return pd.DataFrame(rows, columns=["cause", "outcome", "count", "median", "p95", "max"])
@@ -69,28 +73,30 @@ def count_joins(repairs: pd.DataFrame, cause: str) -> int:
     return int(repairs.loc[(repairs["cause"] == cause) & (repairs["outcome"] == "joined"), "count"].sum())
 
 
-def seeking_times(tables: Tables) -> np.ndarray:
+def seeking_times(tables: Tables, window: Window) -> np.ndarray:
     """Return the percentiles 0 to 100 of the time (s) from noticing a lost link until joining; empty if none."""
-    ended = iter_rows(tables["repair_ended"], "cause", "outcome", "seconds")
+    ended = iter_rows(_begun_within(tables["repair_ended"], window), "cause", "outcome", "seconds")
     times = percentiles(np.array([seconds for *result, seconds in ended if result == ["repair", "joined"]]))
     return np.array([]) if times is None else times
 
 
-def exchange_facts(ended: pd.DataFrame, started: int, enabled: bool) -> Exchanges | None:
-    """Summarize the grouped `exchange_ended` records, whose counts are in `n`. None if exchanges cannot occur."""
+def exchange_facts(tables: Tables, window: Window, enabled: bool) -> Exchanges | None:
+    """Summarize the exchanges that began in the window. None if exchanges cannot occur."""
+    started = len(within(tables["exchange_started"], window))
+    ended = _begun_within(tables["exchange_ended"], window)
     if ended.empty:
         return Exchanges(0, 0, 0, 0.0, 0, 0.0, started) if enabled or started else None
     attempts = ended[ended["initiator"]]
     done = attempts["outcome"] == "done"
     refused = attempts["outcome"].isin(_REFUSED)
     return Exchanges(
-        done=int(attempts.loc[done, "n"].sum()),
-        refused=int(attempts.loc[refused, "n"].sum()),
-        fell_back=int(attempts.loc[~done & ~refused, "n"].sum()),
+        done=int(done.sum()),
+        refused=int(refused.sum()),
+        fell_back=int((~done & ~refused).sum()),
         seconds=float(attempts.loc[done, "seconds"].sum()),
         queued=int(ended["queued"].sum()),
         queued_seconds=float(ended["queued_seconds"].sum()),
-        unfinished=max(started - int(attempts["n"].sum()), 0),
+        unfinished=max(started - len(attempts), 0),
     )
 
 

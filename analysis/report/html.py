@@ -8,12 +8,13 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 import pandas as pd
 
-from roamcast.analysis.metrics import recovery
+from roamcast.analysis.metrics import overhead, recovery
 from roamcast.analysis.metrics.aggregate import delivery_facts
 from roamcast.analysis.metrics.facts import Sent, share
 from roamcast.analysis.metrics.registry import METRICS, compute_metrics
 from roamcast.analysis.network import roaming
 from roamcast.analysis.network.outages import REPAIRABLE, survival
+from roamcast.analysis.network.timeline import within
 from roamcast.analysis.report import charts, run_details
 from roamcast.analysis.report.channel import channel_series
 from roamcast.analysis.report.map import playback_data
@@ -64,17 +65,17 @@ def render(result: RunResult) -> str:
         subscribers=_delivery_rows(run, breakdown.nodes, "node", run.hosts),
         publishers=_delivery_rows(run, breakdown.sources, "source", run.hosts),
         playback=playback_data(result),
-        moves=[] if result.moves is None else roaming.by_speed(result.moves),
+        moves=[] if result.moves is None else roaming.by_speed(within(result.moves, run.window, "at")),
         episodes=result.episodes,
         suppliers=recovery.by_supplier(result.recoveries),
-        samples=len(result.shape),
+        samples=len(within(result.shape, run.window)),
         repairs=result.repairs.to_dict("records"),
         lost_links=result.links.lost,
         links_gained=result.links.gained,
-        traffic=result.traffic,
+        traffic=overhead.totals(result.sums),
         message_types=_overhead_rows(result, result.sent),
         families=_overhead_rows(result, families.sort_values("bytes", ascending=False)),
-        drops=result.drops.to_dict("records"),
+        drops=overhead.drops(result.sums).to_dict("records"),
         codes=record_values,
         headline=run_details.headline(run),
         provenance=run_details.provenance(run),
@@ -110,7 +111,8 @@ def _draw_charts(result: RunResult, channel: pd.DataFrame, width: float) -> dict
         drawn["shape"] = charts.fragments(result.shape, run.radio_known)
     if len(result.seeking_times):
         drawn["seeking"] = charts.seeking_times(result.seeking_times)
-    outages = result.outages[result.outages["outcome"].isin(REPAIRABLE)].sort_values("seconds")
+    outages = within(result.outages, run.window, "lost")
+    outages = outages[outages["outcome"].isin(REPAIRABLE)].sort_values("seconds")
     if len(outages):
         durations = outages["seconds"].to_numpy(float)
         drawn["outages"] = charts.outages(durations, survival(durations, (outages["outcome"] == "joined").to_numpy()))
@@ -133,10 +135,11 @@ def _outcome(run: Run) -> dict[str, str]:
 
 
 def _overhead_rows(result: RunResult, sent: pd.DataFrame) -> list[dict[str, Any]]:
+    start, end = result.run.window
     return [
         row
-        | compute_metrics(Sent(result.deliveries["remote"], int(row["messages"]), int(row["bytes"])))
-        | {"bytes_per_second": share(row["bytes"], result.run.ended)}
+        | compute_metrics(Sent(result.totals["remote"], int(row["messages"]), int(row["bytes"])))
+        | {"bytes_per_second": share(row["bytes"], end - start)}
         for row in sent.to_dict("records")
     ]
 

@@ -23,7 +23,7 @@ UNSAFE = "safety (nothing twice, unpublished, unsubscribed) is VIOLATED"
 # The rows of the brief table, where a run has them. Losses, violations and the metrics of plug-ins are added.
 HEADLINE = {
     *("expected", "delivered", "ratio", "bound", "ratio_to_bound"),
-    *("latency_mean", "latency_p95", "routing_load", "bytes_per_delivery"),
+    *("latency_mean", "latency_p95", "airtime_per_delivery", "routing_load", "bytes_per_delivery"),
     *("roam_moves", "heal_tables", "heal_bound", "heal_late", "heal_never"),
 }
 # If hosts went down, the table starts with these rows.
@@ -110,8 +110,6 @@ class Summary(Mapping[str, float]):
         if self.has_churn:
             headline = HEADLINE - {"delivered"} | set(CHURN_HEADLINE)
             known.sort(key=lambda m: CHURN_HEADLINE.index(m.key) if m.key in CHURN_HEADLINE else len(CHURN_HEADLINE))
-        if math.isnan(self.get("messages", 0)):  # airtime is the only known cost of another system
-            headline = headline | {"airtime_share"}
         if self.get("broadcast_share", 0) > 0:
             headline = headline | {"broadcast_share"}
         rows = [

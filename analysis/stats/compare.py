@@ -25,7 +25,15 @@ EQUAL = "equal"
 CONSTANT = "constant"
 UNTESTED = "-"
 # Each further test weakens the others, through Holm's correction.
-MAIN_METRICS = ("ratio", "bound", "latency_mean", "latency_p95", "routing_load", "bytes_per_delivery")
+MAIN_METRICS = (
+    "ratio",
+    "bound",
+    "latency_mean",
+    "latency_p95",
+    "airtime_per_delivery",
+    "routing_load",
+    "bytes_per_delivery",
+)
 Pair = tuple[RunGroup, RunGroup]
 
 
@@ -166,8 +174,6 @@ def _select_metrics(group: RunGroup, keys: Sequence[str]) -> list[Metric]:
     main = set(MAIN_METRICS)
     if any(group.values("host_churn").values()):
         main.add("ratio_all")
-    if any(run.value("middleware.system") for run in group.runs):  # airtime is the only known cost of another system
-        main.add("airtime_share")
     return [metric for metric in compared if metric.key in main or metric not in BUILTIN_METRICS]
 
 

@@ -40,7 +40,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         action="append",
         default=[],
         metavar="KEY",
-        help="metric to plot; repeat for a panel each (default: ratio, latency_mean and routing_load)",
+        help="metric to plot; repeat for a panel each (default: ratio, latency_mean and airtime_per_delivery)",
     )
     axis = parser.add_mutually_exclusive_group()
     axis.add_argument(

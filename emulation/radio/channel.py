@@ -6,6 +6,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Sequence
 
 from roamcast.emulation.radio.backoff import ROUNDING, Backoff
+from roamcast.emulation.radio.busy_time import BusyTime
 from roamcast.emulation.radio.frame import Frame, Transmission
 from roamcast.emulation.radio.neighborhood import Neighborhood
 from roamcast.topologies.schema.radio import AnyRadio
@@ -14,7 +15,7 @@ from roamcast.topologies.schema.radio import AnyRadio
 class Channel(ABC):
     """Decides which hosts sense a transmission, and which can decode it. Times are in s."""
 
-    busy_time: float  # for which hosts sent or sensed frames, summed; overlaps count once. The medium resets it.
+    busy_time: BusyTime
 
     @abstractmethod
     def senses(self, host: int, now: float) -> bool:
@@ -61,7 +62,7 @@ class DiskChannel(Channel):
         self._on_air = [silence] * count  # by host: the audible transmission that ends last
         self._busy_since = [-1.0] * count  # when each host's channel last ceased to be idle for DIFS
         self._sent = [0.0] * count  # s
-        self.busy_time = 0.0
+        self.busy_time = BusyTime(count)
 
     def senses(self, host: int, now: float) -> bool:
         return self._busy_since[host] + self._slot - ROUNDING <= now < self._on_air[host].end + self._difs - ROUNDING
@@ -77,7 +78,7 @@ class DiskChannel(Channel):
         now = transmission.start
         end = transmission.end
         self._sent[sender] += end - now
-        self.busy_time += (end - now) * (1 + len(transmission.receivers))
+        self.busy_time.add((sender,) + transmission.receivers, now, end)
         receivers = transmission.receivers if self._carrier_sense else ()
         on_air = self._on_air
         busy_since = self._busy_since
@@ -87,7 +88,6 @@ class DiskChannel(Channel):
             if heard.end <= idle_before:
                 busy_since[host] = now
             elif heard.end > now:
-                self.busy_time -= min(heard.end, end) - now
                 heard.mark_collision(host)
                 transmission.mark_collision(host)
                 if heard.end > end:

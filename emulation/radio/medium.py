@@ -125,8 +125,6 @@ class Medium:
         self._overflowed: dict[int, int] = {}
         self._reported: float | None = None  # s, when the counts were last recorded
         off = set(off)
-        for host in off:
-            self._radios[host].on = False
         self.neighborhood = Neighborhood(
             scheduler,
             movement,
@@ -141,6 +139,9 @@ class Medium:
             self._channel = SinrChannel(radio, self._propagation, self.neighborhood, self._backoffs, seed)
         else:
             self._channel = DiskChannel(radio, self.neighborhood, self._backoffs)
+        for host in off:
+            self._radios[host].on = False
+            self._channel.busy_time.switch_off(host, 0.0)
 
     # ---- calls from hosts and faults------------------------------------------------------------
     def transmit(self, sender: int, destination: int | None, payload: bytes) -> None:
@@ -185,6 +186,7 @@ class Medium:
         radio.frame = None
         radio.waiting.clear()
         self._backoffs.pop(host, None)
+        self._channel.busy_time.switch_off(host, self._now())
         self.neighborhood.down(host)
         if self._done is not None:
             for frame in lost:
@@ -195,6 +197,7 @@ class Medium:
         self._radios[host].leaving = False
         if not self._radios[host].on:
             self._radios[host].on = True
+            self._channel.busy_time.switch_on(host, self._now())
             self.neighborhood.up(host)
 
     def power(self, sender: int, receiver: int) -> float:
@@ -215,17 +218,18 @@ class Medium:
         counts, self.counts = self.counts, dict.fromkeys(COUNTS, 0)
         airtime, self.airtime = self.airtime, 0.0
         if self._now() != self._reported or airtime or any(counts.values()):  # avoids a duplicate record
+            busy_time, on_time = self._channel.busy_time.take(self._now())
             self._record(
                 "radio_traffic",
                 **counts,
                 airtime=round(airtime, 6),
                 retry_airtime=round(self._retry_airtime, 6),
                 ack_airtime=round(self._acks * (self._ack - self._phy.sifs), 6),
-                busy_time=round(self._channel.busy_time, 6),
+                busy_time=round(busy_time, 6),
+                on_time=round(on_time, 6),
             )
             self._retry_airtime = 0.0
             self._acks = 0
-            self._channel.busy_time = 0.0
         if airtime and (elapsed := self._now() - (self._reported or 0.0)) > 0:
             self._record_load(elapsed, counts["broadcasts"] + counts["unicasts"])
         self._reported = self._now()

@@ -16,6 +16,7 @@ import numpy as np
 
 from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.radio.backoff import ROUNDING, Backoff
+from roamcast.emulation.radio.busy_time import BusyTime
 from roamcast.emulation.radio.channel import Channel
 from roamcast.emulation.radio.frame import Transmission
 from roamcast.emulation.radio.neighborhood import Neighborhood
@@ -80,7 +81,7 @@ class SinrChannel(Channel):
         self._busy_until = [-1.0] * count
         self._deaf_until = [-1.0] * count  # while the host transmits
         self._occupancy = [0.0] * count
-        self.busy_time = 0.0
+        self.busy_time = BusyTime(count)
 
     def senses(self, host: int, now: float) -> bool:
         return self._busy_since[host] + self._slot - ROUNDING <= now < self._busy_until[host] + self._difs - ROUNDING
@@ -134,7 +135,7 @@ class SinrChannel(Channel):
         self._defer([sender], now, reserved_until)
         if not self._carrier_sense:
             signal.peaks = {host: signal.power[host] for host in signal.audible}
-            self.busy_time += len(signal.audible) * (end - now)
+            self.busy_time.add(signal.audible, now, end)
             return signal
         self._deaf_until[sender] = end
         if self._locked[sender].end > now + ROUNDING:
@@ -201,12 +202,12 @@ class SinrChannel(Channel):
 
     def _defer(self, hosts: list[int], now: float, until: float) -> None:
         """Keep the hosts' channels busy at least `until` (s)."""
+        self.busy_time.add(hosts, now, until)
         idle_before = now - self._difs + ROUNDING
         for host in hosts:
             previous = self._busy_until[host]
             if until > previous:
                 self._busy_until[host] = until
-                self.busy_time += until - (previous if previous > now else now)
                 if previous <= idle_before:
                     self._busy_since[host] = now
                 if host in self._backoffs:

@@ -26,6 +26,8 @@ _ENVELOPES: Final = {
     wire.InColor,
     wire.StopFlood,
 }
+# The messages outside the family "events" that carry events.
+_EVENT_CARRIERS: Final = {wire.GossipAnswer, wire.Part, wire.Publish, wire.HandOut, wire.Handed}
 # The fields that hold filters or their hashes. The papers weigh a message by its number of filters.
 _FILTERS: dict[type[wire.Message], tuple[str, ...]] = {
     **dict.fromkeys((wire.Sub, wire.Unsub, wire.SubFlush, wire.Snapshot, wire.InformedActivate), ("filters",)),
@@ -38,10 +40,11 @@ _FILTERS: dict[type[wire.Message], tuple[str, ...]] = {
 
 
 class _TypeCounter:
-    __slots__ = ("name", "filter_fields", "messages", "size", "filters")
+    __slots__ = ("name", "carries_event", "filter_fields", "messages", "size", "filters")
 
     def __init__(self, kind: type[wire.Message]) -> None:
         self.name = kind.name
+        self.carries_event = kind.family == "events" or kind in _EVENT_CARRIERS
         self.filter_fields = _FILTERS.get(kind, ())
         self.messages = self.size = self.filters = 0
 
@@ -49,10 +52,11 @@ class _TypeCounter:
 class Counters:
     """The datagrams of one direction since the last record."""
 
-    __slots__ = ("datagrams", "_beats", "_by_type", "_sorted")
+    __slots__ = ("datagrams", "control_datagrams", "_beats", "_by_type", "_sorted")
 
     def __init__(self) -> None:
         self.datagrams = 0
+        self.control_datagrams = 0  # those without an event
         self._beats = _TypeCounter(wire.Beat)  # most datagrams
         self._by_type: dict[type[wire.Message], _TypeCounter] = {wire.Beat: self._beats}
         self._sorted = [self._beats]  # by name
@@ -60,18 +64,22 @@ class Counters:
     def count(self, messages: tuple[wire.Message, ...], size: int) -> None:
         """Count a datagram of `size` bytes."""
         self.datagrams += 1
+        has_event = False
         if len(messages) > 1:
             for message in messages[1:]:
                 length = wire.encoded_size(message)
                 size -= length
-                self._add(message, length)
+                has_event |= self._add(message, length)
         if type(messages[0]) is wire.Beat:
             self._beats.messages += 1
             self._beats.size += size
         else:
-            self._add(messages[0], size)
+            has_event |= self._add(messages[0], size)
+        if not has_event:
+            self.control_datagrams += 1
 
-    def _add(self, message: wire.Message, size: int) -> None:
+    def _add(self, message: wire.Message, size: int) -> bool:
+        """Count a message, and return whether it carries an event."""
         while (kind := type(message)) in _ENVELOPES:
             message = message.message  # type: ignore[attr-defined]  # every envelope has one
         counter = self._by_type.get(kind)
@@ -82,6 +90,7 @@ class Counters:
         counter.size += size
         for field in counter.filter_fields:
             counter.filters += len(getattr(message, field))
+        return counter.carries_event
 
     def take_rows(self) -> list[dict[str, object]]:
         """Return a row for each type that was counted, and reset the counters."""
@@ -94,6 +103,7 @@ class Counters:
                 rows.append(row)
                 counter.messages = counter.size = counter.filters = 0
         self.datagrams = 0
+        self.control_datagrams = 0
         return rows
 
 
@@ -120,6 +130,7 @@ class Traffic:
     def report(self) -> None:
         """Write a record unless all counters are zero, and reset them."""
         sent = self.sent.datagrams
+        control = self.sent.control_datagrams
         received = self.received.datagrams
         if not (sent or received or self._dropped):
             return
@@ -130,6 +141,7 @@ class Traffic:
             dropped=[{"reason": reason, "datagrams": count} for reason, count in sorted(self._dropped.items())],
             datagrams_sent=sent,
             datagrams_received=received,
+            control_datagrams_sent=control,
         )
         self._dropped.clear()
 

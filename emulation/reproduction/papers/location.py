@@ -20,6 +20,7 @@ from roamcast.emulation.reproduction.evaluation import (
     Style,
     Sweep,
 )
+from roamcast.emulation.reproduction.papers.mobile.quantities import measured_minutes
 from roamcast.emulation.reproduction.points import Tables
 from roamcast.emulation.reproduction.verdicts import curve, format_point, holds, worst
 from roamcast.emulation.studies.engine import Params, Result
@@ -67,7 +68,7 @@ def normalize(given: Params) -> Params:
 
 def _rate(*types: str) -> Callable[[Result], float]:
     """Return the quantity: transmitted messages of these types, per host and minute."""
-    return lambda result: sum(result["sent"].get(name, 0) for name in types) / HOSTS / (DURATION / 60)
+    return lambda result: sum(result["sent"].get(name, 0) for name in types) / HOSTS / measured_minutes(result)
 
 
 SCALAR: dict[str, Callable[[Result], float | None]] = {

@@ -17,7 +17,6 @@ from roamcast.emulation.reproduction.evaluation import (
     Quantities,
     Series,
     Style,
-    parameter,
 )
 from roamcast.emulation.reproduction.papers import mobile
 from roamcast.emulation.reproduction.papers.mobile import quantities
@@ -58,7 +57,7 @@ def normalize(given: Params) -> Params:
 
 def _transmissions(result: Result) -> float:
     sent: int = result["sent"].get("STRATEGY_EVENT", 0)
-    return sent / HOSTS / (parameter(result, "run.duration") / 60)
+    return sent / HOSTS / quantities.measured_minutes(result)
 
 
 SCALAR: dict[str, Callable[[Result], float | None]] = quantities.SCALAR | {"transmissions": _transmissions}

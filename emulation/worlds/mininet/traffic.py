@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from roamcast.emulation.capture import radiotap
-from roamcast.node.schema.ieee80211 import Phy
+from roamcast.node.schema.ieee80211 import ACK_BYTES, Phy
 
 FCS_BYTES = 4
 PHY = Phy(dsss=True)
@@ -22,6 +22,7 @@ class Traffic:
         self._counts = dict.fromkeys(COUNTS, 0)
         self._airtime = 0.0  # s
         self._retry_airtime = 0.0  # s, part of the airtime
+        self._ack_airtime = 0.0  # s, in addition to the airtime
 
     def add(self, data: bytes) -> None:
         """Count a monitor's frame. Retries count at the rate of the first attempt, as Linux reports no other."""
@@ -29,7 +30,8 @@ class Traffic:
         if (status := radiotap.transmit_status(data)) is None:
             counts["receptions"] += 1
             return
-        airtime = PHY.frame_time(len(status.frame) + FCS_BYTES, status.rate or PHY.base_rate)
+        rate = status.rate or PHY.base_rate
+        airtime = PHY.frame_time(len(status.frame) + FCS_BYTES, rate)
         if status.frame[4] & 1:
             counts["broadcasts"] += 1
             self._airtime += airtime
@@ -39,6 +41,8 @@ class Traffic:
         counts["gave_up"] += status.failed
         self._airtime += airtime * (1 + status.retries)
         self._retry_airtime += airtime * status.retries
+        if not status.failed:  # monitors report no rate for an ACK, which is never faster than its frame
+            self._ack_airtime += PHY.frame_time(ACK_BYTES, min(rate, PHY.base_rate))
 
     def record(self, record: Callable[..., None]) -> None:
         """Record the traffic since the last call."""
@@ -48,5 +52,6 @@ class Traffic:
             lost=self._counts["retries"] + self._counts["gave_up"],
             airtime=round(self._airtime, 6),
             retry_airtime=round(self._retry_airtime, 6),
+            ack_airtime=round(self._ack_airtime, 6),
         )
         self._reset()

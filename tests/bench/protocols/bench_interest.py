@@ -76,7 +76,7 @@ def measure(given: topologies.Scenario) -> Numbers:
     collector = MetricsCollector(given)
     observe(given, collector.record)
     found = collector.metrics()
-    compared = (100 * found["ratio_to_bound"], found["hops_mean"], found["bytes_per_delivery_after_warm_up"])
+    compared = (100 * found["ratio_to_bound"], found["hops_mean"], found["bytes_per_delivery"])
     breaches = sum(found[key] for key in ("twice", "unpublished", "unsubscribed"))
     return dict(zip(COMPARED, compared, strict=True)) | {"breaches": breaches}
 

@@ -114,7 +114,7 @@ def line(row: Row, times: int, folder: Path) -> str:
         both("latency_p95", ",.0f", 1000),
         both("repairs", ",.0f"),
         both("hops_mean", ".1f"),
-        both("bytes_per_host_second_after_warm_up", ",.0f"),
+        both("bytes_per_host_second", ",.0f"),
     )
     return f"| {' | '.join(map(str, cells))} |\n"
 

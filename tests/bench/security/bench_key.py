@@ -60,7 +60,7 @@ def table_row(label: str) -> str:
         return " → ".join(format(scale * statistics.mean(run[metric] for run in runs), spec) for runs in (plain, keyed))
 
     changes = (f"{100 * (new['ratio_to_bound'] - old['ratio_to_bound']):+.1f}" for old, new in zip(plain, keyed))
-    traffic = means("bytes_per_host_second_after_warm_up", ",.0f")
+    traffic = means("bytes_per_host_second", ",.0f")
     delivery = means("ratio_to_bound", ".1f", 100)
     return f"| {label} | {seeds} | {traffic} | {delivery} % | {', '.join(changes)} |\n"
 

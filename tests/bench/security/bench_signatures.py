@@ -24,7 +24,7 @@ COMMAND = "tests/bench/security/bench_signatures.py --write"
 PAYLOADS = (0, 1000, 32768)
 EVENTS = 1000
 SEEDS = (1, 2)
-BYTES = "bytes_per_host_second_after_warm_up"
+BYTES = "bytes_per_host_second"
 ROWS: dict[str, dict[str, object]] = {
     "park-30, 90 s": {"run.duration": 90},
     "the same with flooding": {"run.duration": 90, "node.tree": "none", "node.strategy": "flood"},

@@ -11,8 +11,10 @@ from roamcast.emulation.reproduction.evaluation import Quantities, counts, param
 from roamcast.emulation.studies.engine import Result
 
 
-def _minutes(result: Result) -> float:
-    return (parameter(result, "run.duration") - parameter(result, "run.warm_up")) / 60
+def measured_minutes(result: Result) -> float:
+    """Return the length of a run's measurement window, in minutes."""
+    end = parameter(result, "run.duration") - parameter(result, "run.deadline")
+    return (end - parameter(result, "run.warm_up")) / 60
 
 
 def _of(key: str, factor: float = 1.0) -> Callable[[Result], float | None]:
@@ -25,13 +27,13 @@ def _of(key: str, factor: float = 1.0) -> Callable[[Result], float | None]:
 
 def _airtime(result: Result) -> float:
     """Return a host's airtime in ms per second."""
-    share: float = result["numbers"]["airtime_share_after_warm_up"]
+    share: float = result["numbers"]["airtime_share"]
     return 1000 * share / parameter(result, "hosts.count")
 
 
 def _cost(result: Result) -> float | None:
-    found: float | None = result["numbers"]["normalized_cost_after_warm_up"]
-    return None if found is None else found / parameter(result, "hosts.count") / _minutes(result)
+    found: float | None = result["numbers"]["normalized_cost"]
+    return None if found is None else found / parameter(result, "hosts.count") / measured_minutes(result)
 
 
 def _involved(result: Result) -> float | None:
@@ -43,13 +45,13 @@ def _involved(result: Result) -> float | None:
 SCALAR: dict[str, Callable[[Result], float | None]] = {
     "delivered": _of("ratio", 100),
     "bound": _of("bound", 100),
-    "bytes": _of("bytes_per_host_second_after_warm_up"),
-    "price": _of("bytes_per_delivery_after_warm_up"),
+    "bytes": _of("bytes_per_host_second"),
+    "price": _of("bytes_per_delivery"),
     "airtime": _airtime,
     "cost": _cost,
-    "misrouted": _of("misrouted_share_after_warm_up", 100),
+    "misrouted": _of("misrouted_share", 100),
     "involved": _involved,
-    "losses": lambda result: result["numbers"]["links_lost_after_warm_up"] / _minutes(result),
+    "losses": lambda result: result["numbers"]["links_lost"] / measured_minutes(result),
     "wrong": lambda result: sum(result["numbers"][key] for key in ("twice", "unpublished", "unsubscribed")),
 }
 
