@@ -7,6 +7,8 @@ mpr.py has another one.
 
 from __future__ import annotations
 
+from roamcast.node import wire
+from roamcast.node.link.airtime import broadcast_cost
 from roamcast.node.mesh.base import RECENT_EVENTS, MeshStrategy
 from roamcast.node.mesh.event import Event
 from roamcast.node.routing.strategy import Context
@@ -16,6 +18,9 @@ from roamcast.node.util.ratelimit import Limit, Rate
 from roamcast.node.wire.events import EventVersion, version_of
 
 JITTER = 0.01  # s before a rebroadcast, at most
+# The longest wait of `counter_flood`, in airtimes of the event's frame. A node can count only the copies that fit into
+# its wait. Twice this wait doubles the latency, and saves hardly any more airtime.
+ASSESSMENT_FRAMES = 40
 
 
 def rebroadcast_rate(flood_rate: int) -> Rate:
@@ -44,9 +49,13 @@ class Flooding(MeshStrategy):
 
     def _schedule_rebroadcast(self, event: Event) -> None:
         if self._endpoint.limiter.allow(FLOOD_RATE):
-            self.call_later(JITTER * self.random.random(), lambda: self._rebroadcast(event))
+            self.call_later(self._max_delay(event) * self.random.random(), lambda: self._rebroadcast(event))
         else:
             self._endpoint.dropped("not_repeated")
+
+    def _max_delay(self, event: Event) -> float:
+        """Return the longest wait (s) before a rebroadcast."""
+        return JITTER
 
     def _rebroadcast(self, event: Event) -> None:
         self.broadcast_event(event, retransmit=False)
@@ -73,6 +82,10 @@ class CounterFlooding(Flooding):
     def _first_copy(self, event: Event, sender: int) -> None:
         self._copies.put(version_of(event.message), 1)
         self._schedule_rebroadcast(event)
+
+    def _max_delay(self, event: Event) -> float:
+        size = min(len(wire.encode_message(event.message)), wire.MAX_BODY)
+        return ASSESSMENT_FRAMES * broadcast_cost(size, self._endpoint.config.base_rate)
 
     def on_duplicate(self, event: Event, sender: int, header: None) -> None:
         if (version := version_of(event.message)) in self._copies:

@@ -67,8 +67,9 @@ def test_events_larger_than_a_datagram_cross_a_chain(strategy, security):
     assert ("HELLO" in sent) == (strategy == "mpr_flood" or bool(security))
 
 
-def test_an_event_with_more_fragments_than_the_radio_queue_holds_arrives():
-    delivered, _ = run("flood", CHAIN[:3], flow={"every": 5, "payload": 100_000})
+@pytest.mark.parametrize("strategy", ["flood", "counter_flood"])
+def test_an_event_with_more_fragments_than_the_radio_queue_holds_arrives(strategy):
+    delivered, _ = run(strategy, CHAIN[:3], flow={"every": 5, "payload": 100_000})
     assert delivered == [1] * 3
 
 
@@ -121,9 +122,15 @@ def test_beacons_are_sent_where_they_are_needed(reason):
     ],
 )
 def test_transmission_counts_in_a_single_cell(strategy, settings, per_event):
-    delivered, sent = run(strategy, ROOM, flow={"payload": 0}, **settings)  # a longer frame cancels fewer copies
+    delivered, sent = run(strategy, ROOM, flow={"payload": 0}, **settings)
     assert delivered == [EVENTS] * 8
     assert sent["STRATEGY_EVENT"].total() / EVENTS == pytest.approx(per_event, abs=0.45)
+
+
+def test_counter_flooding_cancels_the_copies_of_long_frames_too():
+    delivered, sent = run("counter_flood", ROOM, flow={"payload": 1000})
+    assert delivered == [EVENTS] * 8
+    assert sent["STRATEGY_EVENT"].total() / EVENTS == pytest.approx(3, abs=0.45)
 
 
 @pytest.mark.parametrize(("faults", "relay"), [([], 2), ([{"at": 3, "host": 2, "action": "crash"}], 1)])
