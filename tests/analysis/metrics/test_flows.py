@@ -1,8 +1,10 @@
 """Delay, jitter, goodput and path stretch on a run that is small enough to compute by hand."""
 
+import pyarrow as pa
 import pytest
 
 from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.metrics.flows import flow_facts
 from tests.analysis.support.rundirs import Log
 
 
@@ -29,3 +31,13 @@ def test_the_end_to_end_metrics_by_hand(tmp_path):
     assert numbers["jitter"] == pytest.approx((0.3 + 0.2 + 0.7) / 3)
     assert numbers["goodput"] == 8 * (2 * 100 + 200 + 2 * 300) / 20
     assert numbers["path_stretch"] == pytest.approx((1 + 2 + 1 + 2 / 2 + 3 / 2) / 5)
+
+
+def test_two_clients_of_one_host_are_separate_flows():
+    common = {"source": 0, "node": 1, "payload": 0, "node_down": False, "hops": 1, "distance": 1, "recovered": False}
+    rows = [
+        common | {"client": client, "published": published, "latency": latency}
+        for client in ("a", "b")
+        for published, latency in [(1.0, 0.5), (2.0, 1.5)]
+    ]
+    assert flow_facts(pa.Table.from_pylist(rows), (0.0, 10.0), 0.0).jitter == 1.0

@@ -11,8 +11,6 @@ from tests.analysis.support import reference
 from tests.analysis.support.rundirs import Log
 from tests.support.command import here
 
-pytestmark = pytest.mark.extended
-
 PAIR = ["run_id", "event", "node", "client"]
 
 
@@ -72,6 +70,7 @@ def assert_same_rows(view, kernels, key):
     pd.testing.assert_frame_equal(view, kernels, check_dtype=False, rtol=1e-9, atol=1e-12)
 
 
+@pytest.mark.extended
 def test_the_views_equal_the_kernels(results, request):
     request.addfinalizer(results.table("expected_pairs").cache().unpersist)  # two more views read it
     pairs = results.to_pandas("expected_pairs")
@@ -97,6 +96,7 @@ def slow_run(tmp_path_factory, spark):
     return path
 
 
+@pytest.mark.extended
 def test_other_views_follow_a_replaced_view(slow_run, tmp_path):
     shorter = "SELECT run_id, window_start, window_end, grace, 2 AS deadline FROM measurement"
     (tmp_path / "measurement.sql").write_text(shorter)
@@ -105,16 +105,32 @@ def test_other_views_follow_a_replaced_view(slow_run, tmp_path):
     assert result.stdout == "expected,ratio\n2,0.5\n"
 
 
+@pytest.mark.extended
 def test_a_missing_view_file_gives_a_one_line_error(slow_run, tmp_path):
     result = here("sql", slow_run, "SELECT 1", "--view", "mine.sql", cwd=tmp_path)
     assert (result.returncode, result.stderr.count("\n")) == (2, 1)
     assert "mine.sql: No such file" in result.stderr
 
 
+@pytest.mark.extended
 def test_any_query_can_match_filters(slow_run):
     query = "SELECT event, filter_matches(constraints, attributes) FROM published JOIN subscribed USING (run_id)"
     assert dict(load(slow_run).sql(query).collect()) == {"0.1.1": True, "0.1.2": True, "0.1.3": False}
 
 
+@pytest.mark.extended
 def test_a_with_clause_may_use_the_name_of_an_unavailable_view(slow_run):
     assert load(slow_run).sql("WITH airtime AS (SELECT 7) SELECT * FROM airtime").collect() == [(7,)]
+
+
+def test_the_first_of_two_deliveries_decides_the_latency(tmp_path, spark):
+    log = Log(2, 30.0, deadline=2.0)
+    log.up(0, 1)
+    log.contact(0, 1, 0.0)
+    log.subscribe(1, 0.0, "app", [], "a" * 16)
+    log.publish(0, 5.0, "0.1.1", {})
+    for t in (5.5, 9.0):
+        log.deliver(1, t, "0.1.1", 1, 5.0)
+    analyse_run(log.write(tmp_path / "run"))
+    [pair] = load(tmp_path / "run").table("expected_pairs").collect()
+    assert (pair.in_time, pair.latency) == (True, 0.5)
