@@ -146,6 +146,8 @@ class LossClassifier:
         if self._config.radio_known and bound is None:
             expired = self._deadline == self._event.expires
             return "partitioned", "no path within its lifetime" if expired else "no path before the deadline"
+        if client[0] in self._behind_weak_links and client not in self._trace.slow_clients:
+            return "weak_link", REASONS["weak_link"]
         if deliveries := self._event.deliveries.get(client):
             _, _, recovered = deliveries[0]
             if self._evidence.middleware:
@@ -417,6 +419,14 @@ class LossClassifier:
         )
 
     # Queries
+
+    @cached_property
+    def _behind_weak_links(self) -> set[int]:
+        """The hosts that the event could not have reached by its deadline without a weak link."""
+        if self._state.strong_radio is None:
+            return set()
+        arrivals = self._state.strong_radio.earliest_arrivals(self._event.source, self._event.published, self._deadline)
+        return {host for host, time in enumerate(arrivals.time) if time == math.inf}
 
     @cached_property
     def _only_at_source(self) -> bool:

@@ -2,6 +2,7 @@
 
 REASONS = {
     "partitioned": "out of range: no path over space and time led from publisher to subscriber before the deadline",
+    "weak_link": "every path before the deadline needed a link that loses more than half of its frames",
     "no_end_to_end_path": "no radio path that the protocol can use connected the two at publication; "
     "delivery needed a host carrying the event, or a one-way link",
     "link_broke": "the route looked intact, but one of its links broke before or while the event crossed it",

@@ -16,7 +16,7 @@ from roamcast.analysis.delivery.matching import FilterIndex
 from roamcast.analysis.delivery.retained import replacement_times
 from roamcast.analysis.delivery.safety import RecordedPublications
 from roamcast.analysis.network import roaming
-from roamcast.analysis.network.intervals import Intervals, Tables, iter_rows
+from roamcast.analysis.network.intervals import Intervals, Tables, iter_rows, strong_links
 from roamcast.analysis.network.reachability import ContactGraph
 from roamcast.analysis.network.roaming import AssociationIndex
 from roamcast.analysis.network.uptime import records_complete
@@ -44,6 +44,7 @@ class NetworkState:
     attachments: AssociationIndex | None = None  # None unless clients roam
     sessions: AssociationIndex | None = None  # likewise
     evidence: Evidence | None = None  # None skips the loss causes
+    strong_radio: ContactGraph | None = None  # `radio` without its weak links; None if it has none
     missing_routes: MissingRoutes | None = None  # None unless tables were corrupted
     publications: RecordedPublications = RecordedPublications()
     unrecorded_nodes: frozenset[int] = frozenset()
@@ -91,6 +92,9 @@ def build_state(
     state = NetworkState.from_intervals(run.measurement, records.tables, intervals, hosts)
     if attachments is not None:
         state = state.with_roaming(attachments, roaming.sessions(records.tables, intervals.uptime, end), run.roaming)
+    if run.radio_known and len(records.tables["radio_weak"]):
+        strong = strong_links(records.tables, intervals.radio_links)
+        state = replace(state, strong_radio=ContactGraph.from_intervals(strong, intervals.uptime, hosts))
     return replace(
         state,
         evidence=collect_evidence(run, records, intervals, truncated, attachments),

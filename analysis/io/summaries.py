@@ -27,6 +27,8 @@ KEPT = {
     "position": ["x", "y"],
     "radio_up": ["from", "to"],
     "radio_down": ["from", "to"],
+    "radio_weak": ["from", "to"],
+    "radio_strong": ["from", "to"],
     "radio_load": ["load_max", "congested"],
     "link_gained": ["link", "neighbor"],
     "link_lost": ["link", "neighbor", "reason"],

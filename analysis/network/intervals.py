@@ -63,6 +63,17 @@ def build_intervals(tables: Tables, end: float, truncated: pd.DataFrame | None =
     )
 
 
+def strong_links(tables: Tables, radio_links: pd.DataFrame) -> pd.DataFrame:
+    """Return the parts of `Intervals.radio_links` in which a link carried at least half of the broadcasts."""
+    changes = [
+        *_changes(tables["radio_up"], tables["radio_down"], "from", "to"),
+        *_changes(tables["radio_strong"], tables["radio_weak"], "from", "to"),
+    ]
+    strong = _pair_changes(changes, {"tail": "int64", "head": "int64"}, math.inf)
+    strong = strong[strong["up"] < strong["down"]]  # a link may be weak from its first instant
+    return intersect(overlapping(radio_links, strong, ["tail", "head"]))
+
+
 def _changes(opening: pd.DataFrame, closing: pd.DataFrame, *key: str) -> Iterator[_Change]:
     for records, opens in ((opening, True), (closing, False)):
         for row in iter_rows(records, "t", "line", *key):

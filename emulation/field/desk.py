@@ -49,7 +49,8 @@ def schedules(scenario: Scenario, nodes: Sequence[NodeId]) -> dict[NodeId, Conta
     }
 
     def record(kind: str, **link: int) -> None:
-        result[nodes[link["to"]]].changes[nodes[link["from"]]].append(round(clock.now(), 6))
+        if kind in ("radio_up", "radio_down"):
+            result[nodes[link["to"]]].changes[nodes[link["from"]]].append(round(clock.now(), 6))
 
     reach = UnitDisk([scenario.radio_overrides.get(host, radio.range) for host in range(len(nodes))])
     losses = {(link.from_, link.to): link.loss for link in radio.links}

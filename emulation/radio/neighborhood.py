@@ -2,7 +2,7 @@
 
 The sets follow the exact contacts of the movement one change at a time, so the cost grows with the number of changes
 and not with the number of pairs. Cut links and hosts that are down are excluded. Links are directed, because senders
-may differ in reach; each change is recorded as radio_up or radio_down.
+may differ in reach.
 """
 
 from __future__ import annotations
@@ -13,10 +13,11 @@ from heapq import heappop, heappush, merge
 
 import numpy as np
 
+from roamcast.emulation.radio.link_records import LinkRecords
 from roamcast.emulation.radio.propagation import TRUTH_INTERVAL, LogDistance, UnitDisk
 from roamcast.emulation.scheduler import Scheduler
 from roamcast.mobility import Movement
-from roamcast.topologies.schema.radio import link_exists
+from roamcast.topologies.schema.radio import LINK_EXISTS, LINK_STRONG
 
 Change = tuple[float, bool, int, int]  # time in s, whether the contact begins, and its two hosts
 
@@ -37,20 +38,19 @@ class Neighborhood:
     ) -> None:
         """`losses(sender, receiver)` is the loss rate on top of propagation; `end` is in s; `down` hosts start off.
 
-        With `reciprocal`, a link is recorded only while both of its directions exist.
+        With `reciprocal`, a link is recorded with the quality of its worse direction.
         """
         count = len(movement.names)
         self.of: list[tuple[int, ...]] = [()] * count
         self._scheduler = scheduler
         self._propagation = propagation
         self._losses = losses
-        self._record = record
         self._end = end
         self._reciprocal = reciprocal
         self._reach: list[dict[int, None]] = [{} for _ in range(count)]  # by position alone
         self._cut: set[tuple[int, int]] = set()
         self._down: set[int] = set(down)
-        self._recorded: list[set[int]] = [set() for _ in range(count)]  # the receivers of each sender, as recorded
+        self._recorded = LinkRecords(count, record)
         radii = sorted(set(propagation.reach))
         self.symmetric = len(radii) <= 1  # whether all senders reach equally far
         changes = (_directed_changes(movement, propagation.reach, radius, end) for radius in radii)
@@ -123,26 +123,23 @@ class Neighborhood:
         return tuple([other for other in others if _pair(host, other) not in self._cut] if self._cut else others)
 
     def _sample_links(self, propagation: LogDistance) -> None:
-        """Record the links that have appeared or vanished as their quality drifted."""
+        """Record the links that have changed as their quality drifted."""
         now = self._scheduler.now()
-        for sender, linked in enumerate(propagation.linked(self.of, now)):
+        strong = propagation.linked(self.of, now, LINK_STRONG)
+        for sender, linked in enumerate(propagation.linked(self.of, now, LINK_EXISTS)):
+            weak = linked - strong[sender]
+            changed = (linked ^ self._recorded.up[sender]) | (weak ^ self._recorded.weak[sender])
             lossy = {receiver for receiver in linked if self._losses(sender, receiver)}
-            for receiver in sorted((linked ^ self._recorded[sender]) | lossy, key=self.of[sender].index):
+            for receiver in sorted(changed | lossy, key=self.of[sender].index):
                 self._record_change(sender, receiver)
         if now + TRUTH_INTERVAL < self._end:
             self._scheduler.call_at(now + TRUTH_INTERVAL, partial(self._sample_links, propagation))
 
     def _record_change(self, sender: int, receiver: int) -> None:
-        recorded = self._recorded[sender]
-        exists = link_exists(self.delivery_ratio(sender, receiver))
-        if exists and self._reciprocal:
-            exists = link_exists(self.delivery_ratio(receiver, sender))
-        if exists and receiver not in recorded:
-            recorded.add(receiver)
-            self._record("radio_up", **{"from": sender, "to": receiver})
-        elif not exists and receiver in recorded:
-            recorded.discard(receiver)
-            self._record("radio_down", **{"from": sender, "to": receiver})
+        probability = self.delivery_ratio(sender, receiver)
+        if self._reciprocal:
+            probability = min(probability, self.delivery_ratio(receiver, sender))
+        self._recorded.update(sender, receiver, probability)
 
 
 def _pair(a: int, b: int) -> tuple[int, int]:

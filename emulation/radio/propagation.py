@@ -19,7 +19,7 @@ import numpy as np
 
 from roamcast.emulation.radio import keyed_random
 from roamcast.mobility import Trajectory
-from roamcast.topologies.schema.radio import LINK_EXISTS, TAIL, LogDistanceRadio
+from roamcast.topologies.schema.radio import TAIL, LogDistanceRadio
 
 if TYPE_CHECKING:
     from roamcast.mobility.obstacles.attenuation import WallIndex
@@ -160,7 +160,6 @@ class LogDistance:
         self.fading = radio.fading_model
         self._sensitivity = radio.broadcast_sensitivity
         self._draws: dict[tuple[int, int], tuple[int, dict[int, float]]] = {}  # by pair: its key, and draws by knot
-        self._link_threshold = 10.0 ** ((self._sensitivity - self.fading.quantile(1.0 - LINK_EXISTS)) / 10)  # mW
         self._interval = -1  # the TRUTH_INTERVAL for which the following attributes hold
         self._positions = np.empty(0)  # (3, POWER_STEPS, hosts), in m
         self._current_knots: list[int] = []
@@ -230,12 +229,13 @@ class LogDistance:
         powers[row.indices] = row.powers[step]
         return powers
 
-    def linked(self, receivers: Sequence[tuple[int, ...]], time: float) -> list[set[int]]:
-        """Return for each sender those of its `receivers` whose `probability` is at least LINK_EXISTS."""
+    def linked(self, receivers: Sequence[tuple[int, ...]], time: float, minimum: float) -> list[set[int]]:
+        """Return for each sender those of its `receivers` whose `probability` is at least `minimum`."""
+        threshold = 10.0 ** ((self._sensitivity - self.fading.quantile(1.0 - minimum)) / 10)  # mW
         step = self._advance(time)
         self._compute_rows(dict(enumerate(receivers)))
         rows = [self._rows[sender] for sender in range(len(receivers))]
-        return [set(row.indices[row.powers[step] >= self._link_threshold].tolist()) for row in rows]
+        return [set(row.indices[row.powers[step] >= threshold].tolist()) for row in rows]
 
     def _advance(self, time: float) -> int:
         """Move to the TRUTH_INTERVAL that contains `time` (s), and return the step within that interval."""

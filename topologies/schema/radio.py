@@ -13,6 +13,7 @@ from roamcast.topologies.schema.fading import LogNormalFading, NakagamiFading
 from roamcast.topologies.schema.obstacles import Obstacles
 
 LINK_EXISTS = 0.1  # a radio link "exists" while a base-rate frame is received with this probability
+LINK_STRONG = 0.5  # a link that exists is weak below this probability
 TAIL = 3.0  # standard deviations of shadowing and fading beyond which no frame is received
 NOISE_MARGIN = 6.0  # dB by which the noise lies below the sensitivity
 
@@ -20,6 +21,11 @@ NOISE_MARGIN = 6.0  # dB by which the noise lies below the sensitivity
 def link_exists(probability: float) -> bool:
     """Return whether a link counts as up with this reception probability, allowing for rounding."""
     return probability >= LINK_EXISTS - 1e-12
+
+
+def link_is_weak(probability: float) -> bool:
+    """Return whether a link with this reception probability exists, but loses most frames."""
+    return link_exists(probability) and probability < LINK_STRONG
 
 
 class RadioLink(Section):

@@ -11,6 +11,7 @@ from typing import Any
 
 import numpy as np
 
+from roamcast.emulation.radio.link_records import LinkRecords
 from roamcast.emulation.worlds.mininet.wmediumd import MIN_SNR, REFERENCE_LOSS
 from roamcast.topologies.schema.radio import LINK_EXISTS
 
@@ -42,7 +43,7 @@ def delivery(survey: Mapping[str, Any]) -> np.ndarray:
 
 
 class Links:
-    """Records radio_up and radio_down like the simulator's `Neighborhood`, but from surveys."""
+    """Records the links like the simulator's `Neighborhood`, but from surveys."""
 
     def __init__(
         self, names: Sequence[str], now: Callable[[], float], record: Callable[..., None], down: Iterable[int] = ()
@@ -52,10 +53,10 @@ class Links:
         self.unknown: str | None = None  # why the recorded links cannot be trusted
         self._names = names
         self._now = now
-        self._record = record
+        self._recorded = LinkRecords(len(names), record)
         self._down = set(down)
         self._delivery = np.zeros(shape)
-        self._recorded = np.zeros(shape, dtype=bool)
+        self._current = np.zeros(shape)  # as `_delivery`, but 0 unless the link is up
         self._last = np.zeros(shape)  # s: when frames could last get through
         self._silence = np.ones(shape)  # the probability of losing all broadcasts since the last that arrived
 
@@ -78,7 +79,7 @@ class Links:
         """Account for a broadcast by `sender`."""
         for receiver in np.flatnonzero(self._silence[sender] < SIGNIFICANCE).tolist():
             self._invalidate(receiver, "did not hear", sender)
-        self._silence[sender] *= 1.0 - np.minimum(self._delivery[sender], MAX_DELIVERY) * self._recorded[sender]
+        self._silence[sender] *= 1.0 - np.minimum(self._current[sender], MAX_DELIVERY)
 
     def heard(self, sender: int, receiver: int) -> None:
         """Account for a received frame."""
@@ -93,10 +94,10 @@ class Links:
         )
 
     def _refresh(self) -> None:
-        exists = self._delivery >= LINK_EXISTS
+        current = np.where(self._delivery >= LINK_EXISTS, self._delivery, 0.0)
         down = list(self._down)
-        exists[down, :] = exists[:, down] = False
-        for sender, receiver in np.argwhere(exists != self._recorded).tolist():
-            self._record("radio_up" if exists[sender, receiver] else "radio_down", **{"from": sender, "to": receiver})
-            self.of[sender] = tuple(np.flatnonzero(exists[sender]).tolist())
-        self._recorded = exists
+        current[down, :] = current[:, down] = 0.0
+        for sender, receiver in np.argwhere(current != self._current).tolist():
+            self._recorded.update(sender, receiver, float(current[sender, receiver]))
+        self.of[:] = [tuple(sorted(receivers)) for receivers in self._recorded.up]
+        self._current = current

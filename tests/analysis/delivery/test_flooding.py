@@ -83,3 +83,22 @@ def test_the_output_has_no_tree_section(flooded):
 
 def test_duplicates_are_unknown(flooded):
     assert math.isnan(flooded.numbers["duplicates"])
+
+
+def test_only_a_loss_that_needs_a_weak_link_is_blamed_on_it_and_stays_within_the_bound(tmp_path):
+    log = Log(3, 30.0, deadline=2.0)
+    log.scenario["node"] = {"tree": "none", "strategy": "flood"}
+    log.up(0, 1, 2)
+    log.contact(0, 1, 0.0)
+    log.contact(0, 2, 0.0)
+    log.contact(1, 2, 20.0)
+    for t, kind in [(0.0, "radio_weak"), (10.0, "radio_strong"), (14.0, "radio_weak")]:
+        log.add(-1, t, kind, **{"from": 0, "to": 1})
+    log.subscribe(1, 0.0, "app", [], "a" * 16)
+    reasons = {5.0: "weak_link", 9.0: "radio", 15.0: "weak_link", 21.0: "radio"}
+    for number, t in enumerate(reasons, 1):
+        log.publish(0, t, f"0.1.{number}", {})
+        log.add(0, t, "event_sent", event=f"0.1.{number}", recipient=None)
+    result = analyse_run(log.write(tmp_path / "run"))
+    assert {row["published"]: row["reason"] for row in result.tables.read("outcomes").to_pylist()} == reasons
+    assert result.numbers["bound"] == 1

@@ -104,7 +104,8 @@ def lengthen(run: Path, records: int, frames: int) -> tuple[int, int]:
 
 def _partings(world: str, at: float) -> Iterator[str]:
     """Records that end the radio links which are still up."""
-    last = {(one["from"], one["to"]): one for one in map(json.loads, world.splitlines()) if "from" in one}
+    changes = [one for one in map(json.loads, world.splitlines()) if one["kind"] in ("radio_up", "radio_down")]
+    last = {(one["from"], one["to"]): one for one in changes}
     for one in last.values():
         if one["kind"] == "radio_up":
             yield json.dumps(one | {"t": at, "kind": "radio_down"}, separators=(",", ":")) + "\n"

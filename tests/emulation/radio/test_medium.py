@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from roamcast import mobility
 from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.radio.neighborhood import contact_changes
-from roamcast.mobility import random_waypoint
+from roamcast.mobility import Movement, Trajectory, random_waypoint
 from roamcast.node.schema import ieee80211
 from roamcast.node.schema.ieee80211 import Phy
 from roamcast.topologies.schema.radio import LINK_EXISTS
@@ -261,6 +261,16 @@ def test_log_distance_link_records_follow_the_reception_probability():
             if a != b and abs(model.probability(a, b, 29.6) - LINK_EXISTS) > 0.05:
                 assert ((a, b) in reported) == (model.probability(a, b, 29.6) >= LINK_EXISTS)
     assert len(reported) > 10
+
+
+def test_a_link_is_recorded_as_weak_while_it_loses_most_frames():
+    passing = Trajectory([0.0, 100.0], [(-500.0, 1.0), (500.0, 1.0)])
+    movement = Movement(["a", "b"], [Trajectory([0.0], [(0.0, 0.0)]), passing], 100.0)
+    air = Air(movement, model="log_distance", shadowing=0).run(100.0)
+    changes = [(t, kind) for t, kind, link in air.records if link["from"] == 0]
+    assert [kind for _, kind in changes] == ["radio_up", "radio_weak", "radio_strong", "radio_weak", "radio_down"]
+    probabilities = [air.medium._propagation.probability(0, 1, t) for t, _ in changes]
+    assert probabilities == pytest.approx([0.1, 0.1, 0.5, 0.5, 0.1], abs=0.1)
 
 
 def test_the_channel_depends_on_time_and_not_on_earlier_traffic():

@@ -43,7 +43,7 @@ def test_broadcasts_arrive_as_in_the_weaker_direction_of_the_simulated_link(name
     recorded = {}
 
     def record(kind, **link):
-        recorded[link["from"], link["to"]] = kind == "radio_up"
+        recorded[link["from"], link["to"]] = kind != "radio_down"
 
     links = snr.LinkSnrs(clock, SimpleNamespace(scenario=scenario, movement=movement, late=set), record)
     medium = Medium(clock, movement, radio, 1, print, lambda *_, **__: None, overrides=scenario.radio_overrides)
