@@ -39,7 +39,6 @@ from roamcast.analysis.quality.checks import check_run
 from roamcast.analysis.quality.outsiders import Outsiders, outsiders
 from roamcast.analysis.result import RunResult
 from roamcast.analysis.stabilization import recovery_time
-from roamcast.node.config import NodeConfig
 
 BUCKET_RECORDS = 200_000  # evaluated together, as Python objects
 
@@ -187,7 +186,7 @@ def build_result(network: Network, buckets: Sequence[BucketResult], tables: RunT
 
 def _sum_window(run: Run, ingest: RecordSummary, tables: RunTables) -> WindowSums:
     """Read the summed records back, because the window of a killed run is unknown until all records are parsed."""
-    sums = WindowSums(run.window, run.scenario.get("node", {}).get("traffic_interval", NodeConfig().traffic_interval))
+    sums = WindowSums(run.window, run.scenario.get("node", {}).get("traffic_interval", 1.0))
     for kind in filter(ingest.counts.get, SUMMED_KINDS):
         for batch in tables.batches(kind):
             sums.add(kind, batch)

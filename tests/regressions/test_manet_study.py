@@ -6,9 +6,11 @@ import pytest
 
 from roamcast import topologies
 from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.metrics.streaming import MetricsCollector
 from roamcast.analysis.report import html
 from roamcast.analysis.report.text import Summary
 from roamcast.emulation import runner
+from roamcast.emulation.observe import observe
 from roamcast.emulation.studies.backends import measure_scenario
 from tests.analysis.support.captures import decode_bytes
 from tests.support import runs
@@ -59,14 +61,26 @@ def test_a_constant_bit_rate_flow_has_the_usual_metrics():
     assert numbers["latency_mean"] == pytest.approx(0.0006, rel=0.1)
     assert numbers["jitter"] < 0.0001
     assert numbers["path_stretch"] == 1
-    assert numbers["energy"] - numbers["energy_above_idle"] == pytest.approx(4 * 40 * 0.82)
+    assert numbers["energy"] - numbers["energy_above_idle"] == pytest.approx(4 * 20 * 0.82)
 
 
 @pytest.mark.parametrize("strategy, copies", [("subscription", 2), ("mpl", 3), ("flood", 3)])
-def test_the_routing_load_counts_all_messages_but_the_copies_of_events(strategy, copies):
-    numbers = measure("flow.toml", {"node.strategy": strategy, "run.duration": 21})["numbers"]
+def test_the_routing_load_counts_all_packets_but_the_copies_of_events(strategy, copies):
+    overrides = {"node.strategy": strategy, "run.duration": 22, "run.warm_up": 9, "run.deadline": 1}
+    flow = {"hosts": [0], "at": 10.1, "every": 0.25, "event": {"flow": 1}}
+    scenario = topologies.load(CASES / "flow.toml", overrides | {"workload.publish": [flow]})
+    collector = MetricsCollector(scenario)
+    frames = []
+
+    def record(t, node, kind, fields):
+        collector.record(t, node, kind, fields)
+        if kind == "radio_traffic" and 9 < t <= 21:
+            frames.append(fields["broadcasts"] + fields["unicasts"])
+
+    observe(scenario, record)
+    numbers = collector.metrics()
     assert numbers["deliveries"] == 44
-    assert numbers["routing_load"] == pytest.approx(numbers["messages"] / 44 - copies)
+    assert numbers["routing_load"] == pytest.approx(sum(frames) / 44 - copies)
     assert (numbers["routing_load"] == 0) == (strategy == "flood")
 
 
@@ -111,12 +125,12 @@ def test_bytes_and_airtime_under_crashes_equal_those_of_the_captures(churn_run, 
         frame
         for capture in (churn_run.run.path / "captures").glob("*.pcap")
         for frame in decode_bytes(tmp_path, capture.read_bytes()).to_pylist()
-        if frame["sender"] == int(capture.stem)
+        if frame["sender"] == int(capture.stem) and 20 <= frame["time"] / 1e9 - churn_run.run.epoch < 59
     ]
     numbers = churn_run.numbers
     queued_at_crashes = numbers["bytes"] - sum(frame["bytes"] for frame in sent)
     assert 0 <= queued_at_crashes < 0.005 * numbers["bytes"]
-    captured_share = sum(frame["estimated_airtime"] for frame in sent) / 60
+    captured_share = sum(frame["estimated_airtime"] for frame in sent) / 39
     assert numbers["first_attempt_airtime_share"] == pytest.approx(captured_share)
     assert numbers["airtime_share"] > 1.02 * captured_share
 

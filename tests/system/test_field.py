@@ -23,6 +23,7 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.host.logs import rotated_files
 from tests.node.support.field_hosts import Host, as_root, environment, hosts, received
 from tests.support.field_logs import lines
+from tests.support.runs import of_kind
 
 __all__ = ["hosts"]  # a fixture
 
@@ -184,6 +185,6 @@ def assert_analysed(run: Path) -> None:
     numbers = summary.numbers[0]
     assert numbers["expected"] == 0 or numbers["ratio"] > 0.9  # 8 s are less than the deadline's 10
     assert summary.correct
-    assert numbers["deliveries"] > 100
+    assert sum(r["node"] != int(r["event"].split(".")[0]) for r in of_kind(run, "delivered")) > 100
     assert (run / "report.html").is_file()
     assert any("field" in note and "contacts that its nodes observed" in note for note in summary.notes)

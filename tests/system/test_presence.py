@@ -50,7 +50,7 @@ def test_events_are_expected_only_at_hosts_that_are_present(tmp_path, roam):
         assert numbers["expected"] == numbers["delivered"] == 13 + 13 + 18
         assert numbers["bound"] == 1
         assert numbers["availability"] == 1
-        assert numbers["bytes"] / numbers["bytes_per_host_second"] == pytest.approx(60 + 40 + 25)
+        assert numbers["bytes"] / numbers["bytes_per_host_second"] == pytest.approx(58 + 38 + 25)  # until 58 s
     assert "· trace t.movements ·" in headline(found.run)
     assert not [note for note in found.notes if "record" in note]
 

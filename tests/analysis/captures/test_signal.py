@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import struct
 
 import pytest
@@ -78,4 +79,4 @@ def test_a_fade_is_the_signal_minus_the_path_loss_model(tmp_path, gain):
     result = read_signals(run)
     table = result.table.to_pydict()
     assert table["distance"] + table["model"] + table["fade"] == pytest.approx([10, 100, gain - 60, gain - 90, -4, 2])
-    assert result.facts()[1] == pytest.approx((-1, 3))
+    assert result.facts((0, math.inf))[1] == pytest.approx((-1, 3))

@@ -62,7 +62,7 @@ def test_events_buffered_for_a_detached_client_are_not_misrouted(tmp_path):
         }
     )
     result = analyse_run(runner.run(scenario, tmp_path / "run"))
-    assert result.misrouted == {"sent": 4, "misrouted": 1}
+    assert (result.totals["sent"], result.totals["misrouted"]) == (4, 1)
     assert result.numbers["delivered"] == 0
     collector = MetricsCollector(scenario)
     observe(scenario, collector.record)

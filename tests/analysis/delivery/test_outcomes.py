@@ -67,7 +67,7 @@ def result(tmp_path_factory):
     forward(seventh, 85.0, (0, links[0]), (1, again), (2, links[2]), (3, links[3]))
     event(8, 95.0)  # outside the window
     log.deliver(4, 30.0, "9.9.9", 1, 30.0)  # never published
-    log.add(4, 97.0, "duplicate", event=first, link=links[3])
+    log.add(4, 87.0, "duplicate", event=first, link=links[3])
     return analyse_run(log.write(tmp_path_factory.mktemp("run") / "run"))
 
 

@@ -125,14 +125,19 @@ def test_the_model_is_safe_and_its_losses_have_reasons(analysed):
 
 def test_overhead_is_the_sum_of_the_traffic_records(analysed):
     _, records, result = analysed
-    sent = sum(s["bytes"] for r in records["traffic"] for s in r["sent"])
-    remote = sum(r["node"] != int(r["event"].split(".")[0]) for r in records["delivered"])
+    # Each record covers the second before it, so those at 5.5 s and 72.5 s count half.
+    shares = {t + 0.5: 1 for t in range(6, 72)} | {5.5: 0.5, 72.5: 0.5}
+    by_family = defaultdict(float)
+    for r in records["traffic"]:
+        for row in r["sent"]:
+            by_family[message_families()[row["type"]]] += shares.get(r["t"], 0) * row["bytes"]
+    sent = sum(by_family.values())
+    remote = sum(r["node"] != int(r["event"].split(".")[0]) for r in records["delivered"] if 5 <= r["t"] < 72)
     assert result.numbers["bytes"] == sent
     assert result.numbers["deliveries"] == remote
     assert result.numbers["bytes_per_delivery"] == pytest.approx(sent / remote)
     for family in FAMILIES:
-        rows = [row for r in records["traffic"] for row in r["sent"] if message_families()[row["type"]] == family]
-        assert result.numbers[f"bytes_{family}"] == pytest.approx(sum(row["bytes"] for row in rows) / remote)
+        assert result.numbers[f"bytes_{family}"] == pytest.approx(by_family[family] / remote)
 
 
 def test_every_metric_is_present(analysed):

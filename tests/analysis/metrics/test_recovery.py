@@ -84,7 +84,7 @@ def test_recovered_events_count_as_timely_or_late_deliveries(tmp_path):
             log.add(3, t + delay, "event_recovered", event=event, received_from=1, rounds=2, seconds=1.5)
     log.add(
         1,
-        39.0,
+        34.0,
         "traffic",
         sent=[
             {"type": "GOSSIP_ANSWER", "messages": 2, "bytes": 100},

@@ -110,9 +110,9 @@ def test_latency_splits_into_the_wait_for_a_radio_path_and_the_rest():
     assert 0 < numbers["latency_added_p95"] == pytest.approx(numbers["latency_p95"] - 3)
 
 
-def test_overhead_is_also_counted_without_the_warm_up():
+def test_overhead_leaves_out_the_warm_up_and_the_last_deadline():
     collector = MetricsCollector(topologies.build(deepcopy(WALK)))
-    for number, t in enumerate((8.0, 9.0, 10.0), 1):
+    for number, t in enumerate((7.0, 9.0, 10.0, 37.0), 1):
         event = f"0.1.{number}"
         link = f"0-1.{number:08x}"
         sent = [{"type": "EVENT", "messages": 1, "bytes": 10**number}]
@@ -120,10 +120,9 @@ def test_overhead_is_also_counted_without_the_warm_up():
         collector.record(t, 0, "published", {"event": event, "client": "app", "attributes": [], "bytes": 0})
         collector.record(t, 0, "forwarded", {"event": event, "from": None, "to": [link]})
         collector.record(t, 0, "link_lost", {"link": link, "neighbor": 1, "reason": "silent"})
-        if number < 3:
+        if number != 3:
             collector.record(t, 1, "delivered", {"event": event, "client": "app", "hops": 1, "recovered": False})
     metrics = collector.metrics()
     keys = ("bytes", "links_lost", "deliveries", "misrouted_share")
-    assert [metrics[key] for key in keys] == [1110, 3, 2, 1 / 3]
-    assert [metrics[f"{key}_after_warm_up"] for key in keys] == [1100, 2, 1, 1 / 2]
+    assert [metrics[key] for key in keys] == [1100, 2, 1, 1 / 2]
     assert "safety-violation" in [diagnostic.code for diagnostic in collector.diagnostics()]  # nobody subscribed

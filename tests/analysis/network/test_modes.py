@@ -11,7 +11,7 @@ TABLES = {"mode_changed": pd.DataFrame(CHANGES, columns=["t", "line", "node", "m
 
 
 def test_a_mode_lasts_until_the_next_change_or_a_crash():
-    assert modes.mode_facts(TABLES, UPTIME, (2.0, 10.0)) == Modes(broadcast=5, dual=2, uptime=15, suspensions=2)
+    assert modes.mode_facts(TABLES, UPTIME, (2.0, 10.0)) == Modes(broadcast=5, dual=2, uptime=15, suspensions=1)
 
 
 def test_an_outage_is_censored_when_an_end_leaves_the_tree():

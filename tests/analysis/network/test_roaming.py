@@ -182,7 +182,7 @@ def test_devices_are_not_part_of_the_tree(result):
 
 def test_messages_to_a_broker_with_a_session_are_not_misrouted(result):
     """Messages are useful even if a former broker buffered the event, or dropped it."""
-    assert result.misrouted == {"sent": 10, "misrouted": 2}
+    assert (result.totals["sent"], result.totals["misrouted"]) == (10, 2)
 
 
 @pytest.mark.extended

@@ -21,7 +21,7 @@ def triangle() -> Log:
     log.up(0, 1, 2)
     for i, j in ((0, 1), (1, 2), (0, 2)):
         log.contact(i, j, 0.0)
-    log.link(0, 1, 1.0, down=20.0, reason="silent")
+    log.link(0, 1, 1.0, down=19.0, reason="silent")
     return log
 
 
@@ -36,7 +36,7 @@ def test_attempts_count_once_by_their_outcome_at_the_initiator(tmp_path):
             log.add(
                 host, t, "exchange_ended", new_link=new, initiator=host == 0, outcome=outcome, seconds=seconds, **waits
             )
-    for t in (3.9, 4.9, 5.0, 9.75, 29.9):
+    for t in (3.9, 4.9, 5.0, 9.75, 19.9):
         log.add(0, t, "exchange_started", new_link=new, cycle=[0, 1, 2], old_link_index=1, attempt=1)
     log.add(2, 8.0, "ordering_abandoned", new_link=new, reason="timeout", events=2)
     result = analyse_run(log.write(tmp_path / "run"))

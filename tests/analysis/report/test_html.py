@@ -96,7 +96,7 @@ def test_the_colored_tree_has_no_elections(tmp_path):
     log = network(4, 40.0, 4, kinds=2, loss=0.2, deadline=5.0)
     log.scenario["node"] |= {"tree": "colored", "strategy": "colored"}
     text = html.render(analyse_run(log.write(tmp_path / "run")))
-    assert "In 40 samples spread evenly over the run" in text
+    assert "In 35 samples spread evenly over the measured window" in text
     assert "– elections" not in text
     assert re.search(r"\d+ links opened\.", text)
 

@@ -108,7 +108,7 @@ def test_labeled_settings_are_the_curves():
 def test_the_default_figure_has_the_classic_panels():
     figure = Results(pause_study()).where(range=100).plot()
     labels = [axes.get_ylabel() for axes in figure.axes]
-    assert labels == ["packet delivery ratio (%)", "mean end-to-end delay (s)", "normalized routing load"]
+    assert labels == ["packet delivery ratio (%)", "mean end-to-end delay (s)", "airtime per delivery (s)"]
     assert [axes.get_yscale() for axes in figure.axes[:2]] == ["linear", "log"]
     assert [text.get_text() for text in figure.legends[0].texts] == ["Tree", "Flooding", "Mine"]
 

@@ -147,7 +147,15 @@ def test_the_command_writes_json_and_csv(tmp_path):
 def test_only_the_main_metrics_are_tested_unless_others_are_named():
     right = [{"ratio": 0.9, "merges": 3}, {"ratio": 0.8, "merges": 4}]
     results = Results(samples([1, 1]) + samples(right, PATH))
-    main = ["ratio", "bound", "latency_mean", "latency_p95", "routing_load", "bytes_per_delivery"]
+    main = [
+        "ratio",
+        "bound",
+        "latency_mean",
+        "latency_p95",
+        "airtime_per_delivery",
+        "routing_load",
+        "bytes_per_delivery",
+    ]
     assert list(rows(results.compare()).index) == main
     assert results.compare().comparisons[0].test_count == 1
     assert results.compare(metrics="all").comparisons[0].test_count == 2

@@ -3,6 +3,7 @@
 All were simulated. `roaming` was then cut short like a killed run, and `field` is `churn` without the world's records
 and with uncertain clocks. The records are stored, so that a change to the node does not change the expected values.
 The latencies of `field` were recomputed from its delivery times, to include those below the clock error.
+The metrics of overhead, the tree and roaming were recomputed for the window. The records lack the airtime of ACKs.
 """
 
 from __future__ import annotations

@@ -52,7 +52,11 @@ def pause_study():
         for radius in (100.0, 200.0)
         for run in samples(
             [
-                {"ratio": radius / 400 + seed / 100, "latency_mean": seed * 10.0**-index, "routing_load": pause + seed}
+                {
+                    "ratio": radius / 400 + seed / 100,
+                    "latency_mean": seed * 10.0**-index,
+                    "airtime_per_delivery": pause + seed,
+                }
                 for seed in (1, 2)
             ],
             {"node.strategy": strategy, "node.lease": index, "mobility.pause": [pause, pause], "radio.range": radius},

@@ -34,7 +34,7 @@ def savings(results: Results) -> Iterator[list[str]]:
 
 def without_pauses(results: Results) -> Iterator[list[str]]:
     """Yield the header and rows of each protocol's metrics at pause time 0."""
-    metrics = [BY_KEY[key] for key in ("ratio", "latency_mean", "routing_load", "airtime_share")]
+    metrics = [BY_KEY[key] for key in ("ratio", "latency_mean", "airtime_per_delivery", "routing_load", "busy_share")]
     yield ["Without pauses", *(metric.name for metric in metrics)]
     for label, runs in results.where(pause=0).settings().items():
         yield [label, *(format_estimate(runs.summary().estimate(metric.key), metric.form) for metric in metrics)]
@@ -42,7 +42,7 @@ def without_pauses(results: Results) -> Iterator[list[str]]:
 
 STUDIES = {
     "filters": ("Normalized cost, bytes and airtime against the number of filters", savings),
-    "pause-time": ("Delivery ratio, delay and routing load against pause time", without_pauses),
+    "pause-time": ("Delivery ratio, delay and airtime against pause time", without_pauses),
 }
 
 

@@ -79,7 +79,7 @@ def test_events_cross_a_relay_that_crashes(tmp_path, system, settings):
     assert numbers["beyond_bound"] == 0
     assert math.isnan(numbers["hops_mean"])
     assert numbers["latency_p99"] > 0.5  # the events of the outage
-    assert numbers["airtime_share"] * 25 > numbers["deliveries"] * 4000 * 8 / result.run.scenario["radio"]["data_rate"]
+    assert numbers["airtime_per_delivery"] > 4000 * 8 / result.run.scenario["radio"]["data_rate"]
     assert runs.manifest(out)["middleware"]["settings"].keys() > settings.keys()
 
 

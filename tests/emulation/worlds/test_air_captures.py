@@ -102,7 +102,7 @@ def signals(run: Path) -> pd.DataFrame:
     found = analyse_run(analysed.read(run))
     rows = pd.read_parquet(run / "tables" / "signals")
     assert len(rows) > 200
-    assert found.numbers["fade_mean"] == pytest.approx(rows["fade"].mean())
+    assert found.numbers["fade_mean"] == pytest.approx(rows.loc[rows["t"].between(*found.run.window), "fade"].mean())
     return rows
 
 
@@ -164,7 +164,9 @@ def test_the_fades_are_the_shadowing_of_the_model(run):
 def test_the_airtime_under_wmediumd_is_that_of_the_captured_attempts(mininet):
     air = pd.concat(frames(mininet, f"captures/{host}.air.pcap") for host in range(3))
     numbers = analyse_run(mininet).numbers
-    assert numbers["airtime_share"] * DURATION == pytest.approx((air["airtime"] * (1 + air["retries"])).sum(), rel=1e-3)
+    recorded = pd.DataFrame(runs.of_kind(mininet, "radio_traffic"))
+    assert recorded["airtime"].sum() == pytest.approx((air["airtime"] * (1 + air["retries"])).sum(), rel=1e-3)
+    assert recorded["ack_airtime"].sum() > 0
     assert numbers["airtime_share"] > numbers["first_attempt_airtime_share"]
     assert math.isnan(numbers["energy"])
 

@@ -1,4 +1,4 @@
-"""The filter counts in `traffic` records."""
+"""The counts in `traffic` records."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 from roamcast.node import filters, schema, wire
 from roamcast.node.config import NodeConfig
-from roamcast.node.link.traffic import Traffic
+from roamcast.node.link.traffic import Counters, Traffic
 from roamcast.node.types import LinkId
 from tests.node.support.lossy_air import LoneHost
 
@@ -72,3 +72,12 @@ def test_each_interval_with_traffic_gets_its_own_record():
         (3, 1, rows, []),
         (5, 0, [], [{"reason": "stale", "datagrams": 3}]),
     ]
+
+
+def test_a_datagram_is_one_control_packet_unless_it_carries_an_event():
+    control = wire.Data(((2, 7, 0),), wire.RecAck(LinkId(1, 2, 7)))
+    event = wire.Data(((2, 7, 1),), wire.Event(1, 1, 1, 0.0, 1, {"x": 1}, b""))
+    counters = Counters()
+    for messages in [(control, control), (control, event), (event, control)]:
+        counters.count(messages, 200)
+    assert (counters.datagrams, counters.control_datagrams) == (3, 1)

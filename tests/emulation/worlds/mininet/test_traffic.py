@@ -32,3 +32,12 @@ def test_every_attempt_of_a_sent_frame_takes_airtime(name):
     assert [busy["airtime"], busy["retry_airtime"]] == pytest.approx([3 * once, 2 * once], rel=tolerance)
     assert [busy[key] for key in ("unicasts", "retries", "gave_up", "receptions")] == [1, 2, 1, 1]
     assert not any(idle.values())
+
+
+@pytest.mark.parametrize(("failed", "seconds"), [(0, 44e-6), (1, 0)])
+def test_only_a_unicast_that_arrived_costs_an_ack_frame(failed, seconds):
+    traffic = Traffic()
+    traffic.add(struct.pack("<2xHIBxHB", 13, 0x28004, 48, failed, 2) + UNICAST)
+    recorded = {}
+    traffic.record(lambda kind, **fields: recorded.update(fields))
+    assert recorded["ack_airtime"] == seconds
