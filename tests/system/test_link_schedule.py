@@ -84,7 +84,7 @@ def test_a_link_that_passes_a_tenth_of_the_frames_exists():
     scenario = pair(loss=0.9)
     kinds = []
     Medium(Clock(), scenario.movement(), scenario.radio, 1, print, lambda kind, **fields: kinds.append(kind))
-    assert kinds == ["radio_up"] * 2
+    assert kinds == ["radio_up", "radio_weak"] * 2
     assert not runner.warnings(scenario)
 
 

@@ -242,13 +242,13 @@ def bad_radio(times: int) -> Table:
     )
 
 
-def bad_broadcasts(times: int) -> Table:
+def bad_broadcasts(times: int, loss: float = 0.4) -> Table:
     return scenario(
         times,
         ROW[:3],
         (burst(t, t + 4, every=0.05) for t in injection_times(times)),
         [1, 2],
-        radio={"range": 110, "loss": 0.4},
+        radio={"range": 110, "loss": loss},
         node=FLOOD,
     )
 
@@ -351,6 +351,7 @@ def unrecorded(times: int) -> Table:
 
 INJECTIONS = {
     "partitioned": Injection("partitioned", partitioned),
+    "weak link": Injection("weak_link", lambda times: bad_broadcasts(times, loss=0.6)),
     "apart": Injection("no_end_to_end_path", apart),
     "one way": Injection("no_end_to_end_path", one_way, "one-way link"),
     "in flight": Injection("link_broke", in_flight, "a link broke while it carried the event"),

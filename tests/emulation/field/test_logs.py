@@ -183,7 +183,7 @@ def test_collect_drops_and_counts_duplicated_lines(tmp_path, lines):
 def test_the_analysis_drops_and_counts_duplicated_lines(tmp_path, monkeypatch, lines, tasks):
     result, tables = ingested(tmp_path, lines, tasks, monkeypatch)
     assert tables == {one["kind"]: [r["t"] for r in LIFE if r["kind"] == one["kind"]] for one in LIFE}
-    assert result.counts["traffic"] == 4
+    assert result.counts["traffic"] == 8
     assert not result.clock_jumps
     assert not result.double_deliveries
     assert result.duplicates == ({} if lines is LIFE else {"0.jsonl": len(lines) - len(LIFE)})
