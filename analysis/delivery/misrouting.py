@@ -37,7 +37,7 @@ def interested_brokers(state: NetworkState, event: Event, subscribers: Subscribe
 def count_messages(event: Event, interested: Iterable[int]) -> tuple[int, int]:
     """Return the numbers of all and of misrouted messages over tree links, without retransmissions.
 
-    Only the message that first brought the event to a host is useful. After a replay, that need not be the one on the
+    Only the message that first brought the event to a host is useful. After backfill, that need not be the one on the
     shortest path.
     """
     forwarded = event.records("forwarded")

@@ -173,7 +173,7 @@ TABLES = {
             Column("event", "string", "", "the event that came too late"),
             Column("after", "string", "", "an event that the client already had, and that should have followed it"),
             Column("order", "string", "", "`fifo` if both have the same publisher, else `causal`"),
-            Column("recovered", "bool", "", "replay or recovery brought the event"),
+            Column("recovered", "bool", "", "backfill or recovery brought the event"),
         ),
     ),
     "signals": Table(
@@ -194,7 +194,7 @@ TABLES = {
         ),
     ),
     "messages": Table(
-        "one row per message type, with the totals that all nodes sent during the run",
+        "one row per message type, with the totals that all nodes sent in the measured window",
         (
             Column("type", "string", "", "the message type"),
             Column("family", "string", "", "the protocol that the type belongs to"),

@@ -87,7 +87,7 @@ def check_order(order: Order) -> Iterator[Diagnostic]:
     if len(order.violations):
         message = (
             f"{order.name} is VIOLATED by {len(order.violations):,} of {order.checked:,} deliveries, "
-            f"{order.violations['recovered'].sum():,} of them replayed or recovered after a loss; the first: "
+            f"{order.violations['recovered'].sum():,} of them backfilled or recovered after a loss; the first: "
             f"{order.examples[0]}"
         )
         yield Diagnostic("order-violation", "", message, "the table `misordered` names them all")

@@ -84,7 +84,7 @@ def test_recovered_events_count_as_timely_or_late_deliveries(tmp_path):
             log.add(3, t + delay, "event_recovered", event=event, received_from=1, rounds=2, seconds=1.5)
     log.add(
         1,
-        39.0,
+        34.0,
         "traffic",
         sent=[
             {"type": "GOSSIP_ANSWER", "messages": 2, "bytes": 100},
@@ -107,4 +107,4 @@ def test_recovered_events_count_as_timely_or_late_deliveries(tmp_path):
     assert list(pairs.loc[["0.1.2", "0.1.3"], "recovered"]) == [True, True]
     assert "2 events were recovered" in render(result)
     assert "<tr><td>h" in render(result).partition("events given")[2].partition("</table>")[0]
-    assert "recovered or replayed" in Summary.of_run(result).table()
+    assert "recovered or backfilled" in Summary.of_run(result).table()

@@ -103,7 +103,7 @@ def history(protocol, seed):
         action = rng.choice(["subscribe", "subscribe", "unsubscribe", "exchange", "exchange", "cut", "repair", "wait"])
         node = rng.randrange(count)
         subscription = rng.choice(FILTERS)
-        subscribed = subscription.hash in world.cores[node].clients._filters["c"]
+        subscribed = subscription.hash in world.cores[node].clients._subscriptions_of("c")
         if action in ("subscribe", "unsubscribe") and subscribed == (action == "unsubscribe"):
             world.client(node, subscription, action == "subscribe")
         elif action in ("exchange", "cut") and world.script.links:

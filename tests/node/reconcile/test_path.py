@@ -95,7 +95,9 @@ def test_subscription_change_at_any_moment(node, moment):
     world.run(world.time + T_REP + moment * LINK + LINK / 2)
     for subscription in (GRAY, BLACK):
         clients = world.cores[node].clients
-        (clients.unsubscribe if subscription.hash in clients._filters["c"] else clients.subscribe)("c", subscription)
+        (clients.unsubscribe if subscription.hash in clients._subscriptions_of("c") else clients.subscribe)(
+            "c", subscription
+        )
     world.settle()
     world.check()
 

@@ -52,7 +52,9 @@ def component(world, source, links):
 
 def check(world, links, when):
     for kind in KINDS:
-        subscribers = {core.local.node for core in world.cores if FILTERS[kind].hash in core.clients._filters["c"]}
+        subscribers = {
+            core.local.node for core in world.cores if FILTERS[kind].hash in core.clients._subscriptions_of("c")
+        }
         for source in range(len(world.cores)):
             missed = subscribers & component(world, source, links) - reached(world, source, kind)
             assert not missed, f"{when}: an event {kind} of {source} does not reach {sorted(missed)}"
@@ -81,7 +83,9 @@ class Publications:
         if what < 0.25:
             name = node.clients.publish("c", {"kind": kind})
             self.owed[name] = {
-                core.local.node for core in self.world.cores if FILTERS[kind].hash in core.clients._filters["c"]
+                core.local.node
+                for core in self.world.cores
+                if FILTERS[kind].hash in core.clients._subscriptions_of("c")
             }
         elif what < 0.35 and (node.local.node, kind) not in self.later and not self.in_transit():
             for core in self.world.cores:
