@@ -6,6 +6,7 @@ client needs its own queue.
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping
 from textwrap import shorten
@@ -310,7 +311,9 @@ class LocalClients:
                 return False
         if not self.locator.is_addressed(event.attributes):
             return False
-        if not self._delivered.add_if_new(*key_of(event), published_at, state.number) and not known_new:
+        # Below the filter's window, only a late event may be a repeat. Any other has just passed the routing's filter.
+        dated = math.inf if published_at is None else published_at
+        if not self._delivered.add_if_new(*key_of(event), dated, state.number) and not known_new:
             return False
         is_late = overtaken or published_at is not None
         callback = state.on_late_event if is_late else state.on_event

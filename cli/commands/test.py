@@ -48,6 +48,7 @@ EXTENDED_PROGRAMS = (
     "systemctl",
     "iperf3",
     "openssl",
+    "mmdebstrap",
     "qemu-aarch64",
 )
 STATIC_CHECKS = ("ruff check", "ruff format --check", "lint-imports", "mypy", "mkdocs build --strict")

@@ -61,7 +61,7 @@ def test_subscriptions_leave_at_once_where_a_protocol_depends_on_it(config, may_
 
 def test_a_link_is_opened_reconciled_and_announced_in_this_order(world, core, calls):
     core.gained(OLD)
-    assert calls == [call.component.link_opened(OLD), call.reconciler.gained(OLD), call.component.link_gained(OLD)]
+    assert calls == [call.reconciler.gained(OLD), call.component.link_gained(OLD)]
     assert world.brokers[0].links.is_open(OLD)
 
 

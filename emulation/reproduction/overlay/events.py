@@ -84,7 +84,13 @@ class SharedSeenEvents(SeenEvents):
         self._seen = seen
 
     def add_if_new(
-        self, source: NodeId, epoch: Epoch, sequence: int, published: float, published_at: float | None = None
+        self,
+        source: NodeId,
+        epoch: Epoch,
+        sequence: int,
+        published: float,
+        published_at: float | None = None,
+        receiver: int = 0,
     ) -> bool:
         before = self._seen.get((source, sequence), 0)
         self._seen[source, sequence] = before | self._bit

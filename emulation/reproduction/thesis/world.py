@@ -67,7 +67,13 @@ class NoDuplicateFilter(SeenEvents):
     """The thesis's brokers have no duplicate filter, and the node's would hide an event that an exchange doubled."""
 
     def add_if_new(
-        self, source: NodeId, epoch: Epoch, sequence: int, published: float, published_at: float | None = None
+        self,
+        source: NodeId,
+        epoch: Epoch,
+        sequence: int,
+        published: float,
+        published_at: float | None = None,
+        receiver: int = 0,
     ) -> bool:
         return True
 

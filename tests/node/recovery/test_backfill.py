@@ -218,10 +218,11 @@ def test_events_evicted_while_waiting_are_recorded():
 def test_an_open_offer_blocks_the_next_until_it_times_out(delay, offers):
     env = Env([])
     sent = []
-    cache = RecentEvents(10.0, event_store(env))
-    sender = backfill.Backfill(env, SimpleNamespace(send=lambda _, offer: sent.append(offer)), cache, None)
+    sender = backfill.Backfill(
+        env, event_store(env), SimpleNamespace(send=lambda _, offer: sent.append(offer)), 10.0, None
+    )
     for number, env.time in enumerate([0.0, delay]):  # the first event leaves the cache
-        cache.add(event(number), env.time, env.time, None, ())
+        sender.add(event(number), None, None, [])
         sender.start(LINK, [ALL], 0.0)
     assert len(sent) == offers
 

@@ -94,9 +94,8 @@ class TimedWorld(TreeWorld, ClockedWorld):
             node = core.local.node
             for far, link in self.script.neighbors[node].items():
                 wanted = {
-                    key
+                    subscription.hash
                     for other in self.side(far, node)
-                    for own in self.cores[other].clients._filters.values()
-                    for key in own
+                    for _, subscription in self.cores[other].clients.subscriptions()
                 }
                 assert set(core.routing.table.filters_of(link)) == wanted, f"{node} of {far}"

@@ -6,6 +6,7 @@ from roamcast.node import wire
 from roamcast.node.filters import parse
 from roamcast.node.recovery.carry.retained import RetainedValues
 from roamcast.node.store import EventStore
+from roamcast.node.wire.events import AGE_ERROR
 from roamcast.node.wire.options import MAX_REVISION, EventOptions
 from tests.node.support.lossy_air import LoneHost
 
@@ -33,9 +34,9 @@ def holding(*events, **config):
         (value(sequence=6), -29.9, True),
         (value(sequence=6), -30, False),
         (value(sequence=4), 29.9, False),
-        (value(source=1), 0.9, True),
-        (value(source=1), 0.8, False),
-        (value(source=3), -0.8, True),
+        (value(source=1), AGE_ERROR + 0.03, True),
+        (value(source=1), AGE_ERROR - 0.03, False),
+        (value(source=3), 0.03 - AGE_ERROR, True),
         (value(source=1, published=1.0), 0, True),
         (value(source=1, published=-1.0, revision=1), 0, True),
     ],

@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 
 from roamcast.node.broker import Broker
 from roamcast.node.core import RECOVERIES
+from roamcast.node.local_clients import LocalClients
 from roamcast.node.recovery.gossip.combined import Combined
 from roamcast.node.recovery.gossip.push import Push
 from tests.node.support.recovery_world import SETTLED, STEPS, RecoveryWorld, check_history, run_history
@@ -253,7 +254,10 @@ def slow_path(mutant=None) -> RecoveryWorld:
     return world
 
 
-def test_late_tree_copy_is_forwarded_but_not_delivered():
+def test_late_tree_copy_is_forwarded_but_not_delivered(monkeypatch):
+    # The papers' simulators have no duplicate filter at their clients, so gossip must not rely on one.
+    deliver = LocalClients.deliver
+    monkeypatch.setattr(LocalClients, "deliver", lambda *arguments, known_new: deliver(*arguments, known_new=True))
     world = slow_path()
     assert world.violations() == []
     assert world.missing() == []
