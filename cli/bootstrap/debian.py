@@ -1,19 +1,19 @@
-"""Installs Debian packages as root, or downloads and unpacks them into a folder as an ordinary user."""
+"""Installs Debian packages as root, or downloads and unpacks them into a folder as an ordinary user.
+
+Where releases name a package differently, give alternatives as in a Depends field: "first | second".
+"""
 
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import subprocess
 import tempfile
+from collections.abc import Sequence
 from pathlib import Path
 
 from roamcast.cli.bootstrap import SetupError
-
-
-class NoSuchPackage(SetupError):
-    """This release of Debian has no package of that name."""
-
 
 NO_NETWORK = (
     "Could not resolve",
@@ -24,7 +24,7 @@ NO_NETWORK = (
     "Could not connect",
     "Connection refused",
 )
-ENVIRONMENT = {"DEBIAN_FRONTEND": "noninteractive", "LC_ALL": "C.UTF-8"}
+ENVIRONMENT = {"DEBIAN_FRONTEND": "noninteractive", "LC_ALL": "C.UTF-8", "LANGUAGE": "C"}
 TIMEOUTS = ["-o", "Acquire::Retries=1", "-o", "Acquire::http::Timeout=30", "-o", "Acquire::https::Timeout=30"]
 
 
@@ -33,12 +33,20 @@ def has_apt() -> bool:
     return all(shutil.which(tool) for tool in ("apt-get", "dpkg-deb"))
 
 
+def find_offered(package: str) -> str | None:
+    """Return the first alternative of `package` that has a candidate in apt's package lists, or None.
+
+    The lists are not updated, and a fresh image has none.
+    """
+    return _first_offered(package, _offered_names([package], []))
+
+
 def install(packages: list[str]) -> None:
     """Install packages on the machine; needs root. Raises SetupError."""
     Path("/usr/share/man/man1").mkdir(parents=True, exist_ok=True)  # slim images lack it, and Java's set-up fails
-    _apt(["update", "-o", "APT::Update::Error-Mode=any"], packages)
-    _apt(["install", "-y", "--no-install-recommends", *packages], packages)
-    _apt(["clean"], packages)
+    names = _resolve(packages, [])
+    _apt(["install", "-y", "--no-install-recommends", *names], names)
+    _apt(["clean"], names)
 
 
 def fetch(packages: list[str], into: Path, architecture: str | None = None) -> None:
@@ -57,13 +65,39 @@ def fetch(packages: list[str], into: Path, architecture: str | None = None) -> N
             private += ["-o", f"APT::Architecture={architecture}", "-o", f"APT::Architectures={architecture}"]
         if os.geteuid() == 0:  # root's apt would drop its privileges and lose access to `into`
             private += ["-o", "APT::Sandbox::User=root"]
-        _apt([*private, "update", "-o", "APT::Update::Error-Mode=any"], packages)
-        _apt([*private, "download", *packages], packages, cwd=scratch)
+        names = _resolve(packages, private)
+        _apt([*private, "download", *names], names, cwd=scratch)
         for archive in sorted(Path(scratch).glob("*.deb")):
             unpacked = subprocess.run(["dpkg-deb", "-x", archive, into], capture_output=True, text=True)
             if unpacked.returncode:
                 raise SetupError(f"cannot unpack {archive.name}: {_error_line(unpacked.stderr)}")
     _relocate_links(into)
+
+
+def _resolve(packages: list[str], options: Sequence[str]) -> list[str]:
+    """Update apt's package lists, and return each package's name in this release. Raises SetupError."""
+    _apt([*options, "update", "-o", "APT::Update::Error-Mode=any"], packages)
+    offered = _offered_names(packages, options)
+    names = []
+    for package in packages:
+        name = _first_offered(package, offered)
+        if name is None:
+            raise SetupError(f"apt has no package {package}")
+        names.append(name)
+    return names
+
+
+def _offered_names(packages: list[str], options: Sequence[str]) -> set[str]:
+    """Return the alternatives that have a candidate. apt also knows names that other packages merely mention."""
+    names = [name for package in packages for name in package.split(" | ")]
+    policy = subprocess.run(
+        ["apt-cache", *options, "policy", *names], capture_output=True, text=True, env={**os.environ, **ENVIRONMENT}
+    )
+    return set(re.findall(r"(?m)^(\S+):\n +Installed: .*\n +Candidate: \d", policy.stdout))
+
+
+def _first_offered(package: str, offered: set[str]) -> str | None:
+    return next((name for name in package.split(" | ") if name in offered), None)
 
 
 def _apt(arguments: list[str], packages: list[str], cwd: str | None = None) -> None:
@@ -89,8 +123,6 @@ def _apt(arguments: list[str], packages: list[str], cwd: str | None = None) -> N
             f"cannot download Debian's {names}, because apt cannot reach its server; "
             f"check the network (apt-get update shows the fault)"
         )
-    if "Unable to locate" in result.stdout or "no installation candidate" in result.stdout:
-        raise NoSuchPackage(f"apt has no package {names}")
     if "No space left" in result.stdout or "enough free space" in result.stdout:
         raise SetupError(f"cannot download Debian's {names}, because the disk is full; free some space")
     raise SetupError(f"apt-get failed for {names}: {_error_line(result.stdout)}")

@@ -13,39 +13,47 @@ import re
 import shutil
 import subprocess
 import tempfile
-from collections.abc import Callable
 from pathlib import Path
 
 from roamcast.cli.bootstrap import SetupError, debian, log
 
 MIN_VERSION = 17
-PACKAGES = ["openjdk-17-jre-headless", "openjdk-21-jre-headless"]  # Debian 12 has the first, 13 the second
+PACKAGE = "openjdk-17-jre-headless | openjdk-21-jre-headless"  # Debian 12 has the first, and Debian 13 the second.
+DEFAULT_PACKAGE = "default-jre-headless"  # Every release has this package, but before Debian 12 its Java is too old.
 JVMS = Path("/usr/lib/jvm")
-MACOS_STUB = Path("/usr/bin/java")  # starts the Java in JAVA_HOME, so /usr cannot serve as a home
-MACOS_HOMES = (  # of Homebrew, which keeps Java off the PATH, and of installers
+MACOS_STUB = Path("/usr/bin/java")  # This stub starts the Java in JAVA_HOME, so /usr cannot serve as a home.
+# The Java homes of Homebrew, which keeps Java off the PATH, and of installers.
+MACOS_HOMES = (
     "/opt/homebrew/opt/openjdk@*/libexec/openjdk.jdk/Contents/Home",
     "/Library/Java/JavaVirtualMachines/*/Contents/Home",
 )
-CLASS_ARCHIVE = "java.jsa"  # in the environment; analysis/spark/launch.py hands it to Java
+CLASS_ARCHIVE = "java.jsa"  # The file in the environment that analysis/spark/launch.py hands to Java.
 
 
 def ensure(link: Path) -> None:
     """Point `link` to the home of a suitable Java, from this machine or from Debian. Raises SetupError."""
     if is_suitable(link):
         return
+    try:
+        _provide(link)
+    except SetupError as error:
+        raise SetupError(f"{error}; {install_hint()}") from None
+
+
+def _provide(link: Path) -> None:
     home = find()
     if home is None and debian.has_apt() and os.geteuid() == 0:
         log("installing Java from Debian.")
-        _get_package(debian.install)
+        debian.install([PACKAGE])
         home = find()
         if home is None:
-            raise SetupError(f"the Java that apt installed does not start; {install_hint()}")
+            raise SetupError("the Java that apt installed does not start")
     if home is not None:
         link.unlink(missing_ok=True)
         link.symlink_to(home)
         return
     if not debian.has_apt():
-        raise SetupError(f"found no Java {MIN_VERSION} or later; {install_hint()}")
+        raise SetupError(f"found no Java {MIN_VERSION} or later")
     log("downloading Java from Debian.")
     _unpack(link)
 
@@ -70,7 +78,7 @@ def archive_classes(venv: Path) -> None:
 def install_hint() -> str:
     """Return the instruction for installing Java on this system."""
     if debian.has_apt():
-        return f"as root: apt-get install {PACKAGES[0]}"
+        return f"as root: apt-get update && apt-get install {debian.find_offered(PACKAGE) or DEFAULT_PACKAGE}"
     if platform.system() == "Darwin":
         return f"brew install openjdk@{MIN_VERSION}"
     return f"install a Java {MIN_VERSION} runtime and set JAVA_HOME to its folder"
@@ -108,25 +116,14 @@ def is_suitable(home: Path) -> bool:
     return result.returncode == 0 and version is not None and int(version.group(1)) >= MIN_VERSION
 
 
-def _get_package(get: Callable[[list[str]], None]) -> None:
-    """Get the first of PACKAGES that this release of Debian has. Raises SetupError."""
-    try:
-        try:
-            get(PACKAGES[:1])
-        except debian.NoSuchPackage:
-            get(PACKAGES[1:])
-    except SetupError as error:
-        raise SetupError(f"{error}; then start again, or {install_hint()}") from None
-
-
 def _unpack(link: Path) -> None:
     """Unpack Debian's Java beside `link` and point `link` to it. Needs no root."""
     with tempfile.TemporaryDirectory(prefix="java-", dir=link.parent) as scratch:
         root = Path(scratch, "root")
-        _get_package(lambda packages: debian.fetch(packages, root))
+        debian.fetch([PACKAGE], root)
         home = next((path for path in (root / JVMS.relative_to("/")).glob("*") if is_suitable(path)), None)
         if home is None:
-            raise SetupError(f"Debian's Java does not start unpacked; {install_hint()}")
+            raise SetupError("Debian's Java does not start unpacked")
         folder = link.with_name("java-private")
         shutil.rmtree(folder, ignore_errors=True)
         root.rename(folder)

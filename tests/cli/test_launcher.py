@@ -369,14 +369,18 @@ def test_the_launcher_runs_in_bash_at_the_compatibility_level_of_macos(ready, wo
     assert output in subprocess.check_output(command, text=True, env=launcher_environment(ready, BASH_COMPAT="3.2"))
 
 
-def test_an_old_python_is_named(checkout, tmp_path):
+def test_apt_is_advised_for_a_missing_python_but_not_for_an_old_one(checkout, tmp_path):
     bin = tmp_path / "bin"
     bin.mkdir()
     for tool in ("cmp", "readlink", "sh"):
         (bin / tool).symlink_to(shutil.which(tool))
+    assert "apt install python3" in error_line(start(checkout, "echo", PATH=str(bin)))
     (bin / "python3").write_text("#!/bin/sh\nexit 1\n")
     (bin / "python3").chmod(0o755)
-    assert "found no Python 3.11 or later" in error_line(start(checkout, "echo", PATH=str(bin)))
+    line = error_line(start(checkout, "echo", PATH=str(bin)))
+    assert "found no Python 3.11 or later" in line
+    assert "uv python install" in line
+    assert "apt" not in line
 
 
 def test_a_checkout_that_cannot_be_written(checkout, tmp_path):

@@ -1,10 +1,54 @@
 """Downloading and unpacking Debian packages."""
 
+import hashlib
 import os
+import subprocess
 
 import pytest
 
-from roamcast.cli.bootstrap import SetupError, debian
+from roamcast.cli.bootstrap import SetupError, debian, java
+
+CONTROL = """\
+Package: openjdk-21-jre-headless
+Version: 21
+Architecture: all
+Suggests: openjdk-17-jre-headless
+"""
+
+
+@pytest.fixture
+def repository(monkeypatch, tmp_path):
+    """Point apt to a local repository that, like Debian 13, offers Java 21 and only mentions Java 17."""
+    for folder in ("package/DEBIAN", "etc/apt", "var/lib/apt/lists", "var/cache/apt"):
+        (tmp_path / folder).mkdir(parents=True)
+    (tmp_path / "package/DEBIAN/control").write_text(CONTROL)
+    (tmp_path / "package/release").write_text("21")
+    subprocess.run(["dpkg-deb", "--nocheck", "--build", "package", "java.deb"], cwd=tmp_path, check=True)
+    archive = (tmp_path / "java.deb").read_bytes()
+    digest = hashlib.sha256(archive).hexdigest()
+    (tmp_path / "Packages").write_text(f"{CONTROL}Filename: java.deb\nSize: {len(archive)}\nSHA256: {digest}\n")
+    (tmp_path / "etc/apt/sources.list").write_text(f"deb [trusted=yes] copy:{tmp_path} ./\n")
+    (tmp_path / "apt.conf").write_text(f'Dir "{tmp_path}";\n')
+    monkeypatch.setenv("APT_CONFIG", str(tmp_path / "apt.conf"))
+
+
+@pytest.mark.needs("apt-get")
+def test_the_alternative_that_apt_offers_is_fetched(repository, tmp_path):
+    debian.fetch([java.PACKAGE], tmp_path / "into")
+    assert (tmp_path / "into/release").read_text() == "21"
+
+
+@pytest.mark.needs("apt-get")
+def test_a_package_that_apt_does_not_offer_is_named(repository, tmp_path):
+    with pytest.raises(SetupError, match="apt has no package thing$"):
+        debian.fetch([java.PACKAGE, "thing"], tmp_path / "into")
+
+
+@pytest.mark.needs("apt-get")
+def test_the_hint_for_java_names_a_package_that_exists_with_and_without_package_lists(repository):
+    assert java.install_hint().endswith("apt-get update && apt-get install default-jre-headless")
+    subprocess.run(["apt-get", "update"], check=True)
+    assert java.install_hint().endswith("apt-get install openjdk-21-jre-headless")
 
 
 def fake_apt(monkeypatch, tmp_path, says: str) -> None:
@@ -19,7 +63,6 @@ def fake_apt(monkeypatch, tmp_path, says: str) -> None:
     ("says", "means"),
     [
         ("W: Failed to fetch x  Temporary failure resolving x", "apt cannot reach its server"),
-        ("E: Unable to locate package thing", "apt has no package thing"),
         ("E: You do not have enough free space in x", "the disk is full"),
         ("E: dpkg was interrupted", "E: dpkg was interrupted"),
     ],
