@@ -8,6 +8,7 @@ import os
 import re
 import subprocess
 import sys
+import zipfile
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -40,10 +41,23 @@ def command(python: Path, scratch: Path) -> list[str]:
             return [sys.executable, "-P", "-m", "pip", "--python", str(python)]
         if not debian.has_apt():
             raise SetupError(f"{sys.executable} has no pip; install it (python3-pip on many systems) and start again")
-        log("downloading pip from Debian.")
-        debian.fetch(["python3-pip-whl"], scratch / "pip")
-        wheels = list((scratch / "pip").rglob("pip-*.whl"))
+        return [str(python), str(_download(scratch / "pip"))]
     return [str(python), f"{wheels[-1]}/pip"]  # the interpreter's own comes last, and fits its version
+
+
+def _download(folder: Path) -> Path:
+    """Unpack Debian's pip into `folder`, and return the package's directory. Raises SetupError."""
+    log("downloading pip from Debian.")
+    debian.fetch(["python3-pip-whl"], folder)
+    with zipfile.ZipFile(next(folder.rglob("pip-*.whl"))) as wheel:
+        wheel.extractall(folder)
+    if not SYSTEM_CERTIFICATES.exists():
+        # Debian 13's pip opens the system's bundle on import, whatever `cert` says. Restore pip's own default.
+        certifi = folder.absolute() / "pip/_vendor/certifi/core.py"
+        own_bundle = certifi.with_name("cacert.pem")
+        source = certifi.read_text("utf-8").replace(repr(str(SYSTEM_CERTIFICATES)), repr(str(own_bundle)))
+        certifi.write_text(source, "utf-8")
+    return folder / "pip"
 
 
 def environment(pip: list[str], scratch: Path) -> dict[str, str]:

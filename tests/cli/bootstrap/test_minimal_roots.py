@@ -92,6 +92,7 @@ def root(release: int, tmp_path: Path) -> Iterator[Path]:
         'exec mmdebstrap "$@"',
         "--variant=minbase",
         "--include=python3",
+        "--dpkgopt=force-unsafe-io",
         f"--aptopt={proxies}",
         '--customize-hook=chroot "$1" useradd --create-home user',
         CODENAMES[release],
