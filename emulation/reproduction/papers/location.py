@@ -26,12 +26,12 @@ from roamcast.emulation.studies.engine import Params, Result
 from roamcast.node.filters import parse
 from roamcast.node.location.attributes import restrict
 
-HOSTS = 30  # s
-DURATION = 40.0  # s
-SIDE = 600  # m
-AREA_SIDE = 150  # m
-KINDS = 4  # of events
-STANDARD: Params = {"speed": 1, "lifetime": 10}  # m/s; s of a subscription
+HOSTS = 30
+DURATION = 40.0  # Seconds that a run lasts.
+SIDE = 600  # Side of the square in which the hosts move, in meters.
+AREA_SIDE = 150  # Side of a subscription's area, in meters.
+KINDS = 4  # Number of different kinds of events.
+STANDARD: Params = {"speed": 1, "lifetime": 10}  # The hosts' speed in m/s, and a subscription's lifetime in seconds.
 FLOODED = Series("flooded", {"tables": False})
 TABLES = Series("tables", {"tables": True})
 

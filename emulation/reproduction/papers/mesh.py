@@ -26,8 +26,9 @@ from roamcast.emulation.reproduction.verdicts import Unmeasured, ascending, at, 
 from roamcast.emulation.studies.engine import Params, Result
 
 HOSTS = 30
-SPEEDS = (2, 10, 20)  # m/s
-SIMILAR, CLOSE = 5.0, 10.0  # points of delivery, as in verdicts.py
+SPEEDS = (2, 10, 20)  # The hosts' speeds in m/s.
+SIMILAR = 5.0  # Percentage points of lost delivery up to which the verdict is "agrees", as in verdicts.py.
+CLOSE = 10.0  # Percentage points up to which the verdict is "close".
 _SEMI = {"node.strategy": "semi_probabilistic"}
 FIGURES = {
     "structureless": (
@@ -42,7 +43,7 @@ FIGURES = {
         Series("deterministic", _SEMI | {"node.horizon": HOSTS, "node.link_fraction": 0.0}),
     ),
 }
-CHARTS = {  # quantity -> title, axis
+CHARTS = {  # The title and the axis label of each quantity's chart.
     "delivered": ("Delivery", "delivered (%)"),
     "transmissions": ("Event transmissions", "per host and minute"),
     "airtime": ("Radio time, with beacons", "ms on the air a host and second"),
@@ -95,7 +96,7 @@ def beats_extremes(quantity: str, unit: str, higher: bool) -> Check:
     return check
 
 
-def safe(tables: Tables) -> Finding:
+def has_no_wrong_deliveries(tables: Tables) -> Finding:
     means = []
     for figure, curves in FIGURES.items():
         with suppress(Unmeasured):
@@ -118,7 +119,7 @@ CLAIMS: tuple[Claim, ...] = (
         beats_extremes("delivered", "%", True),
     ),
     ("section 7.2", "it also beats both in overhead", beats_extremes("airtime", "ms/s", False)),
-    ("safety", "nothing is delivered twice, unpublished or unsubscribed", safe),
+    ("safety", "nothing is delivered twice, unpublished or unsubscribed", has_no_wrong_deliveries),
 )
 
 MESH = Evaluation(

@@ -92,7 +92,7 @@ def test_latencies_below_the_clock_error_are_kept_and_the_error_is_stated(tmp_pa
     assert len(pairs) > 100
     assert pairs.in_time.all()
     keys = zip(pairs.source, pairs.node, pairs.event, strict=True)
-    true = pd.Series(
+    true_latency = pd.Series(
         [delay(source, node, int(event.split(".")[2]) + 9) for source, node, event in keys], index=pairs.index
     )
     measured = pairs.delivered - pairs.published
@@ -100,8 +100,8 @@ def test_latencies_below_the_clock_error_are_kept_and_the_error_is_stated(tmp_pa
         [errors[source] + errors[node] for source, node in zip(pairs.source, pairs.node, strict=True)]
     )
     # as bounded, and not by luck
-    assert ((measured - true).abs() <= pairs.clocks_apart + 1e-6).all()
-    assert (measured - true).abs().max() > 1e-4
+    assert ((measured - true_latency).abs() <= pairs.clocks_apart + 1e-6).all()
+    assert (measured - true_latency).abs().max() > 1e-4
     assert (pairs.clocks_apart > measured).sum() > 10
     assert pairs.latency.tolist() == pytest.approx(measured.tolist())
     numbers = result.numbers

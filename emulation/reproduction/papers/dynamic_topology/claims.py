@@ -35,7 +35,7 @@ CONFINED = ("informed", "path")
 RIVALS = DEFERRED + CONFINED
 
 
-def equation(tables: Tables) -> Finding:
+def receiver_density_matches(tables: Tables) -> Finding:
     formula = 0.2 * (1 - ((96 - 7) / 96) ** 9)
     found = at(tables, "2", "strawman", 1.0)
     return (
@@ -46,7 +46,7 @@ def equation(tables: Tables) -> Finding:
     )
 
 
-def settles(tables: Tables) -> Finding:
+def delivers_all_after_settling(tables: Tables) -> Finding:
     """Check all protocols, except `path` at the high rate: it does not tolerate overlap (section V-C.2.d)."""
     cases = [case for case in product(PROTOCOLS, (3, 30)) if case != ("path", 30)]
     due = sum(_whole(tables, f"{name} due", rate) for name, rate in cases)
@@ -59,7 +59,7 @@ def _whole(tables: Tables, series: str, rate: int) -> int:
     return round(point.mean * point.runs)
 
 
-def steady(tables: Tables) -> Finding:
+def delivery_drops_only_at_high_rate(tables: Tables) -> Finding:
     low, high = (
         [point.mean for name in PROTOCOLS for x, point in tables.curve("12", f"{name} {rate}") if 3 <= number(x) < 7]
         for rate in (3, 30)
@@ -70,7 +70,7 @@ def steady(tables: Tables) -> Finding:
     return f"{slow:.1f} % at ρ = 3, {fast:.1f} % at ρ = 30, from 3 to 7 s", holds(slow > 90 and fast < slow - 5)
 
 
-def rec(tables: Tables) -> Finding:
+def rec_cost_matches(tables: Tables) -> Finding:
     """Check the REC messages that carry patterns. Only those are acknowledged, so REC_ACK counts them."""
     messages = at(tables, "13", "path REC_ACK messages", 3)
     cost = at(tables, "13", "path REC normalized", 3)
@@ -81,7 +81,7 @@ def rec(tables: Tables) -> Finding:
     )
 
 
-def ordered(panel: str, x: Swept, names: Sequence[str], digits: int = 1) -> Check:
+def in_ascending_order(panel: str, x: Swept, names: Sequence[str], digits: int = 1) -> Check:
     """Check that the series are in ascending order."""
 
     def check(tables: Tables) -> Finding:
@@ -98,7 +98,7 @@ def each_near(stated: float, percentages: dict[str, Sample]) -> Finding:
     return format_samples(percentages), worst(*verdicts)
 
 
-def gaps(pairs: Sequence[tuple[str, str]], stated: float) -> Check:
+def improvement_gaps_near(pairs: Sequence[tuple[str, str]], stated: float) -> Check:
     """Check by how many points the second protocol of each pair improves on the first, over all N."""
 
     def check(tables: Tables) -> Finding:
@@ -113,14 +113,14 @@ def gaps(pairs: Sequence[tuple[str, str]], stated: float) -> Check:
     return check
 
 
-def random_trees(names: Sequence[str], stated: float) -> Check:
+def random_trees_gain(names: Sequence[str], stated: float) -> Check:
     def check(tables: Tables) -> Finding:
         return each_near(stated, {name: pooled(tables, "15b", name) - pooled(tables, "14b", name) for name in names})
 
     return check
 
 
-def costlier(tables: Tables) -> Finding:
+def random_trees_cost_more(tables: Tables) -> Finding:
     ratios = {name: ratio(pooled(tables, "15a", name), pooled(tables, "14a", name)) for name in PROTOCOLS}
     return f"{format_samples(ratios, 2)} times", above(1, *ratios.values())
 
@@ -131,14 +131,14 @@ def grows_with_patterns(tables: Tables) -> Finding:
     return f"points gained from {few} to {many} patterns: {format_samples(growth)}", above(0, *growth.values())
 
 
-def everyone(names: Sequence[str], stated: float) -> Check:
+def saves_with_all_subscribed(names: Sequence[str], stated: float) -> Check:
     def check(tables: Tables) -> Finding:
         return each_near(stated, {name: sample(tables, "17b", name, 1.0) for name in names})
 
     return check
 
 
-def overtakes(tables: Tables) -> Finding:
+def notified_exceeds_timed(tables: Tables) -> Finding:
     pairs = [
         (x, at(tables, "18a", "timed", x).mean, at(tables, "18a", "notified", x).mean)
         for x, _ in curve(tables, "18a", "timed")
@@ -169,16 +169,16 @@ def always_beat(panel: str, names: Sequence[str]) -> Check:
 
 def rises_and_falls(tables: Tables) -> Finding:
     texts = []
-    true = True
+    peaks_inside = True
     for name in ("strawman", *DEFERRED, "informed"):
         series = curve(tables, "18a", name)
         top = max(series, key=lambda pair: pair[1].mean)
-        true &= top[0] not in (series[0][0], series[-1][0])
+        peaks_inside &= top[0] not in (series[0][0], series[-1][0])
         texts.append(f"{name} {series[0][1].mean:.0f}, {top[1].mean:.0f} at {top[0]}, {series[-1][1].mean:.0f}")
-    return "first, highest, last: " + "; ".join(texts), holds(true)
+    return "first, highest, last: " + "; ".join(texts), holds(peaks_inside)
 
 
-def step(panel: str, names: Sequence[str], cheap: float, costly: float) -> Check:
+def cost_steps(panel: str, names: Sequence[str], cheap: float, costly: float) -> Check:
     """Check that the cost at x = `costly` is at least a tenth higher than at x = `cheap`."""
 
     def check(tables: Tables) -> Finding:
@@ -203,7 +203,7 @@ def like_deferred(tables: Tables) -> Finding:
     )
 
 
-def negligible(tables: Tables) -> Finding:
+def few_misrouted(tables: Tables) -> Finding:
     shares = {name: 100 * at(tables, "22", name, 1.0).mean / at(tables, "21a", name, 1.0).mean for name in PROTOCOLS}
     return (
         "share of the overhead: " + ", ".join(f"{name} {share:.1f} %" for name, share in shares.items()),
@@ -229,7 +229,7 @@ def burst_levels(tables: Tables) -> dict[tuple[str, bool], float]:
     return found
 
 
-def twice(tables: Tables) -> Finding:
+def event_forwarding_doubles_traffic(tables: Tables) -> Finding:
     found = burst_levels(tables)
     event = found["event", False]
     informed = found["informed", False]
@@ -239,7 +239,7 @@ def twice(tables: Tables) -> Finding:
     )
 
 
-def less_inside(tables: Tables) -> Finding:
+def event_forwarding_wins_in_burst(tables: Tables) -> Finding:
     found = burst_levels(tables)
     event = found["event", True]
     informed = found["informed", True]
@@ -261,11 +261,11 @@ def half_involved(tables: Tables) -> Finding:
     return f"{format_samples(gains)} % fewer", above(50, *gains.values())
 
 
-def ninety(tables: Tables) -> Finding:
+def involves_90_percent_fewer(tables: Tables) -> Finding:
     return each_near(90, {name: pooled(tables, "27b", name) for name in CONFINED})
 
 
-def flat(panel: str) -> Check:
+def involvement_is_constant(panel: str) -> Check:
     def check(tables: Tables) -> Finding:
         spans = {}
         for name in ("strawman", *CONFINED):
@@ -279,7 +279,7 @@ def flat(panel: str) -> Check:
     return check
 
 
-def up_to(names: Sequence[str], stated: float, panels: Sequence[str] = ("14b", "15b", "16b", "17b")) -> Check:
+def saves_up_to(names: Sequence[str], stated: float, panels: Sequence[str] = ("14b", "15b", "16b", "17b")) -> Check:
     def check(tables: Tables) -> Finding:
         best, name, panel, x = max(
             (point, name, panel, x) for panel in panels for name in names for x, point in curve(tables, panel, name)
@@ -300,51 +300,59 @@ def grows_with_timer(tables: Tables) -> Finding:
 
 
 CLAIMS: tuple[Claim, ...] = (
-    ("equation", "equation (2): with Table I the density of receivers is 0.0988", equation),
-    ("12", "delivery returns to exactly 100 % after the topology settles at t = 7 s", settles),
-    ("12", "delivery is only marginally affected at the low rate, negatively at the high one", steady),
-    ("13", "REC: 3.44 messages absolute, 90.9 normalized", rec),
-    ("14", "up to 75 % less overhead than strawman", up_to(RIVALS, 75, ("14b",))),
-    ("14", "the deferred ones are about 20 points behind", gaps(list(product(DEFERRED, CONFINED)), 20)),
+    ("equation", "equation (2): with Table I the density of receivers is 0.0988", receiver_density_matches),
+    ("12", "delivery returns to exactly 100 % after the topology settles at t = 7 s", delivers_all_after_settling),
+    (
+        "12",
+        "delivery is only marginally affected at the low rate, negatively at the high one",
+        delivery_drops_only_at_high_rate,
+    ),
+    ("13", "REC: 3.44 messages absolute, 90.9 normalized", rec_cost_matches),
+    ("14", "up to 75 % less overhead than strawman", saves_up_to(RIVALS, 75, ("14b",))),
+    (
+        "14",
+        "the deferred ones are about 20 points behind",
+        improvement_gaps_near(list(product(DEFERRED, CONFINED)), 20),
+    ),
     (
         "14",
         "the two deferred protocols are virtually indistinguishable, and informed and path are similar",
-        gaps((DEFERRED, CONFINED), 0),
+        improvement_gaps_near((DEFERRED, CONFINED), 0),
     ),
-    ("15", "with random trees the overhead is higher for all protocols", costlier),
-    ("15", "with random trees informed and path gain about 10 points", random_trees(CONFINED, 10)),
-    ("15", "with random trees the deferred protocols lose about as many", random_trees(DEFERRED, -10)),
+    ("15", "with random trees the overhead is higher for all protocols", random_trees_cost_more),
+    ("15", "with random trees informed and path gain about 10 points", random_trees_gain(CONFINED, 10)),
+    ("15", "with random trees the deferred protocols lose about as many", random_trees_gain(DEFERRED, -10)),
     ("16", "the improvement of all protocols grows with the number of patterns", grows_with_patterns),
-    ("17", "with every dispatcher subscribed, the deferred still save 20 %", everyone(DEFERRED, 20)),
-    ("17", "... and informed 40 %", everyone(("informed",), 40)),
+    ("17", "with every dispatcher subscribed, the deferred still save 20 %", saves_with_all_subscribed(DEFERRED, 20)),
+    ("17", "... and informed 40 %", saves_with_all_subscribed(("informed",), 40)),
     ("18", "the cost rises with the rate, and falls again beyond a point", rises_and_falls),
-    ("18", "notified becomes worse than timed as the rate rises", overtakes),
+    ("18", "notified becomes worse than timed as the rate rises", notified_exceeds_timed),
     ("18", "all beat strawman at all rates", always_beat("18b", (*DEFERRED, "informed"))),
-    ("19", "a marked step down at T_u = t_rep", step("19a", (*DEFERRED, "informed"), 0.11, 0.09)),
-    ("19", "a second one, up, for informed at T_u = T_s + t_rep", step("19a", ("informed",), 0.24, 0.26)),
+    ("19", "a marked step down at T_u = t_rep", cost_steps("19a", (*DEFERRED, "informed"), 0.11, 0.09)),
+    ("19", "a second one, up, for informed at T_u = T_s + t_rep", cost_steps("19a", ("informed",), 0.24, 0.26)),
     ("20", "a T_s below T_u - t_rep makes informed like the deferred ones", like_deferred),
     (
         "21",
         "at 50 pub/s: path, informed, notified, timed, from best to worst",
-        ordered("21a", 50.0, ("path", "informed", "notified", "timed")),
+        in_ascending_order("21a", 50.0, ("path", "informed", "notified", "timed")),
     ),
-    ("22", "misrouted events are negligible at 1 pub/s", negligible),
+    ("22", "misrouted events are negligible at 1 pub/s", few_misrouted),
     (
         "22",
         "misrouted events at 50 pub/s: strawman, path, informed, notified, timed, from least to most",
-        ordered("22", 50.0, ("strawman", "path", "informed", "notified", "timed")),
+        in_ascending_order("22", 50.0, ("strawman", "path", "informed", "notified", "timed")),
     ),
     ("24", "overhead to good traffic at 1 pub/s: 1:2 for strawman", good_per_overhead("strawman", 2)),
     ("24", "... and 1:10 for informed", good_per_overhead("informed", 10)),
-    ("25", "at 50 pub/s a step down at T_u = t_rep too", step("25a", DEFERRED, 0.11, 0.09)),
+    ("25", "at 50 pub/s a step down at T_u = t_rep too", cost_steps("25a", DEFERRED, 0.11, 0.09)),
     ("25", "then the cost grows with T_u, for timed more than for notified and informed", grows_with_timer),
-    ("26", "event forwarding has about twice the traffic outside the burst", twice),
-    ("26", "... and less inside it", less_inside),
+    ("26", "event forwarding has about twice the traffic outside the burst", event_forwarding_doubles_traffic),
+    ("26", "... and less inside it", event_forwarding_wins_in_burst),
     ("26", "at reasonable rates subscription forwarding is always preferable", always_preferable),
     ("27", "less than half of strawman's dispatchers are involved", half_involved),
-    ("27", "informed and path involve 90 % fewer", ninety),
-    ("28", "informed and path are largely independent of the number of patterns", flat("28a")),
-    ("29", "informed and path are largely independent of the density of subscribers", flat("29a")),
-    ("abstract", "up to 50 % less for the deferred", up_to(DEFERRED, 50)),
-    ("abstract", "up to 80 % less for the others", up_to(CONFINED, 80)),
+    ("27", "informed and path involve 90 % fewer", involves_90_percent_fewer),
+    ("28", "informed and path are largely independent of the number of patterns", involvement_is_constant("28a")),
+    ("29", "informed and path are largely independent of the density of subscribers", involvement_is_constant("29a")),
+    ("abstract", "up to 50 % less for the deferred", saves_up_to(DEFERRED, 50)),
+    ("abstract", "up to 80 % less for the others", saves_up_to(CONFINED, 80)),
 )

@@ -25,9 +25,9 @@ from roamcast.emulation.reproduction.verdicts import (
     worst,
 )
 
-ALIKE = 5.0  # points
-MIN_GAIN = 1.0  # points: a smaller gain over radio is a handful of deliveries
-RECOMMENDED = ("push", "combined")  # the algorithms that the authors call satisfactory
+ALIKE = 5.0  # Percentage points of delivery within which two results count as alike.
+MIN_GAIN = 1.0  # Percentage points that count as a gain over radio; less is a handful of deliveries.
+RECOMMENDED = ("push", "combined")  # The algorithms that the authors call satisfactory.
 LOSS = LARGE["loss"]
 
 
@@ -47,7 +47,7 @@ def recovered(tables: Tables, panel: str, name: str, x: Swept) -> Sample:
     return 100 * ratio(lead(tables, panel, name, "none", x), 100 - sample(tables, panel, "none", x))
 
 
-def lossy(tables: Tables) -> Finding:
+def delivery_follows_link_loss(tables: Tables) -> Finding:
     texts = []
     verdicts = []
     for x, point in curve(tables, "loss-delivery", "none"):
@@ -57,12 +57,12 @@ def lossy(tables: Tables) -> Finding:
     return "delivered " + ", ".join(texts), worst(*verdicts)
 
 
-def improves(tables: Tables) -> Finding:
+def improves_delivery(tables: Tables) -> Finding:
     shares = {name: recovered(tables, "large-delivery", name, LOSS) for name in RECOMMENDED}
     return f"recovered: {format_samples(shares, 0)} %", above(50, *shares.values())
 
 
-def limited(tables: Tables) -> Finding:
+def overhead_is_limited(tables: Tables) -> Finding:
     bits = {name: sample(tables, "large-bits", name, LOSS) for name in RECOMMENDED}
     rounds = {name: sample(tables, "large-round", name, LOSS) for name in RECOMMENDED}
     return (
@@ -107,7 +107,7 @@ def cheaper_when_rare(name: str, percent: float) -> Check:
     return check
 
 
-def reactive(tables: Tables) -> Finding:
+def pull_is_reactive(tables: Tables) -> Finding:
     rises = {name: rise(tables, "interval-bits", name) for name in RECOMMENDED}
     return (
         f"from the lowest rate to the highest, the overhead rises by: {format_samples(rises, 0)} points",
@@ -115,7 +115,7 @@ def reactive(tables: Tables) -> Finding:
     )
 
 
-def suffers(panel: str, name: str, other: str, from_high: bool) -> Check:
+def loses_more_delivery(panel: str, name: str, other: str, from_high: bool) -> Check:
     """Check that toward one end of the sweep, `name` drops by more than `ALIKE` points, and by more than `other`."""
 
     def check(tables: Tables) -> Finding:
@@ -131,7 +131,7 @@ def suffers(panel: str, name: str, other: str, from_high: bool) -> Check:
     return check
 
 
-def trades(tables: Tables) -> Finding:
+def trades_delivery_for_overhead(tables: Tables) -> Finding:
     """Check that larger buffers and more gossip improve delivery, and that gossip adds overhead."""
     gains = {
         "with the largest buffer": rise(tables, "buffer-delivery", "push"),
@@ -144,7 +144,7 @@ def trades(tables: Tables) -> Finding:
     )
 
 
-def gap(panel: str) -> Check:
+def closes_gap_to_bound(panel: str) -> Check:
     """Check that push and combined pull each gain `MIN_GAIN` and a tenth of the gap, at every loss rate."""
 
     def check(tables: Tables) -> Finding:
@@ -164,9 +164,9 @@ CLAIMS: tuple[Claim, ...] = (
     (
         "large",
         "epidemic algorithms improve delivery significantly (push and combined pull each recover half of the losses)",
-        improves,
+        improves_delivery,
     ),
-    ("large", "... and introduce only limited overhead (less than the events themselves)", limited),
+    ("large", "... and introduce only limited overhead (less than the events themselves)", overhead_is_limited),
     (
         "large",
         "neither of the pull solutions alone is satisfactory (5 points behind push and behind both together)",
@@ -182,30 +182,30 @@ CLAIMS: tuple[Claim, ...] = (
         "the combination performs similarly to push (within 5 points) on lossy links",
         like_push("large-delivery"),
     ),
-    ("loss", "without recovery, links of error rate e deliver (1 - e) ^ distance", lossy),
+    ("loss", "without recovery, links of error rate e deliver (1 - e) ^ distance", delivery_follows_link_loss),
     ("interval", "the combination performs similarly to push when links break", like_push("interval-delivery")),
     ("interval", "... with lower overhead when reconfigurations are rare", cheaper_when_rare("combined", 100)),
-    ("interval", "pull is reactive: its overhead grows with the losses, more than that of push", reactive),
+    ("interval", "pull is reactive: its overhead grows with the losses, more than that of push", pull_is_reactive),
     (
         "interval",
         "an adaptive gossip interval cuts the overhead of push in quiet periods (by half)",
         cheaper_when_rare("push, adaptive", 50),
     ),
-    ("buffer", "buffer size and gossip interval trade delivery for overhead", trades),
+    ("buffer", "buffer size and gossip interval trade delivery for overhead", trades_delivery_for_overhead),
     (
         "patterns",
         "push suffers from many patterns (more than publisher pull)",
-        suffers("patterns-delivery", "push", "publisher_pull", from_high=True),
+        loses_more_delivery("patterns-delivery", "push", "publisher_pull", from_high=True),
     ),
     (
         "subscribers",
         "pull suffers from few subscribers (subscriber pull more than push)",
-        suffers("subscribers-delivery", "subscriber_pull", "push", from_high=False),
+        loses_more_delivery("subscribers-delivery", "subscriber_pull", "push", from_high=False),
     ),
     (
         "radio",
         "on the MAODV tree, where links retransmit, gossip closes part of the gap to the bound (a tenth, and a point)",
-        gap("radio-delivery"),
+        closes_gap_to_bound("radio-delivery"),
     ),
-    ("once", "... and where they do not", gap("once-delivery")),
+    ("once", "... and where they do not", closes_gap_to_bound("once-delivery")),
 )

@@ -21,7 +21,7 @@ def _total(tables: Tables, panel: str, series: Sequence[str] = ORDERS) -> int:
     return round(sum(point.mean * point.runs for name in series for _, point in curve(tables, panel, name)))
 
 
-def _healing(tables: Tables) -> Finding:
+def _stabilizes_in_time(tables: Tables) -> Finding:
     late = _total(tables, "healing-late", list(DAMAGE))
     runs = sum(point.runs for name in DAMAGE for _, point in curve(tables, "healing", name))
     size = SIZES[-1]
@@ -32,7 +32,7 @@ def _healing(tables: Tables) -> Finding:
     )
 
 
-def _service(tables: Tables) -> Finding:
+def _delivers_exactly_once(tables: Tables) -> Finding:
     lost, twice, unwanted, deliveries, exchanges = (
         _total(tables, f"order-{name}") for name in ("lost", "twice", "unwanted", "deliveries", "exchanges")
     )
@@ -43,7 +43,7 @@ def _service(tables: Tables) -> Finding:
     )
 
 
-def _containment(tables: Tables) -> Finding:
+def _exchange_is_contained(tables: Tables) -> Finding:
     unasked = _total(tables, "order-unasked")
     timeouts = _total(tables, "order-timeouts")
     return (
@@ -52,7 +52,7 @@ def _containment(tables: Tables) -> Finding:
     )
 
 
-def _timeout(tables: Tables) -> Finding:
+def _no_false_timeouts(tables: Tables) -> Finding:
     (links, lost), (our_links, our_lost) = (
         [_total(tables, f"order-constant-{name}", [series]) for name in ("timeouts", "lost")]
         for series in (PRINTED, OURS)
@@ -64,22 +64,22 @@ def _timeout(tables: Tables) -> Finding:
     )
 
 
-def _unordered(tables: Tables) -> Finding:
+def _reorders_without_extensions(tables: Tables) -> Finding:
     fifo, causal = (_total(tables, f"order-{name}", ["none"]) for name in ("fifo", "causal"))
     return f"{fifo:,} deliveries out of FIFO order, {causal:,} out of causal order", "agrees" if fifo else "unsure"
 
 
-def _fifo(tables: Tables) -> Finding:
+def _keeps_fifo_order(tables: Tables) -> Finding:
     fifo, causal = (_total(tables, f"order-{name}", ["fifo"]) for name in ("fifo", "causal"))
     return f"{fifo} deliveries out of FIFO order, and {causal} out of causal order", holds(not fifo)
 
 
-def _causal(tables: Tables) -> Finding:
+def _keeps_causal_order(tables: Tables) -> Finding:
     causal = _total(tables, "order-causal", ["causal"])
     return f"{causal} deliveries out of causal order", holds(not causal)
 
 
-def _delay(tables: Tables) -> Finding:
+def _fifo_delays_less(tables: Tables) -> Finding:
     points = [at(tables, "delay", name, PROPOSALS[-1]) for name in ORDERS]
     means = ", ".join(f"{name} {format_point(point, 2)} s" for name, point in zip(ORDERS, points))
     period = config(Parameters(0).brokers).lease
@@ -87,12 +87,12 @@ def _delay(tables: Tables) -> Finding:
 
 
 CLAIMS: tuple[Claim, ...] = (
-    ("healing", "from any state, the system is legal within (4.3)", _healing),
-    ("order", "exchanges lose no event and deliver none twice (4.5.2)", _service),
-    ("order", "an exchange persists and causes no other change (4.5.2)", _containment),
-    ("order", "with the timeout (4.1), no broker times out without a fault", _timeout),
-    ("order", "without the extensions, order is not kept (4.5.4)", _unordered),
-    ("order", "holding events at new links keeps FIFO-publisher order (4.5.4)", _fifo),
-    ("order", "holding all events after an exchange keeps causal order (4.5.4)", _causal),
-    ("delay", "both delay events, and FIFO less than causal (4.5.4)", _delay),
+    ("healing", "from any state, the system is legal within (4.3)", _stabilizes_in_time),
+    ("order", "exchanges lose no event and deliver none twice (4.5.2)", _delivers_exactly_once),
+    ("order", "an exchange persists and causes no other change (4.5.2)", _exchange_is_contained),
+    ("order", "with the timeout (4.1), no broker times out without a fault", _no_false_timeouts),
+    ("order", "without the extensions, order is not kept (4.5.4)", _reorders_without_extensions),
+    ("order", "holding events at new links keeps FIFO-publisher order (4.5.4)", _keeps_fifo_order),
+    ("order", "holding all events after an exchange keeps causal order (4.5.4)", _keeps_causal_order),
+    ("delay", "both delay events, and FIFO less than causal (4.5.4)", _fifo_delays_less),
 )

@@ -73,7 +73,7 @@ def few_misrouted(tables: Tables) -> Finding:
     return f"of the event messages at most {format_samples(most)} %", below(5, *most.values())
 
 
-def safe(tables: Tables) -> Finding:
+def has_no_wrong_deliveries(tables: Tables) -> Finding:
     found = {}
     for name in (*PROTOCOLS, FLOOD):
         with suppress(Unmeasured):  # some figures leave some protocols out
@@ -90,5 +90,5 @@ CLAIMS: tuple[Claim, ...] = (
     ("figure 18", "all protocols beat strawman, whatever the rate of reconfigurations", all_beat_strawman),
     ("figure 27", "less than half of strawman's dispatchers are involved", fewer_involved),
     ("figure 21", "misrouted events are negligible at a low rate of publications", few_misrouted),
-    ("safety", "nothing is delivered twice, unpublished or unsubscribed", safe),
+    ("safety", "nothing is delivered twice, unpublished or unsubscribed", has_no_wrong_deliveries),
 )

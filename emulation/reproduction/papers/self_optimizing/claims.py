@@ -28,7 +28,7 @@ from roamcast.emulation.reproduction.verdicts import Unmeasured, ascending, at, 
 
 Ticks = tuple[int, int]
 KEYS = HEURISTICS | RIVALS | {"static": "none"}
-RUNS = 50  # behind each point of the thesis
+RUNS = 50  # Number of runs behind each point of the thesis.
 
 
 def _exactly(value: float) -> Point:
@@ -85,7 +85,7 @@ def _best_ttl(tables: Tables) -> Finding:
     return found, ascending([points[3], points[best]])
 
 
-def _growing(tables: Tables) -> Finding:
+def _cost_grows_with_ttl(tables: Tables) -> Finding:
     points = _by_ttl(tables, "total")
     return f"in millions: {_sequence([_scaled(one, 1e-6) for one in points], 2)}", ascending(points)
 
@@ -96,7 +96,7 @@ def _due_to_broadcasts(tables: Tables) -> Finding:
     return f"the total changes by {total:+,.0f}, broadcasts by {broadcasts:+,.0f}", holds(0 < total < 2 * broadcasts)
 
 
-def _negligible(tables: Tables) -> Finding:
+def _reconfiguration_is_cheap(tables: Tables) -> Finding:
     pairs = zip(_by_ttl(tables, "reconfigurations"), _by_ttl(tables, "total"))
     shares = [_scaled(part, 100 / total.mean) for part, total in pairs]
     return f"{_sequence(shares)} %", worst(*(ascending([share, _exactly(2)]) for share in shares))
@@ -120,22 +120,22 @@ def _extreme(stated: float, value: float, runs: int) -> str:
 
 def _parameters() -> Iterator[Claim]:
     yield "5.6", "CI performs best with a TTL of 3", _best_ttl
-    yield "5.6", "the total cost grows with the TTL", _growing
+    yield "5.6", "the total cost grows with the TTL", _cost_grows_with_ttl
     yield "5.6", "it grows mainly because of the broadcasts", _due_to_broadcasts
-    yield "5.6", "reconfigurations cost a negligible amount (under 2 % of the total)", _negligible
+    yield "5.6", "reconfigurations cost a negligible amount (under 2 % of the total)", _reconfiguration_is_cheap
     yield "5.7", "the difference first vanishes in all runs at a cache size of 4,608", _enough_cache
 
 
 # ---- 5.6.3: performance -------------------------------------------------------------------------------
 
 
-def _flat(tables: Tables) -> Finding:
+def _static_cost_is_constant(tables: Tables) -> Finding:
     means = [point.mean for _, point in curve(tables, "5.8", "static")]
     off = 100 * max(abs(mean * len(means) / sum(means) - 1) for mean in means)
     return f"within {off:.1f} %", holds(off <= 10)
 
 
-def _lowered(figure: str, ticks: Ticks, tables: Tables) -> Finding:
+def _lowers_cost(figure: str, ticks: Ticks, tables: Tables) -> Finding:
     shares = _shares(tables, figure, ticks)
     return _listed(shares), worst(*(ascending([share, _exactly(90)]) for share in shares.values()))
 
@@ -146,7 +146,7 @@ def _ranked(figure: str, ticks: Ticks, pairs: str, tables: Tables) -> Finding:
     return _listed(shares), worst(*(ascending([shares[name] for name in pair.split("<")]) for pair in pairs.split()))
 
 
-def _overtakes(tables: Tables) -> Finding:
+def _ci_becomes_cheapest(tables: Tables) -> Finding:
     own, *others = (curve(tables, "5.8", name) for name in HEURISTICS)
     behind = [time for k, (time, one) in enumerate(own) if any(one.mean >= other[k][1].mean for other in others)]
     since = [time for time, _ in own if time > max(behind, default=0)]
@@ -155,7 +155,7 @@ def _overtakes(tables: Tables) -> Finding:
     return f"from {since[0]:,.0f} on", near(12_000, _exactly(since[0]))
 
 
-def _fastest(figure: str, tables: Tables) -> Finding:
+def _mst_adapts_fastest(figure: str, tables: Tables) -> Finding:
     early = _shares(tables, figure, EARLY)
     settled = _shares(tables, figure, SETTLED)
     if max(share.mean for share in settled.values()) >= 100:
@@ -175,13 +175,13 @@ def _below_half(tables: Tables) -> Finding:
     return f"{format_point(share)} %", ascending([share, _exactly(50)])
 
 
-def _exploits(name: str, tables: Tables) -> Finding:
+def _gains_from_placement(name: str, tables: Tables) -> Finding:
     uniform, varied = (_mean(tables, figure, name, "share", SETTLED) for figure in ("5.8", "5.9"))
     verdict = _alike(uniform, varied, 3) if name == "lMST" else ascending([varied, uniform])
     return f"{format_point(uniform)} % if uniform, {format_point(varied)} % if not", verdict
 
 
-def _overhead(tables: Tables) -> Finding:
+def _overhead_is_negligible(tables: Tables) -> Finding:
     found = {name: _mean(tables, "5.9", name, "overhead", SETTLED) for name in HEURISTICS}
     return _listed(found), worst(*(ascending([one, _exactly(10)]) for one in found.values()))
 
@@ -201,29 +201,29 @@ def _slow_is_better(name: str, tables: Tables) -> Finding:
 def _performance() -> Iterator[Claim]:
     lower = "all heuristics lower the cost significantly (to a share under 90 %)"
     best = "CI<lMST CI<lMIT"
-    yield "5.8", "the cost of the static tree is relatively constant (within 10 %)", _flat
-    yield "5.8", lower, partial(_lowered, "5.8", SETTLED)
+    yield "5.8", "the cost of the static tree is relatively constant (within 10 %)", _static_cost_is_constant
+    yield "5.8", lower, partial(_lowers_cost, "5.8", SETTLED)
     yield "5.8", "lMIT performs worst", partial(_ranked, "5.8", SETTLED, "CI<lMIT lMST<lMIT")
-    yield "5.8", "CI is the lowest from about t = 12,000 on", _overtakes
+    yield "5.8", "CI is the lowest from about t = 12,000 on", _ci_becomes_cheapest
     yield "5.8", "CI lowers the cost to nearly half", _nearly_half
     for figure in ("5.8", "5.9"):
         yield figure, "CI performs best", partial(_ranked, figure, SETTLED, best)
-        yield figure, "lMST adapts fastest", partial(_fastest, figure)
+        yield figure, "lMST adapts fastest", partial(_mst_adapts_fastest, figure)
     for name in ("CI", "lMIT"):
-        yield "5.9", f"{name} gains from the non-uniform placement", partial(_exploits, name)
-    yield "5.9", "lMST is not significantly affected by it (3 points)", partial(_exploits, "lMST")
+        yield "5.9", f"{name} gains from the non-uniform placement", partial(_gains_from_placement, name)
+    yield "5.9", "lMST is not significantly affected by it (3 points)", partial(_gains_from_placement, "lMST")
     yield "5.9", "CI saves more than half of the cost", _below_half
-    yield "5.9", "the overhead is negligible beside the gain (under 10 % of it; section 5.8)", _overhead
-    yield "5.9", f"from a tree that only ever gained leaves, {lower}", partial(_lowered, "5.9-grown", GROWN)
+    yield "5.9", "the overhead is negligible beside the gain (under 10 % of it; section 5.8)", _overhead_is_negligible
+    yield "5.9", f"from a tree that only ever gained leaves, {lower}", partial(_lowers_cost, "5.9-grown", GROWN)
     for figure in ("5.10", "5.11"):
-        yield figure, f"after the changes, {lower}", partial(_lowered, figure, FINAL)
+        yield figure, f"after the changes, {lower}", partial(_lowers_cost, figure, FINAL)
         yield figure, "CI performs better than the other two", partial(_ranked, figure, FINAL, best)
     for name in ("lMST", "CI"):
         says = f"the cost of {name} spikes at both changes (by over a tenth)"
         yield "5.10", says, partial(_spikes, "5.10", "share", name, True)
     yield "5.10", "the cost of lMIT does not", partial(_spikes, "5.10", "share", "lMIT", False)
     yield "5.10", "lMIT is at most as good as the others", partial(_ranked, "5.10", FINAL, "CI<lMIT lMST<lMIT")
-    yield "5.11", "all heuristics keep the cost down during the change", partial(_lowered, "5.11", CHANGING)
+    yield "5.11", "all heuristics keep the cost down during the change", partial(_lowers_cost, "5.11", CHANGING)
     for name, where in (("lMIT", "as printed"), ("lMST", "which the next sentence explains")):
         yield "5.11", f"{name} ends lower than after abrupt changes ({where})", partial(_slow_is_better, name)
 
@@ -251,7 +251,7 @@ def _settles(name: str, expected: bool, tables: Tables) -> Finding:
     return _sequence(points), worst(*(ascending([one, _exactly(1)][:: 1 if expected else -1]) for one in points))
 
 
-def _rate(tables: Tables) -> Finding:
+def _ci_exchange_rate_matches(tables: Tables) -> Finding:
     points = _calm(tables, "CI")
     return _sequence(points), worst(*(near(83, one) for one in points))
 
@@ -271,7 +271,7 @@ def _most_affected(tables: Tables) -> Finding:
     return f"more exchanges: {_listed(rises, '')}", worst(*(ascending([one, rises["lMST"]]) for one in rises.values()))
 
 
-def _rises(name: str, least: float, most: float, tables: Tables) -> Finding:
+def _exchanges_rise(name: str, least: float, most: float, tables: Tables) -> Finding:
     before, during = _rise(tables, name)
     return f"from {format_point(before)} to {format_point(during)}", ascending(
         [_scaled(before, least), during, _scaled(before, most)]
@@ -285,13 +285,17 @@ def _characteristics() -> Iterator[Claim]:
     yield "5.13", "lMST becomes stable each time (under 1 exchange per 1,000 ticks)", partial(_settles, "lMST", True)
     for name in ("CI", "lMIT"):
         yield "5.13", f"{name} never does", partial(_settles, name, False)
-    yield "5.13", "CI makes about 83 exchanges per 1,000 ticks", _rate
+    yield "5.13", "CI makes about 83 exchanges per 1,000 ticks", _ci_exchange_rate_matches
     yield "5.13", "they spike at both changes (by over a tenth)", partial(_spikes, "5.13", "exchanges", "CI", True)
     yield "5.13", "those of lMIT do not", partial(_spikes, "5.13", "exchanges", "lMIT", False)
     yield "5.13", "lMIT makes about half as many as CI", partial(_half_of_ci, "5.13", "lMIT")
     yield "5.14", "the slow change affects lMST most", _most_affected
-    yield "5.14", "CI makes slightly more exchanges during it (up to a quarter)", partial(_rises, "CI", 1, 1.25)
-    yield "5.14", "lMIT remains relatively stable (within a tenth)", partial(_rises, "lMIT", 0.9, 1.1)
+    yield (
+        "5.14",
+        "CI makes slightly more exchanges during it (up to a quarter)",
+        partial(_exchanges_rise, "CI", 1, 1.25),
+    )
+    yield "5.14", "lMIT remains relatively stable (within a tenth)", partial(_exchanges_rise, "lMIT", 0.9, 1.1)
     for name, where in (("lMST", "as printed"), ("lMIT", "as meant")):
         yield "5.14", f"CI makes about twice as many as {name} ({where})", partial(_half_of_ci, "5.14", name)
 
@@ -299,12 +303,12 @@ def _characteristics() -> Iterator[Claim]:
 # ---- 5.6.5: variations --------------------------------------------------------------------------------
 
 
-def _falls(tables: Tables) -> Finding:
+def _mst_worsens_with_alpha(tables: Tables) -> Finding:
     points = _swept(tables, "5.15", "lMST")
     return f"{_sequence(points)} %", ascending(points[::-1])
 
 
-def _constant(figure: str, names: Sequence[str], within: float, tables: Tables) -> Finding:
+def _gain_is_constant(figure: str, names: Sequence[str], within: float, tables: Tables) -> Finding:
     curves = {name: _swept(tables, figure, name) for name in names}
     found = "; ".join(f"{name} {_sequence(points)} %" for name, points in curves.items())
     return found, worst(*(_alike(min(points), max(points), within) for points in curves.values()))
@@ -336,32 +340,36 @@ def _about_the_same(tables: Tables) -> Finding:
     return found, worst(*(_alike(*pair, 5) for pair in pairs))
 
 
-def _ten_ahead(tables: Tables) -> Finding:
+def _leads_by_ten_points(tables: Tables) -> Finding:
     leads = _leads(tables, "5.16")
     return f"it leads by {_sequence(leads)} points", worst(*(near(10, one, percent=True) for one in leads))
 
 
-def _benefits(name: str, tables: Tables) -> Finding:
+def _benefits_from_locality(name: str, tables: Tables) -> Finding:
     none, full = (at(tables, "5.16", name, x) for x in (0, 1))
     return f"from {format_point(none)} to {format_point(full)} %", ascending([none, full])
 
 
 def _variations() -> Iterator[Claim]:
-    yield "5.15", "lMST performs worse as α grows", _falls
-    yield "5.15", "lMIT performs constantly (within 5 points)", partial(_constant, "5.15", ["lMIT"], 5)
+    yield "5.15", "lMST performs worse as α grows", _mst_worsens_with_alpha
+    yield "5.15", "lMIT performs constantly (within 5 points)", partial(_gain_is_constant, "5.15", ["lMIT"], 5)
     yield "5.15", "lMIT beats lMST where processing outweighs communication", _mit_overtakes
     yield "5.15", "for all α, CI is better than both or not significantly worse (3 points)", _never_behind
-    yield "5.16", "locality brings little gain (under 10 points)", partial(_constant, "5.16", list(HEURISTICS), 10)
+    yield (
+        "5.16",
+        "locality brings little gain (under 10 points)",
+        partial(_gain_is_constant, "5.16", list(HEURISTICS), 10),
+    )
     yield "5.16", "lMST and lMIT perform about the same (within 5 points)", _about_the_same
-    yield "5.16", "CI is about 10 % better", _ten_ahead
+    yield "5.16", "CI is about 10 % better", _leads_by_ten_points
     for name in HEURISTICS:
-        yield "5.16", f"{name} benefits from locality", partial(_benefits, name)
+        yield "5.16", f"{name} benefits from locality", partial(_benefits_from_locality, name)
 
 
 # ---- associativity: its paper has no evaluation, so these are its aims and our questions ---------------
 
 
-def _less(quantity: str, rivals: Sequence[str], tables: Tables) -> Finding:
+def _less_than_rivals(quantity: str, rivals: Sequence[str], tables: Tables) -> Finding:
     found = {name: _mean(tables, "associativity", name, quantity, COMPARED) for name in ("associativity", *rivals)}
     listed = ", ".join(f"{name} {format_point(point, 2 if point.mean < 100 else 0)}" for name, point in found.items())
     return listed, worst(*(ascending([_scaled(found["associativity"], 1, 1e-9), found[name]]) for name in rivals))
@@ -381,7 +389,7 @@ def _associativity() -> Iterator[Claim]:
             ["CI", "lMIT"],
         ),
     ):
-        yield "associativity", says, partial(_less, quantity, rivals)
+        yield "associativity", says, partial(_less_than_rivals, quantity, rivals)
 
 
 _ALL = (*_parameters(), *_performance(), *_characteristics(), *_variations(), *_associativity())

@@ -32,7 +32,7 @@ RULE = (
     "interval, so a simulated number that is further off is then unsure."
 )
 TOLERANCE = 0.01
-LARGE = 2_000_000  # subscriptions: every curve has reached its limit
+LARGE = 2_000_000  # Number of subscriptions at which every curve has reached its limit.
 GRID = range(0, LARGE, 5000)
 SWAPPED = "the text swaps the two settings"
 FEWER_RENEWALS = "(3.26) charges an entry for its whole life, but one that ends before its renewal is due saves it"
@@ -94,7 +94,7 @@ def break_even(tables: Tables, panel: str, rate: int, setting: tuple[int, int]) 
     return Point(size, size - half, size + half, runs)
 
 
-def _crossing(rate: int, setting: tuple[int, int], stated: float, tables: Tables) -> Finding:
+def _breaks_even_near(rate: int, setting: tuple[int, int], stated: float, tables: Tables) -> Finding:
     leasing = _through(tables, "3.3-leasing", spent("leasing", *setting))
     adjusted = _root(lambda size: saved(rate).value(size) - spent("toggling", *setting).value(size) - leasing(size))
     why = f"with the simulated renewals in place of (3.26), the equations give {adjusted:,.0f}"
@@ -117,11 +117,11 @@ def follows(panel: str, line: Formula, why_lower: str, tables: Tables) -> Findin
     return f"{found}; {100 * off[size][0]:+.1f} % at {size:,}{why}", off[size][1]
 
 
-def _point(panel: str, line: Formula, size: int, stated: float, tables: Tables) -> Finding:
+def _point_matches(panel: str, line: Formula, size: int, stated: float, tables: Tables) -> Finding:
     return _judged(stated, at(tables, panel, line.name, size))
 
 
-def _hump(refresh: int, tables: Tables) -> Finding:
+def _has_local_maximum(refresh: int, tables: Tables) -> Finding:
     points = curve(tables, "3.3", spent("control", 60, refresh).name)
     size, top = max(points, key=lambda pair: pair[1].mean)
     return f"highest at {size:,.0f}, with {top.mean:,.0f}/s", holds(0 < size < 200_000)
@@ -130,7 +130,7 @@ def _hump(refresh: int, tables: Tables) -> Finding:
 def _simulated() -> Iterator[Claim]:
     for rate, stated in ((1000, 116_000), (100, 11_600)):
         says = f"without subscriptions, {stated:,}/s are saved at ω = {rate}/s, {4 * rate}/s less than flooding sends"
-        yield "3.2", says, partial(_point, "3.2", saved(rate), 0, stated)
+        yield "3.2", says, partial(_point_matches, "3.2", saved(rate), 0, stated)
         yield "3.2", f"the analysis matches: {saved(rate).name}", partial(follows, "3.2", saved(rate), "")
     says = "b_s1 meets b_c1 at about 300,000"
     yield "3.2", says, lambda tables: _judged(300_000, break_even(tables, "3.2", 1000, (600, 60)))
@@ -139,12 +139,16 @@ def _simulated() -> Iterator[Claim]:
     yield _computed("3.2", says, 2000, spent("control", 60, 600).value(LARGE), why)
     for refresh, stated in ((60, 2000), (600, 200)):
         says = f"b_c converges to {stated}/s of renewals at ρ = {refresh} s (measured at {SIZES[-1]:,})"
-        yield "3.3", says, partial(_point, "3.3-leasing", spent("leasing", 600, refresh), SIZES[-1], stated)
-        yield "3.3", f"short lifetimes cause a hump below 200,000 at ρ = {refresh} s", partial(_hump, refresh)
+        yield "3.3", says, partial(_point_matches, "3.3-leasing", spent("leasing", 600, refresh), SIZES[-1], stated)
+        yield (
+            "3.3",
+            f"short lifetimes cause a hump below 200,000 at ρ = {refresh} s",
+            partial(_has_local_maximum, refresh),
+        )
     for rate, setting in product(RATES, SETTINGS):
         size = _root(formula("saved", rate, *setting))
         says = f"break-even at ω = {rate}/s, 1/µ = {setting[0]} s, ρ = {setting[1]} s: {size:,.0f} by (3.34)"
-        yield "3.3", says, partial(_crossing, rate, setting, size)
+        yield "3.3", says, partial(_breaks_even_near, rate, setting, size)
     for (quantity, why), setting in product((("toggling", ""), ("leasing", FEWER_RENEWALS)), SETTINGS):
         line = spent(quantity, *setting)
         yield "3.3", f"the analysis matches: {line.name}", partial(follows, f"3.3-{quantity}", line, why)

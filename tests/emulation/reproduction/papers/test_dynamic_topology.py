@@ -161,7 +161,7 @@ def test_gaps_on_both_sides_of_twenty_points_do_not_cancel(informed, path, expec
 )
 def test_a_step_is_judged_by_the_interval_of_paired_runs(costs, expected):
     found = filled("19a", timed={0.09: costs, 0.11: [10, 20, 40]})
-    assert claims.step("19a", ("timed",), 0.11, 0.09)(found)[1] == expected
+    assert claims.cost_steps("19a", ("timed",), 0.11, 0.09)(found)[1] == expected
 
 
 def test_the_ratio_of_good_traffic_to_overhead_has_an_interval():
@@ -179,7 +179,7 @@ def test_the_rec_claim_counts_only_messages_with_patterns():
             "path REC normalized": {3: 90.0},
         },
     )
-    assert claims.rec(found) == (
+    assert claims.rec_cost_matches(found) == (
         "3.50 ± 0.00 REC, 90.0 ± 0.0 normalized: 25.7 patterns each",
         "agrees",
     )
