@@ -2,7 +2,7 @@
 
 input           config, wheelhouse
 sent to devices bundle, workload
-commands        operations, status, download
+commands        operations, start_plan, status, download
 transport       session, ssh; without cables, mesh and management/
 on the devices  device/
 """

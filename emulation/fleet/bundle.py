@@ -161,7 +161,7 @@ def setup(fleet: Fleet, device: Device) -> Setup:
     )
 
 
-def manager(fleet: Fleet, device: Device, root: str = "") -> dict[str, Any]:
+def manager(fleet: Fleet, device: Device, root: str = "") -> agent.ManagerConfig:
     """Return the configuration of device/management_daemon.py, with its command line and unit. Raises FleetError."""
     command = [f"{root}{agent.SOFTWARE}/bin/python", "-P", "-m", "roamcast.emulation.fleet.device.management_daemon"]
     keys = settings.parse(fleet.path, device.node_file).keys

@@ -25,7 +25,7 @@ from roamcast.emulation.fleet.device import agent
 from roamcast.emulation.fleet.session import Session
 from roamcast.emulation.fleet.ssh import Connection
 
-MARKER = "fleet-run.txt"  # in a run directory: the id of the run that it was collected from
+MARKER = "fleet-run.txt"  # The file in a run directory that holds the id of the collected run.
 
 
 def records_folder(fleet: Fleet) -> Path:
@@ -55,7 +55,7 @@ def _download_device(copies: Path, connection: Connection) -> str:
     source = f"{connection.root}{agent.RUNS / run}"
     new = sum(_copy(connection, f"{source}/{name}", folder / name, size) for name, size in sizes.items())
     state = connection.call(agent.state)
-    is_running = state["enabled"] and state["run"] and state["run"]["id"] == run
+    is_running = state["enabled"] and agent.run_id(state) == run
     return f"{sum(sizes.values()) / 1e3:,.0f} kB, of which {new / 1e3:,.0f} kB are new" + (
         "; still running" if is_running else ""
     )

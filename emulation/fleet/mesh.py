@@ -20,9 +20,9 @@ from roamcast.emulation.fleet.session import Session
 from roamcast.emulation.fleet.ssh import Connection
 from roamcast.node.schema import canonical
 
-ASK_INTERVAL = 0.5  # s
-MISSED_POLLS = 3  # after which a device counts as out of reach
-COMMAND_TIMEOUT = 120.0  # s, for a device that answers
+ASK_INTERVAL = 0.5  # Seconds between requests for a gateway's reports.
+MISSED_POLLS = 3  # Unanswered polls after which a device counts as out of reach.
+COMMAND_TIMEOUT = 120.0  # Seconds in which a device that answers must follow a command.
 _REPORT = TypeAdapter(Report)
 
 
@@ -43,11 +43,11 @@ def fetch(gateway: Connection) -> dict[int, Relayed]:
     """Make a gateway poll for a few seconds, and return the latest reports that it has, by id. Raises FleetError."""
     reports = {}
     asked_at = time.monotonic()
-    for device, age, hops, data in gateway.call(agent.ask_manager, {"do": "watch"}, 0):
+    for polled in gateway.call(agent.poll_reports):
         with suppress(canonical.NotCbor, ValidationError):  # from another version, or a lying member
-            report = _REPORT.validate_python(canonical.first_value(bytes.fromhex(data), max_depth=6))
+            report = _REPORT.validate_python(canonical.first_value(bytes.fromhex(polled["report"]), max_depth=6))
             error = report.error and "".join(filter(str.isprintable, report.error))
-            reports[device] = Relayed(asked_at - age, hops, report._replace(error=error))
+            reports[polled["device"]] = Relayed(asked_at - polled["age"], polled["hops"], report._replace(error=error))
     return reports
 
 
@@ -94,7 +94,7 @@ def timestamp() -> int:
 def supersede(session: Session) -> int:
     """Make the reachable devices discard all earlier commands, and return the number for the next one."""
     now = timestamp()
-    return 1 + max(session.each(lambda gateway: int(gateway.call(agent.advance_sequence, now))).values(), default=now)
+    return 1 + max(session.each(lambda gateway: gateway.call(agent.advance_sequence, now)).values(), default=now)
 
 
 def check_size(fleet: Fleet, devices: Collection[Device]) -> None:
@@ -111,8 +111,7 @@ def send(session: Session, run: command.Run | None, devices: Mapping[Device, com
     def submit(gateway: Connection) -> str | None:
         try:
             zero = run.begins + gateway.clock_offset()[0] if run else 0.0
-            request = {"do": "submit", "command": base64.b64encode(signed).decode(), "zero": zero}
-            reason = gateway.call(agent.ask_manager, request, agent.START_TIMEOUT)
+            reason = gateway.call(agent.submit_command, base64.b64encode(signed).decode(), zero)
         except FleetError as error:
             reason = str(error)
         return f"{gateway.device} did not relay the command: {reason}" if reason else None

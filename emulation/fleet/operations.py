@@ -5,12 +5,11 @@ from __future__ import annotations
 import base64
 import json
 import time
-from collections.abc import Callable, Mapping
-from datetime import datetime
+from collections.abc import Callable
 from pathlib import Path
-from typing import Any, NamedTuple, TypeVar
+from typing import NamedTuple, TypeVar
 
-from roamcast.emulation.fleet import FleetError, bundle, mesh, status, wheelhouse
+from roamcast.emulation.fleet import FleetError, bundle, mesh, start_plan, status, wheelhouse
 from roamcast.emulation.fleet.config import Device, Fleet
 from roamcast.emulation.fleet.device import agent
 from roamcast.emulation.fleet.download import records_folder
@@ -18,15 +17,8 @@ from roamcast.emulation.fleet.management.command import Run
 from roamcast.emulation.fleet.session import Session
 from roamcast.emulation.fleet.ssh import Connection
 from roamcast.emulation.fleet.wheelhouse import Platform
+from roamcast.node.host.files import atomic_write
 
-LEAD = 2.0  # s until the scenario begins
-DESK_LEAD = 8.0  # on a desk, the tree must first adapt to the trace
-MESH_LEAD = 20.0  # added for a command to spread, and for the other nodes to start
-# A device on its home network leaves it for the cell. The first one creates the cell, and the others follow.
-FIRST_JOIN_DELAY = 3.0  # s
-JOIN_DELAY = 15.0  # s
-SWITCH_TIME = 30.0  # s until all have joined
-CELL_CHECKS = ("mode", "channel", "power saving", "regulatory domain")  # of the doctor; they fail on a home network
 T = TypeVar("T")
 
 
@@ -79,53 +71,63 @@ def start(session: Session) -> Started:
     _check_deployment(session)
     mesh.check_size(fleet, mesh.remote_devices(session))  # before the run that is under way is stopped
     states = session.each(lambda connection: _prepare(fleet, connection))
-    ongoing = _ongoing_run(states) or _unreachable_run(fleet, states)
-    run = ongoing["id"] if ongoing else f"{datetime.now():%Y%m%d-%H%M%S}"
+    nodes = session.each(lambda connection: connection.call(agent.node_status))
     mesh.supersede(session)
-    setups = {device: bundle.setup(fleet, device) for device in mesh.remote_devices(session)}
-    if setups and not ongoing:  # or the new nodes would receive the previous run's events
+    plan = start_plan.plan(
+        fleet,
+        states,
+        answering=[device for device, node in nodes.items() if node],
+        remote=mesh.remote_devices(session),
+        saved_run=_load_run(fleet),
+        now=time.time(),
+    )
+    return _execute(session, plan)
+
+
+def _execute(session: Session, plan: start_plan.StartPlan) -> Started:
+    """Start the nodes, and then tell them when the scenario begins."""
+    fleet = session.fleet
+    setups = {device: bundle.setup(fleet, device) for device in plan.over_mesh}
+    if plan.stops_all_first:
         session.each(lambda connection: connection.call(agent.stop))
-        mesh.confirm(session, mesh.send(session, None, dict.fromkeys(setups)), setups)
-    members = [device for device, state in states.items() if ongoing and state["run"] and state["run"]["id"] == run]
-    answers = session.each(lambda connection: connection.call(agent.node_status), members)
-    waiting = [device for device in states if not answers.get(device) or (states[device]["radio"] or {}).get("error")]
+        mesh.confirm(session, mesh.send(session, None, dict.fromkeys(plan.over_mesh)), plan.over_mesh)
 
     def start_node(connection: Connection) -> float:
-        return float(connection.call(agent.start_node, run, bundle.commands(connection.device, connection.root)))
+        return connection.call(agent.start_node, plan.run_id, bundle.commands(connection.device, connection.root))
 
-    node_starts = _staggered(session, start_node, waiting)
-    radios = session.each(lambda connection: connection.call(agent.state)["radio"], waiting)
-    at_home = [device for device, radio in radios.items() if radio and radio["network"] == "home"]
-    checks = session.each(lambda connection: connection.call(agent.doctor), waiting)
-    offsets = session.each(Connection.clock_offset, waiting)
-    lead = (DESK_LEAD if fleet.desk else LEAD) + (SWITCH_TIME if at_home else 0) + (MESH_LEAD if setups else 0)
-    begins = ongoing["begins"] if ongoing else time.time() + lead
-    sequence = mesh.send(session, Run(run, begins, float(fleet.scenario.run.duration)), setups) if setups else None
+    node_starts = _staggered(session, start_node, plan.over_ssh)
+    states = session.each(lambda connection: connection.call(agent.state), plan.over_ssh)
+    checks = session.each(lambda connection: connection.call(agent.doctor), plan.over_ssh)
+    offsets = session.each(Connection.clock_offset, plan.over_ssh)
+
+    at_home = [device for device, state in states.items() if start_plan.is_at_home(state)]
+    run = plan.schedule(at_home, time.time())
+    sequence = mesh.send(session, run, setups) if setups else None
+    if at_home:
+        _save_run(fleet, run)
 
     def begin(connection: Connection) -> str:
         device = connection.device
         offset, error = offsets[device]
-        times = {"begins": begins, "monotonic": begins + offset, "node_started": node_starts[device] - offset}
-        if device in at_home:
-            times["join_delay"] = FIRST_JOIN_DELAY if device == at_home[0] else JOIN_DELAY
+        times = agent.RunStart(
+            id=run.id,
+            begins=run.begins,
+            duration=run.duration,
+            monotonic=run.begins + offset,
+            node_started=node_starts[device] - offset,
+            join_delay=start_plan.join_delay(device, at_home),
+        )
         schedule = fleet.schedules[device.id]._asdict() if fleet.desk else None
-        connection.call(agent.set_start_time, {"id": run, "duration": fleet.scenario.run.duration, **times}, schedule)
-        outcome = f"{'joined' if ongoing else 'started'}, in step to {1000 * error:.1f} ms"
+        connection.call(agent.set_start_time, times, schedule)
+        outcome = f"{'joined' if plan.ongoing else 'started'}, in step to {1000 * error:.1f} ms"
         return outcome + ("; it leaves your Wi-Fi until the run ends" if device in at_home else "")
 
-    if at_home:
-        _run_file(fleet).parent.mkdir(exist_ok=True)
-        _run_file(fleet).write_text(json.dumps({"id": run, "begins": begins, "duration": fleet.scenario.run.duration}))
-    begun = session.each(begin, waiting)
-    outcomes = {device: begun.get(device, "already running") for device in states if device not in session.errors}
-    outcomes |= _relayed(session, sequence, list(setups), "running" if ongoing else "started")
-    warnings = [
-        f"{device}: {check['name']}: {check['found']}; {check['fix']}"
-        for device in begun
-        for check in checks[device]
-        if check["level"] == "problem" and not (device in at_home and check["name"] in CELL_CHECKS)
-    ]
-    return Started(run, begins, outcomes, warnings)
+    begun = session.each(begin, plan.over_ssh)
+    reached = [device for device in fleet.devices if device not in session.errors]
+    outcomes = dict.fromkeys(reached, "already running") | begun
+    outcomes |= _relayed(session, sequence, plan.over_mesh, "running" if plan.ongoing else "started")
+    warnings = start_plan.warnings({device: checks[device] for device in begun}, at_home)
+    return Started(run.id, run.begins, outcomes, warnings)
 
 
 def stop(session: Session) -> dict[Device, str]:
@@ -173,10 +175,10 @@ def _check_deployment(session: Session) -> None:
         )
 
 
-def _prepare(fleet: Fleet, connection: Connection) -> dict[str, Any]:
+def _prepare(fleet: Fleet, connection: Connection) -> agent.DeviceState:
     """Update the device's configuration, and return its state."""
     _configure(fleet, connection)
-    return dict(connection.call(agent.state))
+    return connection.call(agent.state)
 
 
 def _configure(fleet: Fleet, connection: Connection) -> bool:
@@ -184,33 +186,28 @@ def _configure(fleet: Fleet, connection: Connection) -> bool:
         connection.call(agent.check_radio, connection.device.radio)
     files = bundle.files(fleet, connection.device, connection.root)
     encoded = {f"{connection.root}{path}": _encode(data) for path, data in files.items()}
-    has_changed = bool(connection.call(agent.configure, encoded))
+    has_changed = connection.call(agent.configure, encoded)
     return _configure_manager(fleet, connection) or has_changed
 
 
 def _configure_manager(fleet: Fleet, connection: Connection) -> bool:
     if not fleet.management:
-        return bool(connection.call(agent.stop_manager))
+        return connection.call(agent.stop_manager)
     config = bundle.manager(fleet, connection.device, connection.root)
-    return bool(connection.call(agent.start_manager, config, mesh.timestamp()))
+    return connection.call(agent.start_manager, config, mesh.timestamp())
 
 
-def _ongoing_run(states: Mapping[Device, Mapping[str, Any]]) -> Mapping[str, Any] | None:
-    """Return the latest run, unless its time is up or one of its devices has been stopped."""
-    started = [state for state in states.values() if state["run"]]
-    latest = max((state["run"] for state in started), key=lambda run: run["begins"], default=None)
-    if latest is None or time.time() > latest["begins"] + latest["duration"]:
+def _save_run(fleet: Fleet, run: Run) -> None:
+    """Keep a run on the laptop, for a device that joins after the others have left the home network."""
+    _run_file(fleet).parent.mkdir(exist_ok=True)
+    with atomic_write(_run_file(fleet), 0o644) as file:
+        file.write(json.dumps(run._asdict()).encode())
+
+
+def _load_run(fleet: Fleet) -> Run | None:
+    if not _run_file(fleet).exists():
         return None
-    return latest if all(state["enabled"] for state in started if state["run"]["id"] == latest["id"]) else None
-
-
-def _unreachable_run(fleet: Fleet, states: Mapping[Device, Mapping[str, Any]]) -> Mapping[str, Any] | None:
-    """Return the run for which the other devices have left the home network, if none in the cell can be asked."""
-    are_at_home = all((state["radio"] or {}).get("network") == "home" for state in states.values())
-    if not are_at_home or len(states) == len(fleet.devices) or not _run_file(fleet).exists():
-        return None
-    run: dict[str, Any] = json.loads(_run_file(fleet).read_text())
-    return run if time.time() < run["begins"] + run["duration"] else None
+    return Run(**json.loads(_run_file(fleet).read_text()))
 
 
 def _run_file(fleet: Fleet) -> Path:

@@ -17,7 +17,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import cached_property
 from pathlib import Path
-from typing import Any
+from typing import Any, ParamSpec, TypeVar, cast
 
 from roamcast.emulation.fleet import FleetError, Unreachable
 from roamcast.emulation.fleet.config import Device
@@ -30,6 +30,8 @@ _PROMPT = agent.PREFIX + '{"password": true}\n'
 _SCRIPT = f'[ "$(id -u)" = 0 ] || set -- sudo -S -p {shlex.quote(_PROMPT)} "$@"; exec "$@" "$SSH_CONNECTION" 2>&1'
 _COMMAND = shlex.join(["sh", "-c", _SCRIPT, "sh", "python3", "-I", "-c", _LOADER])
 
+P = ParamSpec("P")
+T = TypeVar("T")
 PasswordSource = Callable[[], str | None]  # returns the password for sudo, or None if nobody can be asked
 
 
@@ -72,18 +74,18 @@ class Connection:
                 raise FleetError("sudo refused the password; use the same one on all devices")
         self._send(json.dumps(Path(agent.__file__).read_text(encoding="utf-8")))
 
-    def call(self, function: Callable[..., object], *arguments: object) -> Any:
+    def call(self, function: Callable[P, T], /, *arguments: P.args, **keywords: P.kwargs) -> T:
         """Run a function of the agent on the device. Arguments and result must be JSON values."""
-        self._send(json.dumps([function.__name__, *arguments]))
+        self._send(json.dumps([function.__name__, arguments, keywords]))
         reply = self._receive()
         if "error" in reply:
             raise FleetError(reply["error"])
-        return reply["result"]
+        return cast(T, reply["result"])
 
     @cached_property
     def root(self) -> str:
         """The prefix of the agent's paths on this device. It is empty if the device has systemd."""
-        return str(self.call(agent.root)).rstrip("/")
+        return self.call(agent.root).rstrip("/")
 
     def clock_offset(self) -> tuple[float, float]:
         """Return the device's monotonic clock minus this machine's wall clock, and the error bound, both in s.

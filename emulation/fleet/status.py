@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 import time
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from contextlib import suppress
 from typing import Any, NamedTuple, Self
 
@@ -16,10 +16,10 @@ from roamcast.emulation.fleet.session import Session
 from roamcast.emulation.fleet.ssh import Connection, PasswordSource, prompt_for_password
 from roamcast.node import __version__
 
-POLL_INTERVAL = 1.0  # s
-RECONNECT_DELAY = 5.0  # s
-DISCOVERY = 10  # beacon intervals in which a new node finds its neighbors
-SSH_SILENCE = 3.0  # s after which the mesh is asked; SSH itself takes much longer to notice a pulled cable
+POLL_INTERVAL = 1.0  # Seconds between queries of a connected device.
+RECONNECT_DELAY = 5.0  # Seconds between attempts to connect to a device.
+DISCOVERY = 10  # Beacon intervals in which a new node finds its neighbors.
+SSH_SILENCE = 3.0  # Seconds without an answer until the mesh is asked. SSH takes much longer to notice a pulled cable.
 
 
 class DeviceStatus(NamedTuple):
@@ -35,7 +35,7 @@ class DeviceStatus(NamedTuple):
     hops: int | None = None  # from the gateway, if they came over the mesh; `node` is then a `NodeSummary.status`
 
 
-def version_error(state: Mapping[str, Any]) -> str | None:
+def version_error(state: agent.DeviceState) -> str | None:
     """Return an error unless a device, whose `agent.state` is given, has the same Roamcast as this machine."""
     if state["release"] is None:
         return "Roamcast is not installed; run `roamcast fleet deploy`"
@@ -50,14 +50,12 @@ def query(connection: Connection, check_services: bool = True) -> DeviceStatus:
     """Return a device's state. Raises FleetError if the connection fails."""
     state = connection.call(agent.state)
     node = connection.call(agent.node_status)
-    error = version_error(state) or (state["radio"] or {}).get("error")
+    error = version_error(state) or agent.radio_error(state)
     if state["free"] < agent.MIN_FREE:
         error = agent.describe_full_card(state["free"])
     if not error and state["enabled"] and (check_services or not node):
         error = connection.call(agent.failed_service) or (None if node else "the node does not answer yet")
-    return DeviceStatus(
-        connection.device, node, error, state["run"] and state["run"]["id"], state["time"], state["free"], age=0.0
-    )
+    return DeviceStatus(connection.device, node, error, agent.run_id(state), state["time"], state["free"], age=0.0)
 
 
 def _from_mesh(fleet: Fleet, device: Device, relayed: mesh.Relayed) -> DeviceStatus:

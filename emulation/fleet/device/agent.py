@@ -25,7 +25,10 @@ import time
 import zlib
 from contextlib import suppress
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any, Literal, TypedDict
+
+if TYPE_CHECKING:  # an outdated Python lacks this name
+    from typing import NotRequired
 
 
 def _find_root() -> Path:
@@ -40,9 +43,9 @@ def _find_root() -> Path:
 
 ROOT = _find_root()
 HAS_SYSTEMD = not ROOT.name
-PREFIX = "roamcast-agent: "  # marks replies among the output of ssh and of login scripts
+PREFIX = "roamcast-agent: "  # The mark of a reply among the output of ssh and of login scripts.
 RELEASES = ROOT / "opt/roamcast/releases"
-SOFTWARE = ROOT / "opt/roamcast/current"  # links to a release
+SOFTWARE = ROOT / "opt/roamcast/current"  # A link to the release in use.
 COMMAND = ROOT / "usr/local/bin/roamcast"
 CONFIG = ROOT / "etc/roamcast"
 NODE_FILE = CONFIG / "node.toml"
@@ -50,14 +53,14 @@ RUN_FILE = CONFIG / "run.json"
 SCENARIO = CONFIG / "scenario.toml"
 SCHEDULE = CONFIG / "schedule.json"
 RUNS = ROOT / "var/lib/roamcast/runs"
-CURRENT_RUN = ROOT / "var/lib/roamcast/current"  # links to a run
+CURRENT_RUN = ROOT / "var/lib/roamcast/current"  # A link to the latest run.
 CONTROL = ROOT / "run/roamcast/control.sock"
 RADIO_STATE = ROOT / "run/roamcast-radio/state.json"
-RADIO_UNIT = "roamcast-radio.service"  # also runs between runs
+RADIO_UNIT = "roamcast-radio.service"  # This service also runs between runs.
 MANAGER_UNIT = "roamcast-manager.service"
 MANAGER_FILE = CONFIG / "manager.json"
 MANAGER_SOCKET = ROOT / "run/roamcast-manager/control.sock"
-SEQUENCE = CONFIG / "sequence"  # the number of the latest command
+SEQUENCE = CONFIG / "sequence"  # The file with the number of the latest command.
 TRAFFIC = CURRENT_RUN / "management.json"
 UNITS = ROOT / "etc/systemd/system"
 ENABLED = UNITS / "multi-user.target.wants"
@@ -66,12 +69,15 @@ RUN_ID = re.compile(r"\d{8}-\d{6}")
 RUN_FILES = re.compile(r"\d+\.jsonl(\.\d+)?|scenario\.toml|(run|management)\.json")
 USER = "roamcast"
 GROUP = "netdev"
-LOGIN_UID, LOGIN_GID = (int(os.environ.get(name, 0)) for name in ("SUDO_UID", "SUDO_GID"))  # used without systemd
-MIN_FREE = 20e6  # bytes that a run needs at least
-START_TIMEOUT, STOP_TIMEOUT = 60.0, 10.0  # s
-RADIO_TIMEOUT = 150.0  # s; covers a search for the home network, and three attempts to join
-CHUNK = 1 << 20  # bytes
-# Proves that the wheels fit, and caches the bytecode, which the services may not write.
+# The user and the group that run the services on a device without systemd.
+LOGIN_UID = int(os.environ.get("SUDO_UID", 0))
+LOGIN_GID = int(os.environ.get("SUDO_GID", 0))
+MIN_FREE = 20e6  # Free bytes that a run needs at least.
+START_TIMEOUT = 60.0  # Seconds in which a started service must answer.
+STOP_TIMEOUT = 10.0  # Seconds in which a service must exit after a signal.
+RADIO_TIMEOUT = 150.0  # Seconds for a search for the home network, and for three attempts to join the cell.
+CHUNK = 1 << 20  # Bytes of a file that are read at once.
+# These imports prove that the wheels fit, and cache the bytecode, which the services may not write.
 _IMPORTS = (
     "import roamcast.cli.main, roamcast.cli.commands.node, roamcast.node.host.daemon, roamcast.node.host.startup, "
     "roamcast.emulation.fleet.device.management_daemon, "
@@ -81,6 +87,84 @@ _IMPORTS = (
 
 class AgentError(Exception):
     """A request failed. The message gives the reason and the fix."""
+
+
+class RunStart(TypedDict):
+    """A run and its times, as a device is given them."""
+
+    id: str
+    begins: float  # Unix time of the scenario's time 0, by the laptop's clock
+    duration: float  # seconds of the scenario
+    monotonic: float  # the scenario's time 0 on the device's monotonic clock
+    node_started: NotRequired[float]  # Unix time by the laptop's clock; unknown after a start over the mesh
+    join_delay: NotRequired[float]  # seconds until the radio leaves its home network
+
+
+class RunState(RunStart):
+    """The content of RUN_FILE."""
+
+    start: float  # Unix time of the scenario's time 0, by the device's clock
+    boot: str  # the `boot_id` for which `monotonic` holds
+
+
+class RadioState(TypedDict):
+    """The state that radio.py publishes."""
+
+    network: Literal["home", "cell"] | None
+    error: str | None
+
+
+class DeviceState(TypedDict):
+    """The result of `state`."""
+
+    release: str | None  # None until Roamcast is installed
+    version: str | None
+    run: RunState | None  # the latest run, which may have ended
+    time: float | None  # seconds of the scenario that have passed
+    free: int  # bytes on the card
+    radio: RadioState | None
+    enabled: bool  # the node has been started, and not stopped since
+
+
+class ManagerConfig(TypedDict):
+    """The configuration of management_daemon.py."""
+
+    id: int
+    network: dict[str, Any]  # the keys of node.toml that select the interface and the port
+    public_key: str  # the key that verifies commands, in hexadecimal
+    deployment: str  # the result of `bundle.deployment_digest`
+    poll_interval: float  # seconds between polls of the other devices
+    services: dict[str, list[str]]  # the command lines of a run, by unit
+    command: list[str]  # the manager's own command line
+    unit: str  # the text of the manager's systemd unit
+
+
+class PolledReport(TypedDict):
+    """A device's report, as a gateway holds it."""
+
+    device: int
+    age: float  # seconds since the poll
+    hops: int
+    report: str  # the result of `report.encode`, in hexadecimal
+
+
+class DoctorCheck(TypedDict):
+    """One result of `roamcast doctor device`."""
+
+    name: str
+    level: Literal["ok", "note", "problem"]
+    found: str
+    fix: str
+
+
+def run_id(state: DeviceState) -> str | None:
+    """Return the id of a device's latest run, if any."""
+    return state["run"]["id"] if state["run"] else None
+
+
+def radio_error(state: DeviceState) -> str | None:
+    """Return the error of a device's radio service, if any."""
+    return state["radio"]["error"] if state["radio"] else None
 
 
 def clock() -> float:
@@ -108,17 +192,24 @@ def platform() -> list[str]:
     return ["i686" if machine == "i386" else machine, version]
 
 
-def state() -> dict[str, Any]:
+def state() -> DeviceState:
     """Return the release, the latest run, the radio's state, whether the node is enabled, and the free bytes."""
-    result: dict[str, Any] = {"release": None, "version": None, "run": None, "time": None, "free": _free(RUNS)}
+    result = DeviceState(
+        release=None,
+        version=None,
+        run=None,
+        time=None,
+        free=_free(RUNS),
+        radio=_radio_state(),
+        enabled="roamcast.service" in _enabled_units(),
+    )
     for path in SOFTWARE.glob("lib/*/site-packages/roamcast/node/__init__.py"):
-        result.update(release=SOFTWARE.resolve().name, version=re.findall(r'__version__ = "(.*)"', path.read_text())[0])
+        result["release"] = SOFTWARE.resolve().name
+        result["version"] = re.findall(r'__version__ = "(.*)"', path.read_text())[0]
     with suppress(FileNotFoundError):
         result["run"] = json.loads(RUN_FILE.read_text())
     with suppress(FileNotFoundError, ValueError):
         result["time"] = json.loads((CURRENT_RUN / "progress.json").read_text())["time"]
-    result["radio"] = _radio_state()
-    result["enabled"] = "roamcast.service" in _enabled_units()
     return result
 
 
@@ -247,12 +338,12 @@ def start_node(run: str, commands: dict[str, list[str]]) -> float:
     return time.monotonic() - float(status["uptime"])
 
 
-def set_start_time(run: dict[str, Any], schedule: dict[str, Any] | None) -> None:
+def set_start_time(run: RunStart, schedule: dict[str, Any] | None) -> None:
     """Tell the services when the scenario begins: at `run["monotonic"]` on this boot's monotonic clock."""
-    run.update(start=run["monotonic"] + time.time() - time.monotonic(), boot=boot_id())
+    stored: RunState = {**run, "start": run["monotonic"] + time.time() - time.monotonic(), "boot": boot_id()}
     if schedule:
-        _write(SCHEDULE, json.dumps({"start": run["start"], **schedule}).encode())
-    _write(RUN_FILE, json.dumps(run).encode())
+        _write(SCHEDULE, json.dumps({"start": stored["start"], **schedule}).encode())
+    _write(RUN_FILE, json.dumps(stored).encode())
     if not (copy := CURRENT_RUN / RUN_FILE.name).exists():  # `fleet collect` needs the node's first start
         _write(copy, RUN_FILE.read_bytes())
 
@@ -270,7 +361,7 @@ def stop() -> bool:
     return bool(units)
 
 
-def start_manager(config: dict[str, Any], now: int) -> bool:
+def start_manager(config: ManagerConfig, now: int) -> bool:
     """Run the manager with the configuration of `bundle.manager`, and return whether that is new.
 
     `now` is as in `advance_sequence`, so that a rewritten card accepts no earlier command.
@@ -308,7 +399,22 @@ def deployment_digest() -> str | None:
     return str(json.loads(MANAGER_FILE.read_text())["deployment"]) if MANAGER_FILE.exists() else None
 
 
-def ask_manager(request: dict[str, Any], patience: float) -> Any:
+def submit_command(signed: str, zero: float) -> str | None:
+    """Give the manager a signed command to spread, and return the reason if the command is refused.
+
+    `zero` is the scenario's time 0 on this device's monotonic clock. Raises AgentError without a manager.
+    """
+    reason: str | None = _ask_manager({"do": "submit", "command": signed, "zero": zero}, START_TIMEOUT)
+    return reason
+
+
+def poll_reports() -> list[PolledReport]:
+    """Make the manager poll for a few seconds, and return the reports so far. Raises AgentError without a manager."""
+    rows = _ask_manager({"do": "watch"}, 0)
+    return [PolledReport(device=device, age=age, hops=hops, report=report) for device, age, hops, report in rows]
+
+
+def _ask_manager(request: dict[str, Any], patience: float) -> Any:
     """Return the manager's reply, after waiting up to `patience` s for the manager to start."""
     deadline = time.monotonic() + patience
     while True:
@@ -351,7 +457,7 @@ def failed_service() -> str | None:
     return next((f"{unit} is down: {_last_message(unit)}" for unit in units if _has_failed(unit)), None)
 
 
-def doctor() -> list[dict[str, str]]:
+def doctor() -> list[DoctorCheck]:
     """Return the checks of `roamcast doctor device`."""
     return list(json.loads(_query(COMMAND, "doctor", "device", "--json", "--config", NODE_FILE) or "[]"))
 
@@ -391,12 +497,12 @@ def _has_radio_service() -> bool:
     return HAS_SYSTEMD and "[radio]" in NODE_FILE.read_text().splitlines()
 
 
-def _radio_state() -> dict[str, Any] | None:
-    """Return the `network` (home, cell or None) and the `error` of radio.py, if it has seen the current settings."""
+def _radio_state() -> RadioState | None:
+    """Return the radio service's state, if the service has seen the current settings."""
     with suppress(FileNotFoundError):
-        radio = dict(json.loads(RADIO_STATE.read_text()))
-        if radio.pop("modified") == NODE_FILE.stat().st_mtime_ns:
-            return radio
+        radio = json.loads(RADIO_STATE.read_text())
+        if radio["modified"] == NODE_FILE.stat().st_mtime_ns:
+            return RadioState(network=radio["network"], error=radio["error"])
     return None
 
 
@@ -533,9 +639,9 @@ def _serve() -> None:
     os.umask(0o022)
     os.environ.update(PATH=os.environ["PATH"] + ":/usr/sbin:/sbin", LC_ALL="C.UTF-8")
     for line in sys.stdin:
-        name, *arguments = json.loads(line)
+        name, arguments, keywords = json.loads(line)
         try:
-            reply = {"result": globals()[name](*arguments)}
+            reply = {"result": globals()[name](*arguments, **keywords)}
         except Exception as error:
             is_full = isinstance(error, OSError) and error.errno == errno.ENOSPC
             reply = {"error": describe_full_card(0) if is_full else str(error)}

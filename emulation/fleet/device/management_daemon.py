@@ -1,6 +1,6 @@
 """The service roamcast-manager: runs the management protocol, also while the node is stopped.
 
-The laptop's requests come from `agent.ask_manager`, as JSON on a socket that only root may open.
+The laptop's requests come from agent.py, as JSON on a socket that only root may open.
 """
 
 from __future__ import annotations
@@ -10,7 +10,6 @@ import json
 import time
 from collections import Counter
 from contextlib import suppress
-from typing import Any
 
 import trio
 
@@ -23,13 +22,13 @@ from roamcast.emulation.fleet.management.transport import Transport
 from roamcast.node.host import keyfile, print_status
 from roamcast.node.host.files import atomic_write
 
-SAVE_INTERVAL = 5.0  # s, for the traffic counters
+SAVE_INTERVAL = 5.0  # Seconds between writes of the traffic counters.
 
 
 class Manager:
     """Connects the protocol to this device, with tasks in `nursery`. `config` comes from `bundle.manager`."""
 
-    def __init__(self, nursery: trio.Nursery, config: dict[str, Any]) -> None:
+    def __init__(self, nursery: trio.Nursery, config: agent.ManagerConfig) -> None:
         transport = Transport(config["network"])
         self._config = config
         self._endpoint = Endpoint(config["id"], keyfile.read(agent.CONFIG / "group.keys"), transport.send)
@@ -109,7 +108,7 @@ class Manager:
 def _report(sequence: int | None, error: str | None) -> bytes:
     state = agent.state()
     node = agent.node_status()
-    error = error or (state["radio"] or {}).get("error")
+    error = error or agent.radio_error(state)
     if sequence is not None and state["enabled"] and not node:
         error = error or agent.failed_service() or "the node does not answer yet"
     return report.encode(sequence, error, state, node)

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from itertools import chain
 from pathlib import Path
-from typing import Any
+from typing import Any, TypedDict
 
 import cbor2
 
@@ -21,9 +21,18 @@ from roamcast.node.client.errors import CheckpointError
 from roamcast.node.host import print_status
 
 WORKLOAD = agent.CONFIG / "workload.cbor"
-SAVE_INTERVAL = 2.0  # s
-RETRY_DELAY = 0.2  # s
+SAVE_INTERVAL = 2.0  # Seconds between writes of the scenario's progress.
+RETRY_DELAY = 0.2  # Seconds between attempts to find the run or to reach the node.
 Call = tuple[float, str, dict[str, Any]]
+
+
+class ClockAnchor(TypedDict):
+    """The scenario's time 0 on a device's clocks. The keys are those of `agent.RunState`."""
+
+    monotonic: float
+    start: float
+    boot: str
+    duration: float
 
 
 class ScenarioClock:
@@ -33,18 +42,22 @@ class ScenarioClock:
     Otherwise the scenario continues from the saved progress.
     """
 
-    def __init__(self, run: dict[str, Any], path: Path) -> None:
+    def __init__(self, run: ClockAnchor, path: Path) -> None:
         self._path = path
         self._boot = agent.boot_id()
         self._saved_at = -math.inf
-        saved = {"time": 0.0, "boot": None}
+        saved: dict[str, Any] = {"time": 0.0, "boot": None}
         with suppress(OSError, ValueError):
             saved = json.loads(path.read_text())
-        anchors: list[dict[str, Any]] = [anchor for anchor in (run, saved) if anchor["boot"] == self._boot]
         progress = saved["time"] or 0.0
         by_wall = time.time() - run["start"]
         resumed = by_wall if progress <= by_wall < run["duration"] else progress
-        self._zero: float = anchors[0]["monotonic"] if anchors else time.monotonic() - resumed
+        if run["boot"] == self._boot:
+            self._zero = run["monotonic"]
+        elif saved["boot"] == self._boot:
+            self._zero = saved["monotonic"]
+        else:
+            self._zero = time.monotonic() - resumed
 
     def now(self) -> float:
         return time.monotonic() - self._zero

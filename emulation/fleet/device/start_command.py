@@ -6,8 +6,6 @@ import base64
 import io
 import json
 import tomllib
-from collections.abc import Mapping
-from typing import Any
 
 import cbor2
 
@@ -16,23 +14,24 @@ from roamcast.emulation.fleet.device import agent, player
 from roamcast.emulation.fleet.management.command import Run, Setup
 from roamcast.node.host import settings
 
-METHODS = ("publish", "subscribe", "unsubscribe", "advertise", "unadvertise", "set_position")  # of a workload
+# The client's methods that a workload may call.
+METHODS = ("publish", "subscribe", "unsubscribe", "advertise", "unadvertise", "set_position")
 _NEEDS_SSH = "its software, keys or fleet file differ from the laptop's, and only SSH changes those; connect it"
 
 
-def start(run: Run, setup: Setup, zero: float, config: Mapping[str, Any]) -> None:
-    """Join a run that begins at the monotonic time `zero`. `config` is the manager's.
+def start(run: Run, setup: Setup, zero: float, config: agent.ManagerConfig) -> None:
+    """Join a run that begins at the monotonic time `zero`.
 
     Raises FleetError before anything has changed, and the errors of the agent.
     """
     node_file = check(setup, config["deployment"], agent.NODE_FILE.read_text())
-    current = agent.state()["run"]
-    if current and current["id"] == run.id and agent.node_status():
+    if agent.run_id(agent.state()) == run.id and agent.node_status():
         return
     files = {agent.NODE_FILE: node_file.encode(), agent.SCENARIO: setup.scenario, player.WORKLOAD: setup.workload}
     agent.configure({str(path): base64.b64encode(data).decode() for path, data in files.items()})
     agent.start_node(run.id, config["services"])
-    agent.set_start_time(run._asdict() | {"monotonic": zero}, json.loads(setup.schedule))
+    times = agent.RunStart(id=run.id, begins=run.begins, duration=run.duration, monotonic=zero)
+    agent.set_start_time(times, json.loads(setup.schedule))
 
 
 def check(setup: Setup, deployment: str, node_file: str) -> str:

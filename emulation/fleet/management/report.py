@@ -7,10 +7,13 @@ from typing import Any, NamedTuple
 
 import cbor2
 
+from roamcast.emulation.fleet.device import agent
+
 COUNTERS = ("published", "delivered_remote")
 INTERFACE_KEYS = ("name", "state", "cell")
-POSITION_SCALES = {("x", "y"): 10, ("latitude", "longitude"): 10**6}  # integers in steps of about 0.1 m
-MAX_ERROR = 300  # characters
+# Factors that turn coordinates into integers, in steps of about 0.1 m.
+POSITION_SCALES = {("x", "y"): 10, ("latitude", "longitude"): 10**6}
+MAX_ERROR = 300  # Characters of an error message that a report carries.
 
 
 class NodeSummary(NamedTuple):
@@ -70,12 +73,12 @@ class Report(NamedTuple):
     node: NodeSummary | None
 
 
-def encode(sequence: int | None, error: str | None, state: Mapping[str, Any], node: Mapping[str, Any] | None) -> bytes:
+def encode(sequence: int | None, error: str | None, state: agent.DeviceState, node: Mapping[str, Any] | None) -> bytes:
     """Return the report for the results of `agent.state` and `agent.node_status`."""
     report = Report(
         sequence,
         error and error[:MAX_ERROR],
-        state["run"] and state["run"]["id"],
+        agent.run_id(state),
         None if state["time"] is None else int(state["time"]),
         state["free"] // 10**6,
         NodeSummary.of(node) if node else None,

@@ -6,12 +6,11 @@ import time
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
 import cbor2
 
 from roamcast.emulation.fleet.device import agent
-from roamcast.emulation.fleet.device.player import ScenarioClock
+from roamcast.emulation.fleet.device.player import ClockAnchor, ScenarioClock
 from roamcast.emulation.fleet.management.command import Command, Rejected, verify
 from roamcast.node.host.files import atomic_write, sync_folder
 
@@ -22,7 +21,7 @@ class Entry:
 
     command: Command
     signed: bytes
-    anchor: dict[str, Any]  # the scenario's time 0, for ScenarioClock
+    anchor: ClockAnchor
     is_done: bool = False
     error: str | None = None
 
@@ -56,7 +55,7 @@ class CommandStore:
         command = verify(signed, self._public_key)
         if command.sequence <= self.sequence():
             raise Rejected("replayed", f"its number {command.sequence} is not above {self.sequence()}")
-        anchor = {
+        anchor: ClockAnchor = {
             "monotonic": zero,
             "start": zero + time.time() - time.monotonic(),
             "boot": agent.boot_id(),
