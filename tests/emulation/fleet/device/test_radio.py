@@ -15,6 +15,7 @@ class Device:
     """Stands in for the clock, the radio and NetworkManager."""
 
     now = 0.0
+    joins = 0
     profiles = ("home",)
     home_in_range = has_traffic = can_join = True
     is_hidden = is_taken = False
@@ -24,10 +25,10 @@ class Device:
         radio.TAKEN_FILE.unlink(missing_ok=True)
         self.service = radio.RadioService(SETUP)
 
-    def start(self, duration):
+    def start(self, duration, join_delay=0):
         (agent.ENABLED / "roamcast.service").touch()
         run = {"id": str(self.now), "duration": duration, "start": 0, "monotonic": self.now, "boot": agent.boot_id()}
-        agent.RUN_FILE.write_text(json.dumps(run))
+        agent.RUN_FILE.write_text(json.dumps(run | {"join_delay": join_delay}))
 
     def visits(self, seconds):
         """Run the service, and return the networks that the radio was in, in order."""
@@ -65,6 +66,7 @@ class Device:
         return [Bss("", "home" if self.home_in_range and not self.is_hidden else "", 2437, False, False)]
 
     def join(self):
+        self.joins += 1
         if not self.can_join:
             raise WirelessError("busy")
 
@@ -99,6 +101,48 @@ def test_a_stopped_device_lingers_before_it_returns(device):
     (agent.ENABLED / "roamcast.service").unlink()
     assert device.visits(50) == ["cell"]
     assert device.visits(20) == ["cell", "home"]
+
+
+def test_a_device_stays_at_home_for_its_join_delay(device):
+    device.visits(10)
+    device.start(1800, join_delay=15)
+    assert device.visits(14) == ["home"]
+    assert device.visits(4) == ["home", "cell"]
+
+
+def test_a_short_loss_of_the_home_network_is_waited_out(device):
+    device.visits(100)
+    device.home_in_range = False
+    assert device.visits(40) == []
+    assert device.visits(10) == ["cell"]
+
+
+@pytest.mark.parametrize(("channel", "joins"), [(1, 1), (6, 2)])
+def test_a_restarted_service_joins_again_only_with_other_settings(device, channel, joins):
+    device.start(1800)
+    device.visits(10)
+    device.service = radio.RadioService(SETUP._replace(network=Network("ibss", "walk", channel)))
+    assert device.visits(10) == ["cell"]
+    assert device.joins == joins
+
+
+def test_after_the_first_contact_a_device_may_be_alone(device):
+    device.start(1800)
+    device.visits(10)
+    device.has_traffic = False
+    assert device.visits(700) == ["cell"]
+    assert device.service.error is None
+
+
+def test_a_radio_that_cannot_join_returns_home_until_the_next_start(device):
+    device.can_join = False
+    device.start(1800)
+    assert device.visits(30) == ["home"]
+    assert device.joins == 3
+    device.can_join = True
+    assert device.visits(100) == ["home"]
+    device.start(1800)
+    assert device.visits(10) == ["cell"]
 
 
 def test_away_from_home_it_waits_in_the_cell(device):
