@@ -10,6 +10,9 @@ Epoch = int  # 1 <= epoch < 2**32; changes at every start: it increases, or is r
 Route = tuple[NodeId, ...]
 Address = bytes  # on a routed network: the IPv4 address and UDP port (schema/seeds.py)
 
+# Seconds by which an event's age can be too low, since it leaves out queues and retransmissions. Not a round number:
+# nodes may disagree about two events exactly this far apart, and programs publish at round intervals.
+AGE_ERROR = 1.13
 DEVICE_PREFIX = "@"  # starts the client name of a roaming device in routing tables
 
 

@@ -12,7 +12,7 @@ import os
 from collections import deque
 
 from roamcast.node.host.control.protocol import MAX_RECEIVED, MAX_SINCE
-from roamcast.node.wire.events import AGE_ERROR
+from roamcast.node.types import AGE_ERROR
 
 OVERLAP = 10.0  # s by which a fresh event may overtake others, during a repair
 CATCH_UP_TIME = 20.0  # s after subscribing, in which missed events may still arrive

@@ -12,9 +12,6 @@ from roamcast.node.types import EventId
 
 ENTRY_OVERHEAD = 200  # bytes of bookkeeping per stored event
 MAX_AGE = (1 << 32) - 1  # ms
-# Seconds by which an event's age can be too low, since it leaves out queues and retransmissions. Not a round number:
-# nodes may disagree about two events exactly this far apart, and programs publish at round intervals.
-AGE_ERROR = 1.13
 COUNTER_BYTES = 21  # a filter's hash and sequence number
 
 AnyEvent: TypeAlias = "wire.Event | wire.TaggedEvent"

@@ -8,7 +8,6 @@ import time
 from collections.abc import Mapping
 from typing import Any
 
-from roamcast.node import schema
 from roamcast.node.schema.key import Key
 from roamcast.node.schema.strict_parsing import DuplicateKeyError, loses_precision, unique_keys
 from roamcast.node.util import compact_json
@@ -17,7 +16,7 @@ PROTOCOL = 1
 MAX_SETTLE_TIME = 60.0  # s
 MAX_SINCE = 1e6  # s
 MAX_RECEIVED = 16384  # ids that a client remembers: more than a store of the default size holds
-MAX_PAYLOAD = schema.bound("EVENT", "payload")
+MAX_PAYLOAD = 1 << 18  # bytes, as in schema/messages.toml, which a client need not take the time to parse
 MAX_LINE_BYTES = 1 << 21  # fits the largest event, with base64 and escapes
 
 

@@ -14,8 +14,8 @@ from roamcast.node.mesh.mpl.requests import Requests
 from roamcast.node.mesh.mpl.summaries import SETTLING_TIME, Summaries
 from roamcast.node.mesh.mpl.transmitter import Transmitter, wire_size
 from roamcast.node.routing.strategy import Context
-from roamcast.node.types import Peer
-from roamcast.node.wire.events import AGE_ERROR, AnyEvent
+from roamcast.node.types import AGE_ERROR, Peer
+from roamcast.node.wire.events import AnyEvent
 
 MAX_FLOODED_BYTES = 4400  # a larger event rarely keeps all its broadcast fragments, so neighbors fetch it
 SPREADING_TIME = 5.0  # s after its publication for which fetching such an event replaces the flood, and is no repair

@@ -12,7 +12,8 @@ from typing import NamedTuple
 
 from roamcast.node.filters import Filter
 from roamcast.node.store import EventStore, StoredEvent
-from roamcast.node.wire.events import AGE_ERROR, AnyEvent, key_of
+from roamcast.node.types import AGE_ERROR
+from roamcast.node.wire.events import AnyEvent, key_of
 from roamcast.node.wire.options import MAX_REVISION, VERSION, options_of
 
 SEQUENCE_HORIZON = 30.0  # s beyond which ages also order one publisher's events, so that a forgery does not last

@@ -120,7 +120,7 @@ def test_the_totals_of_parts_add_up():
     assert part.attachments == {1: (11, 1)}
     totals = EventTotals.merge([part, part])
     assert totals.counts == {"sent": 4} | dict.fromkeys(
-        ["misrouted", "local", "remote", "published_twice", "repeats_after_restart"], 2
+        ["misrouted", "remote", "published_twice", "repeats_after_restart"], 2
     )
     assert totals.safety.counts == {"twice": 2, "unsubscribed": 2}
     assert (totals.attachments, totals.error_times, totals.sequences) == ({1: (11, 2)}, {10}, {(0, 1): (1, 2, 0, 2)})

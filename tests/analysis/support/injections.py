@@ -290,7 +290,7 @@ def publisher_down(times: int) -> Table:
 
 
 # ---- time ------------------------------------------------------------------------------------------------------------
-def late_replay(times: int) -> Table:
+def late_backfill(times: int) -> Table:
     result = in_flight(times)
     result["node"] = {}
     result["run"] |= {"deadline": 0.5}
@@ -369,7 +369,7 @@ INJECTIONS = {
     "bad broadcasts": Injection("radio", bad_broadcasts, "broadcast in range of"),
     "next down": Injection("node_down", next_down, "the next host on its way was down"),
     "publisher down": Injection("node_down", publisher_down, "a host went down with it", real=False),
-    "late replay": Injection("late", late_replay, "by a replay"),
+    "late backfill": Injection("late", late_backfill, "by a backfill"),
     "late frames": Injection("late", late_frames, "in its publisher's order"),
     "away": Injection("handoff", away),
     "rejected": Injection("rejected", rejected, real=False, distrusting=1),

@@ -109,7 +109,8 @@ def test_a_full_store_is_reported_only_if_the_outage_exceeds_it(missed):
         world.run(0.1)
     world.run(15.0)
     world.meet(0, 1)
-    assert bool(world.of_kind("limit_reached")) == (len(world.numbers(1)) < 30) == (missed == 20)
+    reported = any(record["name"] == "cache_bytes" for record in world.of_kind("limit_reached"))
+    assert reported == (len(world.numbers(1)) < 30) == (missed == 20)
 
 
 def test_a_short_outage_resends_no_old_events():

@@ -6,7 +6,7 @@ from roamcast.node import wire
 from roamcast.node.filters import parse
 from roamcast.node.recovery.carry.retained import RetainedValues
 from roamcast.node.store import EventStore
-from roamcast.node.wire.events import AGE_ERROR
+from roamcast.node.types import AGE_ERROR
 from roamcast.node.wire.options import MAX_REVISION, EventOptions
 from tests.node.support.lossy_air import LoneHost
 
