@@ -49,8 +49,7 @@ SEGMENT_OVERHEAD = 200  # bytes that each queued segment adds to that total
 
 # Events. The setting `cache_bytes` limits the event store.
 OVERHEARD_BYTES = 256 << 10  # overheard events that wait for the tree's copy
-SEEN_SOURCES = 4096  # publishers in the duplicate filter
-DELIVERED_SOURCES = 16384  # (client, publisher) pairs in the local clients' duplicate filter
+SEEN_SOURCES = 4096  # publishers in a duplicate filter; in that of the local clients, (client, publisher) pairs
 SEEN_EVENTS = 1 << 23  # two bytes each, for all publishers together
 
 

@@ -84,9 +84,7 @@ class LocalClients:
         self.locator = Locator(endpoint.env)
         self._clients: dict[str, _Client] = {}
         self._attachments = 0
-        self._delivered = SeenEvents(
-            self._env.now, endpoint.config.signatures, endpoint.limiter, capacity.DELIVERED_SOURCES
-        )
+        self._delivered = SeenEvents(self._env.now, endpoint.config.signatures, endpoint.limiter)
         self._quota = capacity.FilterQuota(capacity.CLIENT_FILTERS)
         self._sequence = 0
         self.next_revision: Callable[[str], int] = lambda key: 0  # of a retained value

@@ -9,7 +9,7 @@ from typing import Any
 
 from roamcast.node.host import credentials, print_status
 from roamcast.node.host.settings import PATHS, NodeFile, Settings, SettingsError, path_error, read, value_error
-from roamcast.node.schema.config import overridden_defaults
+from roamcast.node.schema.config import keys, overridden_defaults
 from roamcast.node.schema.secret import PLACEHOLDER
 
 _BINDING = ("interface", "more_interfaces", "address")  # an override of one replaces them all
@@ -75,6 +75,7 @@ def _warnings(settings: Settings, path: Path | None, given: tuple[str, ...]) -> 
         yield "node.root: not set, so no tree forms unless a node has the id 0; give the id of the root"
     if config.secret and path is not None and path.stat().st_mode & 0o077:
         yield f"{path}: node.secret: the file is open to other users; chmod 600 it"
-    for key, message in config.warnings(given):
+    generated = keys().keys() <= set(given)  # the table was copied from a run
+    for key, message in config.warnings(() if generated else given):
         yield f"node.{key}: {message}"
-    yield from overridden_defaults(asdict(config), given)
+    yield from overridden_defaults(asdict(config), given, generated)

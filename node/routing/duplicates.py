@@ -111,13 +111,8 @@ class SeenEvents:
     """
 
     def __init__(
-        self,
-        now: Callable[[], float] = float,
-        signed: bool = False,
-        limiter: RateLimiter | None = None,
-        max_sources: int | None = None,
+        self, now: Callable[[], float] = float, signed: bool = False, limiter: RateLimiter | None = None
     ) -> None:
-        self._max_sources = max_sources or capacity.SEEN_SOURCES
         self._stale_after = math.inf if signed else STALE_AFTER
         self._now = now
         self._sources: OrderedDict[int, _Source] = OrderedDict()  # least recently used first
@@ -158,7 +153,7 @@ class SeenEvents:
         if window is state.window:  # otherwise genuine events would keep a forged window fresh
             state.updated_at = self._now()
         self._event_count += growth
-        while len(self._sources) > self._max_sources or self._event_count > capacity.SEEN_EVENTS:
+        while len(self._sources) > capacity.SEEN_SOURCES or self._event_count > capacity.SEEN_EVENTS:
             self._event_count -= self._sources.popitem(last=False)[1].size()
             if self._limiter is not None:
                 self._limiter.limit_reached("duplicate_filter_sources", len(self._sources))

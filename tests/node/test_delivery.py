@@ -98,7 +98,7 @@ def test_a_retained_value_arrives_however_many_events_have_followed_it():
 
 @pytest.mark.parametrize("detaches", [True, False])
 def test_only_attached_clients_take_room_in_the_duplicate_filter(detaches, monkeypatch):
-    monkeypatch.setattr(capacity, "DELIVERED_SOURCES", 3)
+    monkeypatch.setattr(capacity, "SEEN_SOURCES", 3)
     world, broker = subscriber()
     for client in "defg":
         broker.attach(client, print)

@@ -210,6 +210,13 @@ class CombinedThatKeepsNothing(Combined):
         return super().process_event(event, in_link, clients, published_at)
 
 
+@pytest.fixture
+def unfiltered_clients(monkeypatch):
+    """The papers' simulators have no duplicate filter at their clients, so gossip must not rely on one."""
+    deliver = LocalClients.deliver
+    monkeypatch.setattr(LocalClients, "deliver", lambda *arguments, known_new: deliver(*arguments, known_new=True))
+
+
 MUTANTS = [
     (PushThatTakesEveryAnswer, "push"),
     (CombinedThatIgnoresTheLastLoss, "combined"),
@@ -220,7 +227,7 @@ MUTANTS = [
 
 @pytest.mark.parametrize(("mutant", "recovery"), MUTANTS, ids=lambda one: getattr(one, "__name__", one))
 @pytest.mark.extended
-def test_oracle_detects_the_mutant(mutant, recovery):
+def test_oracle_detects_the_mutant(mutant, recovery, unfiltered_clients):
     @settings(max_examples=12, **QUICK)
     @given(HISTORIES, st.integers(0, 2**16))
     def run(steps, seed):
@@ -254,10 +261,7 @@ def slow_path(mutant=None) -> RecoveryWorld:
     return world
 
 
-def test_late_tree_copy_is_forwarded_but_not_delivered(monkeypatch):
-    # The papers' simulators have no duplicate filter at their clients, so gossip must not rely on one.
-    deliver = LocalClients.deliver
-    monkeypatch.setattr(LocalClients, "deliver", lambda *arguments, known_new: deliver(*arguments, known_new=True))
+def test_late_tree_copy_is_forwarded_but_not_delivered(unfiltered_clients):
     world = slow_path()
     assert world.violations() == []
     assert world.missing() == []
