@@ -454,7 +454,7 @@ METRICS: list[Metric] = [
            of(Excluded, lambda f: f.local_expected), "event-subscriber pairs at the publisher's own host",
            shown="never"),
     Metric("deliveries", "Totals", "deliveries", "count", NEITHER, of(Sent, lambda f: f.deliveries),
-           "deliveries to hosts other than the publisher's", shown="never"),
+           "arrivals within the window at other hosts than the publisher's; the divisor of all costs", shown="never"),
     Metric("messages", "Totals", "messages", "count", LOWER, of(Sent, lambda f: f.messages),
            "sent by all nodes", shown="never"),
     Metric("bytes", "Totals", "bytes", "count", LOWER, of(Sent, lambda f: f.bytes), "sent by all nodes",

@@ -87,7 +87,7 @@ TIERS = {
         EXTENDED_PROGRAMS,
     ),
     "ci": Tier(
-        "run the default tier, both checks, and the other tests whose subject has changed or whose turn it is",
+        "also run the static checks, the regression check, and expensive tests by changed subject and in rotation",
         None,
         EXTENDED_PROGRAMS,
         ("--hypothesis-profile=medium", "--within-budget", "--durations=50", "--junitxml=build/junit.xml"),
@@ -148,7 +148,11 @@ def run(args: Arguments) -> int:
     os.chdir(ROOT)
     # Debian has `ip` and babeld outside an ordinary user's PATH.
     os.environ["PATH"] = os.pathsep.join([os.environ.get("PATH", os.defpath), "/usr/sbin", "/sbin"])
+    if args.since and args.tier is not TIERS["ci"]:
+        raise UserError("--since: found without --ci, whose tests it selects; add --ci")
     if args.regression:
+        if args.seed is not None:
+            raise UserError("--seed: found with --regression, which has fixed seeds; use --seed-set 1, 2 or 3")
         return subprocess.call([*REGRESSION_CHECK, *args.others])
     seed = random.SystemRandom().randrange(2**32) if args.seed is None else args.seed
     print(f"roamcast test: seed {seed}; --seed {seed} repeats this order and these examples", flush=True)
@@ -167,7 +171,9 @@ def run(args: Arguments) -> int:
             extras.require(tier.extra)
         if tier.checks and not _run_static_checks():
             return 1
-        if tier.checks and not args.others and subprocess.call(REGRESSION_CHECK) != 0:
+        if tier.checks and args.others:
+            print("regression check: skipped because of the arguments for pytest; --regression runs it", flush=True)
+        elif tier.checks and subprocess.call(REGRESSION_CHECK) != 0:
             return 1
         options += ["-m", _prepare(tier), *tier.options]
     if args.since:

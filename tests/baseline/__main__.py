@@ -20,7 +20,7 @@ def main() -> int:
     args = parser.parse_args()
     seeds = list(chain(*SEED_SETS.values())) if args.write else SEED_SETS[args.seed_set]
     runs = list(product(SCENARIOS, seeds))
-    baseline = {} if args.write else read_baseline()
+    baseline = read_baseline()
     if not args.write and (missing := [name for name, seed in runs if (name, seed) not in baseline]):
         parser.error(f"{BASELINE} has no results for {missing[0]}; store them with --write")
 
@@ -29,11 +29,11 @@ def main() -> int:
     if violations := list(comparison.violations(current)):
         print("regression check: failed", *violations, sep="\n  ")
         return 1
+    print(comparison.table(baseline, {run: current[run] for run in runs if run in baseline}))
     if args.write:
         write_baseline(current, (criterion.key for criterion in comparison.CRITERIA))
         print(f"wrote {BASELINE}")
         return 0
-    print(comparison.table(baseline, current))
     if regressions := list(comparison.regressions(baseline, current)):
         print("regression check: failed", *regressions, sep="\n  ")
         print(f"If the change is intended, `{COMMAND} --write` stores the new results.")

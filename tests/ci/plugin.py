@@ -62,10 +62,10 @@ def _select(cases: list[selection.Case], config: pytest.Config) -> list[selectio
     chosen, left = selection.affected(cases, distances, selection.CHANGES_BUDGET)
     summary.append(f"for {len(changed)} changed files: {len(chosen)} expensive tests; {left} more exceed the budget")
     for tier, budget in selection.ROTATION_BUDGETS.items():
-        if shares := selection.shares([case for case in cases if case.tier == tier], budget):
-            turn = changes.commit_count() % len(shares)
-            chosen += shares[turn]
-            summary.append(f"in rotation: {len(shares[turn])} {tier} tests, share {turn + 1} of {len(shares)}")
+        if shards := selection.shards([case for case in cases if case.tier == tier], budget):
+            turn = changes.commit_count() % len(shards)
+            chosen += shards[turn]
+            summary.append(f"in rotation: {len(shards[turn])} {tier} tests, shard {turn + 1} of {len(shards)}")
     return chosen
 
 

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 CHANGES_BUDGET = 1500.0  # seconds for the tests whose subject has changed
-ROTATION_BUDGETS = {"extended": 400.0, "slow": 400.0, "wifi": 300.0}  # seconds for one share of each tier
+ROTATION_BUDGETS = {"extended": 400.0, "slow": 400.0, "wifi": 300.0}  # seconds for one shard of each tier
 
 
 class Case(NamedTuple):
@@ -26,14 +26,14 @@ def affected(cases: Sequence[Case], distances: Mapping[str, int | None], budget:
     """Return the cases to run for a change, and the number of further ones that the budget leaves to the rotation.
 
     `distances` holds `changes.distance` by file. The closest come first, and among those the cheapest. The tiers beyond
-    the extended one count only at distance 0, and come last.
+    the extended one count only at distance 0, behind its tests of that distance.
     """
 
     def is_affected(case: Case) -> bool:
         return distances[case.file] == 0 or (case.tier == "extended" and distances[case.file] is not None)
 
     def rank(case: Case) -> tuple:
-        return case.tier != "extended", distances[case.file], case.cost, case.nodeid
+        return distances[case.file], case.tier != "extended", case.cost, case.nodeid
 
     candidates = sorted(filter(is_affected, cases), key=rank)
     chosen = []
@@ -44,8 +44,8 @@ def affected(cases: Sequence[Case], distances: Mapping[str, int | None], budget:
     return chosen, len(candidates) - len(chosen)
 
 
-def shares(cases: Sequence[Case], budget: float) -> list[list[Case]]:
-    """Divide the cases into shares within the budget. A more expensive case is a share of its own.
+def shards(cases: Sequence[Case], budget: float) -> list[list[Case]]:
+    """Divide the cases into shards within the budget. A more expensive case is a shard of its own.
 
     Neighbors stay together, because they often use the same expensive fixture.
     """

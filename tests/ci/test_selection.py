@@ -1,6 +1,6 @@
 """The budgets for changed subjects and for the rotation."""
 
-from tests.ci.selection import Case, affected, shares
+from tests.ci.selection import Case, affected, shards
 
 
 def test_the_budget_goes_to_the_closest_and_cheapest_tests():
@@ -16,6 +16,6 @@ def test_a_slow_test_runs_only_for_its_own_subject():
     assert affected([own, Case("near::test", "slow", 1)], {"own": 0, "near": 1}, budget=10) == ([own], 0)
 
 
-def test_every_test_is_in_one_share_even_if_it_exceeds_the_budget():
+def test_every_test_is_in_one_shard_even_if_it_exceeds_the_budget():
     cases = [Case(f"file::{index}", "slow", cost) for index, cost in enumerate([4, 6, 1, 30, 2])]
-    assert [[case.cost for case in share] for share in shares(cases[::-1], budget=10)] == [[4, 6], [1], [30], [2]]
+    assert [[case.cost for case in shard] for shard in shards(cases[::-1], budget=10)] == [[4, 6], [1], [30], [2]]
