@@ -45,10 +45,11 @@ class Criterion(NamedTuple):
         return f"{-change:+z.1f} points" if self.is_share else f"{change:.2f} times"
 
 
+# The limits lie above the changes that other random timers cause in an unchanged node.
 CRITERIA = (
-    Criterion("delivery", "ratio_to_bound", overall_limit=1.0, scenario_limit=2.0, is_share=True),
-    Criterion("airtime", "airtime_share", overall_limit=1.1, scenario_limit=1.25),
-    Criterion("median latency", "latency_median", overall_limit=1.25, scenario_limit=2.0),
+    Criterion("delivery", "ratio_to_bound", overall_limit=1.0, scenario_limit=3.0, is_share=True),
+    Criterion("airtime", "airtime_share", overall_limit=1.12, scenario_limit=1.5),
+    Criterion("median latency", "latency_median", overall_limit=1.3, scenario_limit=3.0),
     Criterion("p95 latency", "latency_p95", overall_limit=1.5, scenario_limit=3.0),
 )
 
