@@ -280,7 +280,7 @@ class Broker:
             self.settings_check.unhandled_message(sender.node, message)
 
     def flush_records(self) -> None:
-        """Record the pending traffic counters, because the run or the node ends without `stop`."""
+        """Record the pending traffic counters, for example because the run ends without `stop`."""
         self.endpoint.flush_records()
 
     def inject(self, injection: Injection) -> None:

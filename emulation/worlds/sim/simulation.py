@@ -139,10 +139,14 @@ class Simulation:
 
     def flush_records(self) -> None:
         """Record the pending counters of the nodes and the medium at the end of the run."""
+        self.flush_node_records()
+        self.medium.record_traffic()
+
+    def flush_node_records(self) -> None:
+        """Record the pending counters of the nodes."""
         for broker in self.brokers:
             if broker is not None:
                 broker.flush_records()
-        self.medium.record_traffic()
 
     def _shut_down(self, host: int, how: str, switch_off: Callable[[int], None]) -> None:
         self.brokers[host] = None

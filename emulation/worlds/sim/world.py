@@ -85,6 +85,8 @@ class ScenarioSimulation:
         )  # ahead of the workload: a host publishes as it starts, but not as it stops
         for at, kind, fields in absence_records(movement):
             clock.call_at(at, partial(record, kind, **fields))
+        for edge in scenario.run.window:  # so that no traffic record lies partly within the window
+            clock.call_at(edge, self.simulation.flush_node_records)
         self.workload = Driver(
             clock,
             scenario.workload,
