@@ -103,7 +103,7 @@ def _reported_run(states: Collection[agent.DeviceState], now: float) -> Run | No
     runs = [state["run"] for state in states if state["run"]]
     if not runs:
         return None
-    latest = max(runs, key=lambda run: run["begins"])
+    latest = max(runs, key=lambda run: run["id"])  # the time of the command; `begins` includes a varying lead
     was_stopped = any(agent.run_id(state) == latest["id"] and not state["enabled"] for state in states)
     if was_stopped or now > latest["begins"] + latest["duration"]:
         return None

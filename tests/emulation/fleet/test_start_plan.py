@@ -55,6 +55,11 @@ def test_only_the_late_device_is_started_and_it_keeps_the_times_of_the_run(fleet
     assert found.schedule(found.over_ssh, NOW) == RUN
 
 
+def test_a_run_that_was_stopped_during_its_lead_does_not_hide_the_next_one(fleet):
+    stopped = state(EARLIER._replace(begins=RUN.begins + 20), enabled=False)
+    assert plan(fleet, [stopped, state(RUN)]).ongoing == RUN
+
+
 def test_a_node_that_does_not_answer_is_started_again(fleet):
     assert plan(fleet, [state(RUN), state(RUN)], answering=fleet.devices[:1]).over_ssh == [fleet.devices[1]]
 
