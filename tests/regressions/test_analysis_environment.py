@@ -29,7 +29,7 @@ def test_case_16_a_run_directory_may_have_any_name(spark, tmp_path, monkeypatch)
     monkeypatch.chdir(tmp_path)
     log.write(Path("plain"))
     wanted = known(analyse("plain").summary())
-    assert wanted["messages"] == 3 * 15 * 8
+    assert wanted["messages"] == 3 * 10.5 * 8  # the window ends halfway through the eleventh traffic record
     for name in ["[*]{,}? %41#\\:\n\t'\"~$;&x=1né漢", "2024-05-01T10:30:00", "_under", ".dot", "-dash"]:
         path = log.write(Path(name))
         assert known(analyse(path).summary()) == wanted, name

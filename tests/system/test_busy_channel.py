@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from statistics import fmean
+
 import pytest
 
 from roamcast import topologies
@@ -23,10 +25,13 @@ def test_a_burst_closes_no_link(secret):
     assert numbers("burst", {"run.duration": 19, "run.deadline": 2, "node.secret": secret})["closed_in_range"] == 0
 
 
-@pytest.mark.extended
+@pytest.mark.slow
 def test_overload_delivers_more_than_flooding():
-    short = {"run.duration": 16}
-    assert numbers("load-400", short)["goodput"] > numbers("load-400", short | PROTOCOLS["flood"])["goodput"]
+    def goodput(settings: dict) -> float:
+        runs = [numbers("load-400", {"run.duration": 16, "run.seed": seed} | settings) for seed in range(1, 5)]
+        return fmean(run["goodput"] for run in runs)
+
+    assert goodput({}) > goodput(PROTOCOLS["flood"])
 
 
 @pytest.mark.extended
