@@ -146,6 +146,7 @@ def run(args: Arguments) -> int:
     if not (ROOT / "tests").is_dir():
         raise UserError(f"{ROOT} has no tests folder; run this in a checkout of the source")
     os.chdir(ROOT)
+    os.environ.pop("PYTHONSAFEPATH", None)  # `python -m tests...` must find the current folder
     # Debian has `ip` and babeld outside an ordinary user's PATH.
     os.environ["PATH"] = os.pathsep.join([os.environ.get("PATH", os.defpath), "/usr/sbin", "/sbin"])
     if args.since and args.tier is not TIERS["ci"]:
