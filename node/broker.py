@@ -6,7 +6,7 @@ so a callback must not re-enter the broker.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar
 
@@ -17,7 +17,11 @@ from roamcast.node.auth.signing import SigningKeys
 from roamcast.node.component import Component
 from roamcast.node.config import NodeConfig, implementations
 from roamcast.node.core import OPTIMIZERS, RoutingCore
+from roamcast.node.database import Database
 from roamcast.node.delivery import EventDelivery
+from roamcast.node.durable.router import DurableRouter
+from roamcast.node.durable.service import DurableService, Message
+from roamcast.node.durable.subscriber import OnUpdate
 from roamcast.node.environment import Environment
 from roamcast.node.exchange.make_before_break import MakeBeforeBreak
 from roamcast.node.faults import Injection, Injector
@@ -45,11 +49,11 @@ from roamcast.node.optimize.radio_costs import RadioCosts
 from roamcast.node.optimize.tap import Tap
 from roamcast.node.overlay.maodv.tree import Maodv
 from roamcast.node.overlay.tree import Tree, TreeClass
-from roamcast.node.recovery.catch_up import CatchUp
 from roamcast.node.recovery.overhearing import Overhearing
 from roamcast.node.roaming.sessions import Sessions
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.settings_check import SettingsCheck
+from roamcast.node.storage import CARRIED, Opened
 from roamcast.node.types import Epoch, EventId, LinkId, NodeId, Peer, Route
 from roamcast.node.util.timers import PeriodicTimer
 from roamcast.node.wire.events import AnyEvent, id_of
@@ -137,11 +141,19 @@ class Broker:
         if config.is_active("overhearing"):
             overhearing = Overhearing(endpoint, core.seen, self.clients, self.delivery, self.signatures)
             self.links.on_overheard = overhearing.overheard
-        self.catch_up = CatchUp(endpoint, self.links, self.routing, self._subscriptions)
-        self.sessions.on_catch_up = self._catch_up
+
+        # Storage and durable subscriptions
+        self.database = Database(env)
+        self._durable_router = DurableRouter(
+            endpoint, self.neighbors, self.source_router, self.links, self.sessions.link_of, self._durable_message
+        )
+        self.durable = DurableService(
+            endpoint, self.database, self.clients, self.signatures, self._durable_router.send, self.relay.slowdown
+        )
+        self.database.on_open.append(self._restore_carried)
 
         self._injector: Injector | None = None
-        core.add(self.settings_check, self.sessions, self.catch_up, self.optimizer, self.make_before_break)
+        core.add(self.settings_check, self.sessions, self._durable_router, self.optimizer, self.make_before_break)
         self._register_handlers()
         if "carrying" in config.features():
             self._require_carrier()
@@ -164,6 +176,7 @@ class Broker:
                 channels=self.links,
                 tree=self.tree,
                 store=self.store,
+                database=self.database,
                 signatures=self.signatures,
                 tree_links=self.core.tree_links,
                 subscribers=self.delivery.subscribers,
@@ -201,6 +214,8 @@ class Broker:
         self.neighbors.beacon_extensions.append(self.routing.beacon_status)
         self.relay.set_handlers(relay_handlers, self._unhandled)
         self.neighbors.periodic_extensions.append(self.routing.beacon_messages)
+        self.neighbors.periodic_extensions.append(self._durable_router.beacon_messages)
+        self.sessions.device_handlers.update(self._durable_router.device_handlers)
         self.neighbors.is_idle = self._is_idle
         self.core.link_handlers = self.settings_check.wrap_handlers(self.core.link_handlers)
         if self.signatures is not None:
@@ -232,6 +247,7 @@ class Broker:
     def start(self) -> None:
         """Start all components. Call this once."""
         self.endpoint.start()
+        self.database.open()
         # With a group key, beacons carry the challenges.
         needs_beacons = self.routing.needs_beacons or self.carrier is not None or self.endpoint.keyed
         self.core.start(discovery=self.neighbors if needs_beacons else None)
@@ -251,6 +267,7 @@ class Broker:
             self.endpoint.unicast(link.other_end(self.local.node), wire.Reset(link.link_token))
         self.sessions.stop()
         self.neighbors.stop()
+        self.database.close()
         self.endpoint.stop()
 
     def datagram_received(self, datagram: bytes, signal: int | None = None, source: bytes = b"") -> bool:
@@ -308,22 +325,29 @@ class Broker:
             raise ValueError("this node started without signatures; start it again to turn them on")
         self.signatures.set_keys(signing)
 
-    # ---- inputs from local clients, documented in LocalClients -----------------------------------------------------
+    # ---- inputs from local clients, documented in LocalClients and DurableService ----------------------------------
     def attach(self, client: str, deliver: Deliver, recovered: Deliver | None = None) -> None:
         self.clients.attach(client, deliver, recovered)
 
     def detach(self, client: str) -> None:
         self.clients.detach(client)
+        self.durable.detach(client)
         if self.carrier is not None:
             self.carrier.retained.remove_client(client)
 
-    def resume(self, client: str, received: Collection[str]) -> None:
-        self.clients.resume(client, received)
+    def resume(self, client: str, on_update: OnUpdate) -> None:
+        self.durable.resume(client, on_update)
 
-    def subscribe(self, client: str, subscription: Filter | str, since: float = 0.0) -> Filter:
-        parsed = self.clients.subscribe(client, subscription, since)
-        if since:
-            self._catch_up(client, [parsed], self.endpoint.env.now() - since / self.config.time_scale)
+    def seek(self, client: str, cursor: str) -> None:
+        self.durable.seek(client, cursor)
+
+    def grant(self, client: str, credit: float) -> None:
+        self.durable.subscriber(client).grant(credit)
+
+    def subscribe(self, client: str, subscription: Filter | str, start: float | None = None) -> Filter:
+        parsed = self.clients.subscribe(client, subscription, start)
+        if start is not None:
+            self.delivery.schedule_stored(client, parsed)
         self.delivery.schedule_retained(client, [parsed])
         return parsed
 
@@ -361,6 +385,7 @@ class Broker:
     def neighbor_up(self, peer: Peer) -> None:
         for component in self.core.components:
             component.neighbor_up(peer)
+        self.durable.neighbor_up(peer.node)
 
     def neighbor_down(self, peer: Peer, reason: str) -> None:
         self.relay.abandon(peer.node)
@@ -416,6 +441,9 @@ class Broker:
     def routed_message(self, route: Route, message: wire.Message) -> None:
         self.core.routed_message(route, message)
 
+    def _durable_message(self, message: Message) -> None:
+        self.durable.received(message)
+
     # ---- Delivery ----------------------------------------------------------------------------------------------------
     def deliver(self, client: str, event: AnyEvent, published_at: float | None = None) -> bool:
         if published_at is None:  # a late event may have crossed several trees
@@ -424,17 +452,16 @@ class Broker:
             self.optimizer.consumed(id_of(event))
         return self.delivery.deliver(client, event, published_at)
 
-    def _catch_up(self, client: str, filters: list[Filter], since: float) -> None:
-        """Get a client or device the events published from `since` (s) on, from this node's store and the others'."""
-        self.catch_up.request(filters, since)
-        self.delivery.schedule_stored(client, filters, since)
-
     # ---- carried events and retained values ------------------------------------------------------------------------
     def _observe(self, event: AnyEvent, published_at: float | None, published_here: bool) -> None:
         if self.carrier is not None or options_of(event).key:
             self._require_carrier().observe(event, published_at, published_here)
             if published_here:  # more events may follow, and a tree delivers them sooner
                 self.neighbors.end_sparse_mode()
+
+    def _restore_carried(self, opened: Opened) -> None:
+        if self.carrier is not None or self.database.read(CARRIED, 0, 1):
+            self._require_carrier().restore(opened.has_rebooted)
 
     def _contact_received(self, sender: Peer, message: wire.Contact) -> None:
         self._require_carrier().contacts.contact_received(sender, message)

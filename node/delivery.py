@@ -13,7 +13,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from roamcast.node.auth.signatures import Signatures
-from roamcast.node.filters import Attributes, Filter, Index
+from roamcast.node.filters import Attributes, Filter
 from roamcast.node.interfaces import LocalNode
 from roamcast.node.local_clients import LocalClients
 from roamcast.node.roaming.session import Session
@@ -88,29 +88,19 @@ class EventDelivery:
             return False
         return published_at + lifetime < self._env.now()
 
-    def schedule_stored(self, client: str, filters: list[Filter], since: float) -> None:
-        """Deliver the stored events published from `since` on, after the client's request has been answered."""
-        self._env.call_later(0.0, partial(self._deliver_stored, client, filters, since))
+    def schedule_stored(self, client: str, subscription: Filter) -> None:
+        """Offer a durable subscriber the stored events, whose publishers may be out of reach."""
+        self._env.call_later(0.0, partial(self._deliver_stored, client, subscription))
 
     def schedule_retained(self, client: str, filters: list[Filter]) -> None:
         """Deliver the matching retained values, after the client's request has been answered."""
         if self._retained is not None:
             self._env.call_later(0.0, partial(self._deliver_retained, self._retained, client, filters))
 
-    def _deliver_stored(self, client: str, filters: list[Filter], since: float) -> None:
-        index = Index()
-        for subscription in filters:
-            index.add(subscription, client)
-        session = self._sessions.hops.get(client)
-        self._store.check_complete(max(since, self._env.now() - self._config.backfill_window))
-        for entry in self._store.added_since(since):
-            options = options_of(entry.event)
-            if entry.published_at < since or options.is_value or not index.match(entry.event.attributes):
-                continue
-            if session is None or options.key:
+    def _deliver_stored(self, client: str, subscription: Filter) -> None:
+        for entry in self._store:
+            if subscription.matches(entry.event.attributes) and not options_of(entry.event).is_value:
                 self.deliver(client, entry.event, entry.published_at)
-            else:
-                session.deliver_stored(untagged(entry.event), entry.published_at)
 
     def _deliver_retained(self, retained: RetainedValues, client: str, filters: list[Filter]) -> None:
         for entry in retained.matching(filters):

@@ -11,6 +11,7 @@ import random
 from collections.abc import Callable
 from typing import Protocol
 
+from roamcast.node.storage import Storage
 from roamcast.node.types import Address, NodeId
 
 
@@ -37,7 +38,11 @@ class Runtime(Protocol):
 
 
 class Environment(Runtime, Protocol):
-    """A Runtime plus the radio, which only `Endpoint` uses."""
+    """A Runtime plus the radio, which only `Endpoint` uses, and the storage, which only `Database` uses."""
+
+    @property
+    def storage(self) -> Storage:
+        """The host's storage, whose content survives a restart."""
 
     def broadcast(self, datagram: bytes) -> None:
         """Send a datagram to all hosts in range, unreliably."""

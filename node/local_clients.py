@@ -11,7 +11,7 @@ from collections import Counter
 from collections.abc import Callable, Collection, Mapping
 from textwrap import shorten
 from types import MappingProxyType
-from typing import NoReturn, cast
+from typing import NoReturn, Protocol, cast
 
 from roamcast.node import capacity, schema, wire
 from roamcast.node.auth.signatures import Signatures
@@ -44,6 +44,18 @@ class RequestError(ValueError):
     """A client's request was refused. The message gives the reason and a remedy."""
 
 
+class StorageUnavailableError(RequestError):
+    """The log cannot be written. The same publication may succeed later."""
+
+
+class DurableSubscriber(Protocol):
+    """Puts a client's events in order; see durable/subscriber.py."""
+
+    def subscribe(self, subscription: Filter, start: float | None) -> None: ...
+    def unsubscribe(self, subscription: Filter) -> None: ...
+    def offer(self, event: wire.Event, published_at: float | None) -> bool: ...
+
+
 class _Client:
     """The state of one attached client."""
 
@@ -55,8 +67,7 @@ class _Client:
         self.filters: dict[bytes, Filter] = {}  # by hash
         self.subscribed_at: dict[bytes, float] = {}  # s, by filter hash
         self.time_index = Index()  # matches an event to those times
-        self.has_resumed = False
-        self.received_earlier: frozenset[str] = frozenset()  # ids of the events from before the client's restart
+        self.durable: DurableSubscriber | None = None
 
 
 class LocalClients:
@@ -88,6 +99,7 @@ class LocalClients:
         self._quota = capacity.FilterQuota(capacity.CLIENT_FILTERS)
         self._sequence = 0
         self.next_revision: Callable[[str], int] = lambda key: 0  # of a retained value
+        self.log_event: Callable[[wire.Event], wire.Event] = lambda event: event  # returns the event to route
 
     def __contains__(self, client: str) -> bool:
         return client in self._clients
@@ -119,24 +131,23 @@ class LocalClients:
             self.unadvertise(client, advertisement)
         self._delivered.remove_receiver(self._clients.pop(client).number)
 
-    def resume(self, client: str, received: Collection[str]) -> None:
-        """Let a client catch up. The events with the `received` ids are not delivered again, except retained values."""
-        if self._subscriptions_of(client) or self._clients[client].has_resumed:
+    def make_durable(self, client: str, subscriber: DurableSubscriber) -> None:
+        """Pass a client's subscriptions and events to `subscriber`. The callbacks get only stored retained values."""
+        if self._subscriptions_of(client) or self._clients[client].durable is not None:
             raise RequestError(
                 "found resume after a subscription or another resume; send it once, as the first request"
             )
-        self._clients[client].has_resumed = True
-        self._clients[client].received_earlier = frozenset(received)
+        self._clients[client].durable = subscriber
 
-    def subscribe(self, client: str, subscription: Filter | str, since: float = 0.0) -> Filter:
+    def subscribe(self, client: str, subscription: Filter | str, start: float | None = None) -> Filter:
         """Add a subscription unless the client has it already. Return the parsed filter.
 
-        The subscription counts as made `since` real seconds ago. That requires `resume`.
+        With `start`, a durable client continues an earlier subscription; see `Subscriber.start_of`.
         """
         filters = self._subscriptions_of(client)
         state = self._clients[client]
-        if since and not state.has_resumed:
-            raise RequestError("since: found a client that has not resumed; send resume first")
+        if start is not None and state.durable is None:
+            raise RequestError("start: found a client that has not resumed; send resume first")
         if isinstance(subscription, str):
             subscription = parse(subscription)
         if subscription.hash in filters:
@@ -148,15 +159,16 @@ class LocalClients:
             self._raise_limit("client_filters", f"{unit} of all clients", limit)
         self._quota.add(subscription)
         filters[subscription.hash] = subscription
-        state.subscribed_at[subscription.hash] = start = self._env.now() - since / self._time_scale
-        state.time_index.add(subscription, start)
+        state.subscribed_at[subscription.hash] = self._env.now()
+        state.time_index.add(subscription, self._env.now())
+        if state.durable is not None:
+            state.durable.subscribe(subscription, start)
         self._env.record(
             "subscribed",
             client=client,
             filter=str(subscription),
             hash=subscription.hash.hex(),
             constraints=subscription.as_record(),
-            **({"since": round(float(since), 6)} if since else {}),
         )
         self._routing.subscribe(client, subscription)
         return subscription
@@ -168,6 +180,8 @@ class LocalClients:
         if subscription.hash in self._subscriptions_of(client):
             state = self._clients[client]
             state.time_index.remove(subscription, state.subscribed_at[subscription.hash])
+            if state.durable is not None:
+                state.durable.unsubscribe(subscription)
             self._remove_subscription(client, subscription.hash)
             self._routing.unsubscribe(client, subscription.hash)
 
@@ -236,9 +250,10 @@ class LocalClients:
             )
         if options is not NO_OPTIONS:
             options = self._complete(options, checked)
-        self._sequence += 1
-        event_id = EventId(*self._local, self._sequence)
+        event_id = EventId(*self._local, self._sequence + 1)
         event = wire.Event(*event_id, self._env.now() * self._time_scale, 0, checked, payload, b"", options.encode())
+        event = self.log_event(event)
+        self._sequence += 1
         self._env.record(
             "published",
             client=client,
@@ -301,12 +316,15 @@ class LocalClients:
             known_new: The caller knows that the client lacks the event, however old the event is.
         """
         state = self._clients[client]
-        if not options_of(event).is_value:
-            if published_at is not None and not self.was_subscribed(client, event.attributes, published_at):
-                self.report_tombstone(client, event)
-                return False
-            if state.received_earlier and id_text(event) in state.received_earlier:
-                return False
+        if state.durable is not None and state.durable.offer(event, published_at):
+            return True
+        if (
+            published_at is not None
+            and not options_of(event).is_value
+            and not self.was_subscribed(client, event.attributes, published_at)
+        ):
+            self.report_tombstone(client, event)
+            return False
         if not self.locator.is_addressed(event.attributes):
             return False
         # Below the filter's window, only a late event may be a repeat. Any other has just passed the routing's filter.

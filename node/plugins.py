@@ -20,6 +20,7 @@ from roamcast.node.routing.tree_strategy import TreeStrategy
 from roamcast.node.schema import encryption
 from roamcast.node.schema.config import builtin_keys, keys, selected_plugins
 from roamcast.node.schema.plugins import Plugin, PluginError, describe_error
+from roamcast.node.storage.memory import Disk, MemoryStorage
 from roamcast.node.strategy import MeshStrategy, SubscriptionStrategy
 from roamcast.node.types import Address, NodeId
 
@@ -94,7 +95,9 @@ def _parameters(method: Callable[..., Any]) -> str:
 class _NullEnvironment:
     """An Environment that discards all output. It also serves as its own timers, which never fire."""
 
-    random = random.Random(0)
+    def __init__(self) -> None:
+        self.random = random.Random(0)
+        self.storage = MemoryStorage(Disk(), self.now, self.call_later)
 
     def now(self) -> float:
         return 0.0

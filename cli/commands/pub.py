@@ -69,7 +69,10 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         'advertisements = "on"',
     )
     parser.add_argument(
-        "--synced", action="store_true", help="return only when the node's record is on disk, safe from a power cut"
+        "--no-sync",
+        dest="synced",
+        action="store_false",
+        help="do not wait until each event is on disk; faster with -l, but a crash can lose the last events",
     )
     parser.add_argument(
         "-l",

@@ -97,6 +97,7 @@ def format_status(status: Mapping[str, Any]) -> Iterator[str]:
     yield f"datagrams  {traffic}, {_describe_drops(drops['datagrams'])}"
     if counters["records_lost"]:
         yield f"records    {counters['records_lost']:,} lost; is the disk full?"
+    yield from _describe_durability(status)
     neighbors = [_neighbor_row(neighbor, status) for neighbor in status["neighbors"]]
     yield from _table(("neighbor", "loss", "signal", "heard", "tree"), neighbors, "no neighbors")
     queues = [
@@ -109,6 +110,18 @@ def format_status(status: Mapping[str, Any]) -> Iterator[str]:
     yield from _table(("client", "subscription"), listed, "no local subscriptions")
     if len(subscriptions) > len(listed):
         yield f"and {len(subscriptions) - len(listed):,} more; --json lists all"
+
+
+def _describe_durability(status: Mapping[str, Any]) -> Iterator[str]:
+    from roamcast.node.durable.gap import Gap
+
+    log = status["log"]
+    problem = f"; publishing fails: {log['error']}" if log["error"] else ""
+    yield f"log        {log['bytes']:,} of {log['max_bytes']:,} bytes{problem}"
+    if status["gaps"]:
+        yield f"gaps       {status['counters']['gaps']:,} reported to durable subscribers, the latest:"
+    for gap in status["gaps"]:
+        yield f"           {gap['client']}: {Gap(*(gap[name] for name in Gap._fields))}"
 
 
 def _describe_tree(status: Mapping[str, Any]) -> str:

@@ -20,7 +20,8 @@ from roamcast.cli.hosts import add_node_options, control_of, describe_client_err
 from roamcast.cli.location import LocationArguments, add_location_options, apply_location
 
 if TYPE_CHECKING:
-    from roamcast.node.client import Client, Received
+    from roamcast.node.client import Client, Gap, Received
+    from roamcast.node.client.checkpoint import Checkpoint
 
 POLL_INTERVAL = 0.5  # s
 HELP = "print matching events, received through a node"
@@ -55,7 +56,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--catch-up",
         type=_checkpoint,
         metavar="FILE",
-        help="keep the progress in FILE, and also print the events missed while this command or its node was down",
+        help="subscribe durably, with the progress in FILE: print each publisher's events in order, even those missed "
+        "while this command was down, and report gaps on standard error",
     )
     add_location_options(parser, "receive only events that are published in this rectangle")
     parser.epilog = (
@@ -97,11 +99,15 @@ def run(args: Arguments) -> int:
 
     try:
         with Client(
-            control_of(args), on_lost=report_loss, reconnect=args.reconnect, catch_up=args.catch_up or False
+            control_of(args),
+            on_lost=report_loss,
+            reconnect=args.reconnect,
+            catch_up=_open_checkpoint(args),
+            on_gap=_report_gap,
         ) as client:
             apply_location(client, args)
             for text in args.filters:
-                normalized = client.subscribe(_normalize(text) if args.catch_up else text, args.area)
+                normalized = client.subscribe(text, args.area)
                 print(f"subscribed: {normalized}", file=sys.stderr, flush=True)
                 if reason := why_unsatisfiable(parse(text)):
                     warn(f"no event can ever match {normalized}: {reason}")
@@ -132,14 +138,30 @@ def run(args: Arguments) -> int:
             print(f"{_pluralize_events(lost)} lost in all", file=sys.stderr, flush=True)
 
 
-def _normalize(text: str) -> str:
-    """Return a filter's standard spelling, because a checkpoint identifies a subscription by its text."""
+def _open_checkpoint(args: Arguments) -> Checkpoint | bool:
+    """Return the value for `catch_up`. Raises UserError if the file has a subscription that the command lacks."""
+    from roamcast.node.client.checkpoint_file import CheckpointFile
     from roamcast.node.filters import FilterError, parse
+    from roamcast.node.location.attributes import restrict
 
+    if args.catch_up is None:
+        return False
     try:
-        return str(parse(text))
-    except FilterError:  # the node reports the error
-        return text
+        filters = [str(restrict(parse(text), args.area)) for text in args.filters]
+    except FilterError as error:
+        raise UserError(str(error)) from None
+    checkpoint = CheckpointFile(args.catch_up)
+    if others := [text for text in checkpoint.subscriptions if text not in filters]:
+        checkpoint.close()
+        raise UserError(
+            f"{args.catch_up}: found the subscription '{others[0]}', whose waiting events would be lost; "
+            "repeat that filter, or use another file"
+        )
+    return checkpoint
+
+
+def _report_gap(gap: Gap) -> None:
+    print(f"gap: {gap}", file=sys.stderr, flush=True)
 
 
 def _receive(client: Client, deadline: float, args: Arguments) -> Received | None:
@@ -180,6 +202,7 @@ def _format_event(event: Received) -> str:
             "hops": event.hops,
             "published": event.published,
             "recovered": event.recovered,
+            **({"late": True} if event.late else {}),
             **({"retain": event.retain, "clear": event.clear} if event.retain else {}),
             **{name: value for name in ("position", "area", "radius") if (value := getattr(event, name))},
             **encode_attributes({"payload": payload} if payload else {}),

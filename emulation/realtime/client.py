@@ -13,6 +13,7 @@ from roamcast.emulation.workload.driver import Driver
 from roamcast.node.broker import Broker
 from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.roaming.device import Device
+from roamcast.node.storage.memory import Disk
 from roamcast.topologies.churn import Spans
 
 
@@ -48,6 +49,7 @@ class Client:
     def __init__(self, plan: Plan, host: int, downtime: Spans) -> None:
         scenario = plan.scenario
         self.host = host
+        self.disk = Disk()
         self._clock = Clock()
         self._running: dict[int, Broker | Device] = {}  # the host's node, while it is up
         changes = [change for change in plan.churn.host_changes() if change.host == host]

@@ -39,6 +39,7 @@ from roamcast.node.host.network.udp import UdpTransport
 from roamcast.node.host.reactor import Callback
 from roamcast.node.host.settings import Settings
 from roamcast.node.roaming.device import Device
+from roamcast.node.storage.memory import MemoryStorage
 
 COUNTER_INTERVAL = 0.5  # s between updates of the shared counters
 
@@ -79,6 +80,7 @@ class Node:
                 self._journal = resources.enter_context(closing(JournalFile(Path("journals", f"{host}.journal"))))
             self._env = env = HostEnvironment(settings, self._transport, epoch, records, began)
             env.random = keyed_random.stream(plan.scenario.run.seed, "node", host, epoch)
+            env.storage = MemoryStorage(client.disk, env.now, env.call_later)
             env.on_timer = self._on_timer
             if began is not None:
                 env.tick()

@@ -14,16 +14,16 @@ from roamcast.emulation.workload import advertisements, flows, schedule
 from roamcast.emulation.workload.plan import Event, flow_events, generate, kind_names, logged_event, table_events
 from roamcast.emulation.workload.positions import PositionSource
 from roamcast.mobility import Trajectory
-from roamcast.node import wire
 from roamcast.node.client.checkpoint import Checkpoint
+from roamcast.node.durable.subscriber import Update
 from roamcast.node.filters import Filter, parse
-from roamcast.node.wire.events import id_text
 from roamcast.node.wire.options import NO_OPTIONS
 from roamcast.topologies.churn import Spans, is_down
 from roamcast.topologies.publications import Publication
 from roamcast.topologies.schema.workload import Workload
 
 CLIENT = "app"
+UNLIMITED_CREDIT = 2**53  # Bytes; the client handles each event at once.
 _parse = lru_cache(maxsize=4096)(parse)
 
 
@@ -124,13 +124,13 @@ class Driver:
         """Attach the client to a broker that has just started, and renew subscriptions and advertisements."""
         if self._positions:
             self._positions[host].update(broker)
+        broker.attach(CLIENT, self._deliver)
         if self._catches_up:
             checkpoint = self._checkpoints.setdefault(host, Checkpoint())
-            deliver = partial(self._deliver_with_checkpoint, broker, checkpoint)
-            broker.attach(CLIENT, partial(deliver, False), partial(deliver, True))
-            broker.resume(CLIENT, checkpoint.resume())
-        else:
-            broker.attach(CLIENT, self._deliver)
+            broker.resume(CLIENT, partial(self._on_update, checkpoint))
+            for cursor in checkpoint.cursors.values():
+                broker.seek(CLIENT, cursor)
+            broker.grant(CLIENT, UNLIMITED_CREDIT)
         for text, _ in self._filters[host].values():
             self._register(host, broker, text)
         for advertisement in +self._advertised[host]:
@@ -191,10 +191,8 @@ class Driver:
         if (checkpoint := self._checkpoints.get(host)) is None:
             broker.subscribe(CLIENT, text)
             return
-        key = str(_parse(text))
-        now = _run_time(broker)
-        broker.subscribe(CLIENT, text, checkpoint.since(key, now))
-        checkpoint.subscribed(key, now)
+        subscription = broker.subscribe(CLIENT, text, checkpoint.subscriptions.get(str(_parse(text))))
+        checkpoint.subscribed(str(subscription), broker.durable.subscriber(CLIENT).start_of(subscription))
 
     def _unsubscribe(self, host: int, text: str) -> None:
         self._filters[host].pop(_parse(text), None)
@@ -223,14 +221,10 @@ class Driver:
     def _deliver(self, event: object) -> None:
         self.counts.delivered += 1
 
-    def _deliver_with_checkpoint(self, broker: Any, checkpoint: Checkpoint, recovered: bool, event: wire.Event) -> None:
-        self._deliver(event)
-        checkpoint.received(id_text(event), _run_time(broker), event.hop_count > 0 and not recovered)
-
-
-def _run_time(broker: Any) -> float:
-    """Return the node's time (s). In real time, the driver's own clock stands still between its actions."""
-    return float(broker.endpoint.env.now() * broker.config.time_scale)
+    def _on_update(self, checkpoint: Checkpoint, update: Update) -> None:
+        if update.event is not None:
+            self._deliver(update.event)
+        checkpoint.confirm(update.publisher, update.cursor)
 
 
 def _group_by_host(log: Sequence[Publication], driven: Collection[int]) -> dict[int, list[Publication]]:

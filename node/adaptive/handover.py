@@ -51,9 +51,7 @@ class MplWithHandover(Mpl):
         self._waiting.clear()
 
     def on_event(self, event: Event, sender: int | None, header: Header | None) -> None:
-        # Catching up must not hold back the events that this node published before it began to broadcast.
-        is_catch_up = header is not None and header.is_repair and self._summaries.wanted_since < self._started_at
-        if event.published_at < self.now() - LATE_AFTER and not is_catch_up:
+        if event.published_at < self.now() - LATE_AFTER:
             self._budget.sent(wire_size(event))
         super().on_event(event, sender, header)
 

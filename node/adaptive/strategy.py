@@ -43,7 +43,6 @@ class AdaptiveForwarding(SubscriptionForwarding):
         self.modes = ModeSelector(ctx.endpoint, self._estimator, self._mode_changed)
         self._mpl: MplWithHandover | None = None
         self._mpl_timer: Timer | None = None
-        self._repair_since = math.inf  # s; for an instance of `mpl` that starts later
         self.hop_handlers[wire.Mode] = self.modes.report_received
         for kind in MPL_MESSAGES:
             self.hop_handlers[kind] = self._mpl_message_received
@@ -99,7 +98,6 @@ class AdaptiveForwarding(SubscriptionForwarding):
             self._mpl_timer.cancel()
         if self._mpl is None:
             self._mpl = MplWithHandover(self._ctx, self._started_at, self._broadcast_received)
-            self._mpl.extend_repair(self._repair_since)
 
     def _stop_mpl(self) -> None:
         if self._mpl is not None:
@@ -107,10 +105,6 @@ class AdaptiveForwarding(SubscriptionForwarding):
         self._mpl = None
 
     # ---- events
-    def extend_repair(self, since: float) -> None:
-        self._repair_since = min(self._repair_since, since)
-        if self._mpl is not None:
-            self._mpl.extend_repair(since)
 
     def _mpl_message_received(self, sender: Peer, message: wire.Message) -> None:
         if self._mpl is not None:

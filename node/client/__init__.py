@@ -1,6 +1,7 @@
 """The APIs for programs: clients of the node on this host, and the roaming client.
 
 core           the client's side of the control protocol, without I/O
+inbox          its queue of events, which confirms them to a `checkpoint`
 transport      its non-blocking socket
 blocking       `Client`, on the standard library alone
 asynchronous   `AsyncClient`, on trio
@@ -8,7 +9,8 @@ roaming        `RoamingClient`, which needs no node on its host and attaches to 
 """
 
 from roamcast.node.client.blocking import Client
-from roamcast.node.client.core import Received
 from roamcast.node.client.errors import ClientError
+from roamcast.node.client.received import Received
+from roamcast.node.durable.gap import Gap
 
-__all__ = ["Client", "ClientError", "Received"]
+__all__ = ["Client", "ClientError", "Gap", "Received"]

@@ -10,8 +10,10 @@ from typing import Any, Self
 
 import trio
 
-from roamcast.node.client.core import BaseClient, Received, publication
+from roamcast.node.client.core import BaseClient, CatchUp, publication
 from roamcast.node.client.errors import CheckpointError, ClientError
+from roamcast.node.client.inbox import OnGap
+from roamcast.node.client.received import Received
 from roamcast.node.client.transport import RETRY_DELAY, Transport
 
 
@@ -28,9 +30,10 @@ class AsyncClient(BaseClient):
         timeout: float = 10.0,
         on_lost: Callable[[int], object] | None = None,
         reconnect: bool = True,
-        catch_up: bool | str | Path = False,
+        catch_up: CatchUp = False,
+        on_gap: OnGap | None = None,
     ) -> None:
-        super().__init__(path, timeout, on_lost, reconnect, catch_up)
+        super().__init__(path, timeout, on_lost, reconnect, catch_up, on_gap)
         self._transport = Transport(self._session, before_close=trio.lowlevel.notify_closing)
         self._polling: trio.CancelScope | None = None  # of the task that waits for the socket
         self._polled = trio.Event()  # wakes the other tasks
@@ -51,8 +54,10 @@ class AsyncClient(BaseClient):
             self.close()
             raise
 
-    async def __aexit__(self, *failure: object) -> None:
-        self.close()
+    async def __aexit__(self, error_type: object, *failure: object) -> None:
+        with contextlib.closing(self):
+            if error_type is None:
+                self.confirm()
 
     def close(self) -> None:
         """Disconnect, which ends the client's subscriptions and advertisements."""
@@ -84,7 +89,7 @@ class AsyncClient(BaseClient):
         self,
         attributes: Mapping[str, object],
         payload: bytes = b"",
-        synced: bool = False,
+        synced: bool = True,
         *,
         retain: bool | str = False,
         clear: bool = False,
@@ -106,8 +111,13 @@ class AsyncClient(BaseClient):
         """Return the node's neighbors, place in the tree, subscriptions, queues and drops."""
         return await self._request({"do": "status"})
 
-    async def receive(self, timeout: float | None = None) -> Received | None:
-        """Return the next event, or None if none arrives within `timeout` s (None: wait forever; 0: do not wait)."""
+    async def receive(self, timeout: float | None = None, *, confirm: bool = True) -> Received | None:
+        """Return the next event, or None if none arrives within `timeout` s (None: wait forever; 0: do not wait).
+
+        With `catch_up`, this confirms the earlier events. A program that is still handling them passes `confirm=False`.
+        """
+        if confirm:
+            self.confirm()
         deadline = math.inf if timeout is None else trio.current_time() + timeout
         await trio.lowlevel.checkpoint()
         while (event := self._session.next_event()) is None:

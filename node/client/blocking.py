@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import math
 import select
 import time
@@ -9,8 +10,10 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Self
 
-from roamcast.node.client.core import BaseClient, Received, publication
+from roamcast.node.client.core import BaseClient, CatchUp, publication
 from roamcast.node.client.errors import CheckpointError, ClientError
+from roamcast.node.client.inbox import OnGap
+from roamcast.node.client.received import Received
 from roamcast.node.client.transport import RETRY_DELAY, Transport
 
 POLL_INTERVAL = 1.0  # s; the longest blocking call, so that signal handlers get to run
@@ -25,7 +28,8 @@ class Client(BaseClient):
         timeout: float = 10.0,
         on_lost: Callable[[int], object] | None = None,
         reconnect: bool = True,
-        catch_up: bool | str | Path = False,
+        catch_up: CatchUp = False,
+        on_gap: OnGap | None = None,
     ) -> None:
         """Connect to the control socket at `path`, where a node must be running.
 
@@ -33,10 +37,12 @@ class Client(BaseClient):
         With `reconnect`, calls wait for a node that has gone away, and restore the subscriptions and advertisements
         when it returns. Events published in between do not arrive, unless they are retained.
 
-        With `catch_up`, they arrive too, as far as the nodes still store them. Give True, or a file in which the client
-        keeps its progress. With a file, a restarted program that repeats a subscription also gets the events it missed.
+        With `catch_up`, the subscriptions are durable: each event arrives in its publisher's order, or `on_gap` gets a
+        `Gap`, which by default is logged (docs/concepts/guarantees.md). Give True, or a file for the client's progress.
+        With a file, the subscriptions last until `unsubscribe`, and a restarted program gets the events that it missed
+        or had not confirmed.
         """
-        super().__init__(path, timeout, on_lost, reconnect, catch_up)
+        super().__init__(path, timeout, on_lost, reconnect, catch_up, on_gap)
         self._transport = Transport(self._session)
         try:
             self._run_until(lambda: self.connected, timeout)
@@ -49,8 +55,10 @@ class Client(BaseClient):
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, *failure: object) -> None:
-        self.close()
+    def __exit__(self, error_type: object, *failure: object) -> None:
+        with contextlib.closing(self):
+            if error_type is None:
+                self.confirm()
 
     def close(self) -> None:
         """Disconnect, which ends the client's subscriptions and advertisements."""
@@ -100,7 +108,7 @@ class Client(BaseClient):
         self,
         attributes: Mapping[str, object],
         payload: bytes = b"",
-        synced: bool = False,
+        synced: bool = True,
         *,
         retain: bool | str = False,
         clear: bool = False,
@@ -119,10 +127,10 @@ class Client(BaseClient):
         key, or True for the attribute `topic`, or else this node's id with `kind`. `clear` deletes the retained value
         instead. `lifetime` (s) limits how long nodes store the event.
 
-        When this returns, the event is accepted and its record has been passed to the operating system: killing the
-        node loses no event, but a power cut may lose the last second. With `synced`, it returns when the record is on
-        disk; concurrent publications share one sync. Neither means that anybody received the event. If this raises
-        because the node went away or did not answer, the event may or may not have been published.
+        When this returns, the event is on the node's disk, and will reach all durable subscribers. Concurrent
+        publications share one sync. `synced=False` does not wait for the disk, so a crash may lose the event; the next
+        synced publication covers all earlier ones. If this raises because the node went away or did not answer, the
+        event may or may not have been published.
 
         Afterwards, `congested` tells whether events are piling up at the node. If so, publish more slowly.
         """
@@ -142,8 +150,13 @@ class Client(BaseClient):
         """
         return self._request({"do": "status"})
 
-    def receive(self, timeout: float | None = None) -> Received | None:
-        """Return the next event, or None if none arrives within `timeout` s (None: wait forever; 0: do not wait)."""
+    def receive(self, timeout: float | None = None, *, confirm: bool = True) -> Received | None:
+        """Return the next event, or None if none arrives within `timeout` s (None: wait forever; 0: do not wait).
+
+        With `catch_up`, this confirms the earlier events. A program that is still handling them passes `confirm=False`.
+        """
+        if confirm:
+            self.confirm()
         deadline = math.inf if timeout is None else time.monotonic() + timeout
         while (event := self._session.next_event()) is None:
             if not self._transport.advance(now := time.monotonic()):

@@ -1,12 +1,10 @@
 """A checkpoint in an SQLite file, which outlasts the program and its host.
 
-Times are those of `protocol.host_time`, because a Raspberry Pi has no real-time clock. The length of a reboot is
-therefore unknown, and subscriptions then reach back as far as the stores do.
+A cursor is written after each event, but not synced. A power cut may therefore repeat the last events, but loses none.
 """
 
 from __future__ import annotations
 
-import math
 import sqlite3
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -14,12 +12,15 @@ from pathlib import Path
 
 from roamcast.node.client.checkpoint import Checkpoint
 from roamcast.node.client.errors import CheckpointError
-from roamcast.node.host.control.protocol import MAX_RECEIVED
+from roamcast.node.host.boot import boot_id
+from roamcast.node.host.control.protocol import BEFORE_BOOT
 
-BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
-APPLICATION_ID = 0x524F414D
-SAVE_INTERVAL = 1.0  # s between updates of the subscriptions' times; ids are written at once
-_TABLES = "client (name, boot)", "subscriptions (key PRIMARY KEY, complete_until)", "received (event, arrived_at)"
+APPLICATION_ID = 0x524F4132
+_TABLES = (
+    "client (name, boot)",
+    "subscriptions (filter PRIMARY KEY, start)",
+    "cursors (publisher INTEGER PRIMARY KEY, cursor)",
+)
 
 
 class CheckpointFile(Checkpoint):
@@ -28,34 +29,36 @@ class CheckpointFile(Checkpoint):
     def __init__(self, path: str | Path) -> None:
         super().__init__()
         self._path = path
-        self._saved_at = -math.inf
         with self._errors():
             self._database = sqlite3.connect(Path(path).absolute(), timeout=0, check_same_thread=False)
             try:
-                self._load(BOOT_ID.read_text())
+                self._load(boot_id())
             except BaseException:
                 self.close()
                 raise
 
-    def subscribed(self, key: str, now: float) -> None:
-        super().subscribed(key, now)
-        with self._errors(), self._database as database:
-            database.execute("INSERT OR IGNORE INTO subscriptions VALUES (?, ?)", (key, now))
+    def subscribed(self, filter: str, start: float) -> None:
+        if self.subscriptions.get(filter) != start:
+            self._execute("REPLACE INTO subscriptions VALUES (?, ?)", filter, start)
+            self._execute("PRAGMA wal_checkpoint")  # syncs; without its start, a subscription would lose its backlog
+        super().subscribed(filter, start)
 
-    def unsubscribed(self, key: str) -> None:
-        super().unsubscribed(key)
-        with self._errors(), self._database as database:
-            database.execute("DELETE FROM subscriptions WHERE key = ?", (key,))
+    def unsubscribed(self, filter: str) -> None:
+        self._execute("DELETE FROM subscriptions WHERE filter = ?", filter)
+        super().unsubscribed(filter)
 
-    def received(self, event: str, arrived_at: float, is_fresh: bool) -> None:
-        super().received(event, arrived_at, is_fresh)
+    def confirm(self, publisher: int, cursor: str) -> None:
+        if self.cursors.get(publisher) != cursor:
+            self._execute("REPLACE INTO cursors VALUES (?, ?)", publisher, cursor)
+        super().confirm(publisher, cursor)
+
+    def _forget(self, publisher: int) -> None:
+        self._execute("DELETE FROM cursors WHERE publisher = ?", publisher)
+        super()._forget(publisher)
+
+    def _execute(self, statement: str, *values: object) -> None:
         with self._errors(), self._database as database:
-            row = database.execute("INSERT INTO received VALUES (?, ?)", (event, arrived_at)).lastrowid
-            database.execute("DELETE FROM received WHERE rowid <= ? - ?", (row, MAX_RECEIVED))
-            if arrived_at >= self._saved_at + SAVE_INTERVAL:
-                self._saved_at = arrived_at
-                self._advance()
-                database.executemany("REPLACE INTO subscriptions VALUES (?, ?)", self._complete_until.items())
+            database.execute(statement, values).fetchall()
 
     def close(self) -> None:
         self._database.close()
@@ -65,8 +68,8 @@ class CheckpointFile(Checkpoint):
         database.execute("PRAGMA locking_mode = EXCLUSIVE")
         is_new = not database.execute("SELECT name FROM sqlite_master").fetchall()
         if not is_new and database.execute("PRAGMA application_id").fetchall() != [(APPLICATION_ID,)]:
-            raise sqlite3.DatabaseError("file belongs to another program")
-        database.executescript("PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL")  # no fsync for each event
+            raise sqlite3.DatabaseError("file belongs to another program or version")
+        database.executescript("PRAGMA page_size = 512; PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL")
         with database:
             database.execute("BEGIN EXCLUSIVE")
             if is_new:
@@ -76,12 +79,10 @@ class CheckpointFile(Checkpoint):
                 database.execute("INSERT INTO client VALUES (?, ?)", (self.name, boot))
             self.name, previous_boot = database.execute("SELECT name, boot FROM client").fetchone()
             if previous_boot != boot:
-                (last,) = database.execute("SELECT max(arrived_at) FROM received").fetchone()
-                database.execute("UPDATE received SET arrived_at = arrived_at - ?", (last,))
-                database.execute("UPDATE subscriptions SET complete_until = ?", (-math.inf,))
+                database.execute("UPDATE subscriptions SET start = ?", (BEFORE_BOOT,))
                 database.execute("UPDATE client SET boot = ?", (boot,))
-        self._complete_until.update(database.execute("SELECT key, complete_until FROM subscriptions"))
-        self._received.extend(database.execute("SELECT event, arrived_at FROM received ORDER BY rowid"))
+        self.subscriptions.update(database.execute("SELECT filter, start FROM subscriptions"))
+        self.cursors.update(database.execute("SELECT publisher, cursor FROM cursors"))
 
     @contextmanager
     def _errors(self) -> Iterator[None]:

@@ -10,34 +10,18 @@ import logging
 from collections import deque
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 from roamcast.node.client.checkpoint import Checkpoint
-from roamcast.node.client.errors import ClientError, OutcomeUnknownError
+from roamcast.node.client.errors import ClientError, NotStoredError, OutcomeUnknownError
+from roamcast.node.client.inbox import Inbox, OnGap
+from roamcast.node.client.received import Received
+from roamcast.node.durable.gap import Gap
 from roamcast.node.host.control import protocol
 
-MAX_QUEUED_EVENTS, MAX_QUEUED_BYTES = 4096, 64 << 20  # buffered while the program waits for a reply
-MAX_QUEUED_VALUES = 1 << 17  # the limit for stored events, of which a subscription may bring a whole store
-MAX_RESUMED_IDS = 3 * protocol.MAX_RECEIVED  # with those of the buffered events; they fit a line
+CatchUp = bool | str | Path | Checkpoint
 
 log = logging.getLogger("roamcast")
-
-
-class Received(NamedTuple):
-    """A matching event: its id `source.epoch.sequence`, its attributes and payload, and how it arrived."""
-
-    id: str
-    attributes: Mapping[str, Any]
-    payload: bytes
-    hops: int
-    published: float  # s since the run started, by the publisher's clock
-    recovered: bool = False  # late and possibly out of order, from backfill, recovery or a handoff
-    retain: str | None = None  # the key of a retained event
-    clear: bool = False  # the event deletes the retained value
-    position: tuple[float, float] | None = None  # m: where the event was published, if its node knew
-    area: tuple[float, float, float, float] | None = None  # m: the rectangle to which the event was published
-    radius: float | None = None  # m: its reach around `position`
-    age: float = 0.0  # s for which a retained event had existed, at least, when the node passed it on
 
 
 def as_payload(value: object) -> bytes:
@@ -56,8 +40,10 @@ def report_denied(denied: list[str], filter: str) -> None:
         )
 
 
-def open_checkpoint(catch_up: bool | str | Path) -> Checkpoint | None:
+def open_checkpoint(catch_up: CatchUp) -> Checkpoint | None:
     """Return the checkpoint for a client's argument `catch_up`. Raises ClientError."""
+    if isinstance(catch_up, Checkpoint):
+        return catch_up
     if catch_up is True or not catch_up:
         return Checkpoint() if catch_up else None
     from roamcast.node.client.checkpoint_file import CheckpointFile  # other programs need no SQLite
@@ -65,11 +51,9 @@ def open_checkpoint(catch_up: bool | str | Path) -> Checkpoint | None:
     return CheckpointFile(catch_up)
 
 
-def _checkpoint_key(subscription: Mapping[str, Any]) -> str:
-    return f"{subscription['filter']!r} {list(subscription.get('area') or ())}"
-
-
-def publication(attributes: Mapping[str, object], payload: bytes, **options: object) -> dict[str, object]:
+def publication(
+    attributes: Mapping[str, object], payload: bytes, synced: bool = True, **options: object
+) -> dict[str, object]:
     """Return a publish request, without the options that are None or False. Raises ClientError."""
     for name in (name for name in attributes if not isinstance(name, str)):
         raise ClientError(f"attribute name: found {name!r}; expected text")
@@ -78,6 +62,8 @@ def publication(attributes: Mapping[str, object], payload: bytes, **options: obj
         raise ClientError(f"payload: found {len(payload)} bytes; expected at most {protocol.MAX_PAYLOAD}, so split it")
     if payload:
         request["payload"] = protocol.encode_bytes(payload)
+    if not synced:
+        request["synced"] = False
     return request | {name: value for name, value in options.items() if value is not None and value is not False}
 
 
@@ -103,7 +89,12 @@ class Session:
     """The state of a client, which outlasts its connections."""
 
     def __init__(
-        self, path: str, reconnect: bool, on_lost: Callable[[int], object] | None, checkpoint: Checkpoint | None = None
+        self,
+        path: str,
+        reconnect: bool,
+        on_lost: Callable[[int], object] | None,
+        checkpoint: Checkpoint | None = None,
+        on_gap: OnGap | None = None,
     ) -> None:
         self.path = path
         self.greeting: dict[str, Any] = {}  # of the latest connection
@@ -115,9 +106,7 @@ class Session:
         self._reconnect = reconnect
         self._on_lost = on_lost
         self._checkpoint = checkpoint
-        self._sent_at = 0.0  # s, of the subscription in flight
-        self._events: deque[tuple[Received, float | None]] = deque()  # with the field `arrived`
-        self._event_bytes = 0
+        self.inbox = Inbox(checkpoint, on_gap)
         self._state: dict[tuple[str, str], Mapping[str, Any]] = {}  # requests to repeat, by operation and filter
         self._waiting: deque[Request] = deque()
         self._in_flight: Request | None = None
@@ -148,22 +137,16 @@ class Session:
         return ClientError(f"{self.path}: the node {problem} within {timeout:g} s; try again later")
 
     def next_event(self) -> Received | None:
-        if not self._events:
-            return None
-        event, arrived_at = self._events[0]
-        if self._checkpoint is not None:
-            is_fresh = arrived_at is not None and event.hops > 0
-            self._checkpoint.received(event.id, arrived_at or protocol.host_time(), is_fresh)
-        self._events.popleft()
-        self._event_bytes -= len(event.payload)
+        """Return the next event that has arrived, or None. A durable subscriber thereby asks for more."""
+        event = self.inbox.take()
+        if self._checkpoint is not None and self.connected and (credit := self.inbox.window.take_grant()):
+            self._waiting.append(Request({"do": "grant", "credit": credit}, restores=True))
         return event
 
     def close(self) -> None:
         self.connected = False
         self.ended = "the client is closed"
-        if self._checkpoint is not None:
-            self._events.clear()  # the next client catches up on them
-            self._checkpoint.close()
+        self.inbox.close()
 
     # ---- the socket's side -----------------------------------------------------------------------------------------
     def check_open(self) -> None:
@@ -184,15 +167,8 @@ class Session:
             return b""
         if self._in_flight is None and self._waiting:
             self._in_flight = self._waiting.popleft()
-            self._outgoing = self._encode(self._in_flight)
+            self._outgoing = self._in_flight.line
         return self._outgoing
-
-    def _encode(self, request: Request) -> bytes:
-        if self._checkpoint is None or request.fields["do"] != "subscribe":
-            return request.line
-        self._sent_at = protocol.host_time()
-        since = self._checkpoint.since(_checkpoint_key(request.fields), self._sent_at)
-        return protocol.encode({**request.fields, "since": since})
 
     def data_sent(self, count: int) -> None:
         self._outgoing = self._outgoing[count:]
@@ -237,8 +213,11 @@ class Session:
             self._on_greeting(line)
         elif "ok" in line:
             self._on_reply(line)
+        elif "cursor" in line:
+            self._on_update(line)
         elif "event" in line:
-            self._on_event(line)
+            if not self.inbox.put(self._parse_event(line)):
+                self._count_lost(1)
         elif "denied" in line:
             report_denied(self.denied, str(line["denied"]))
         elif "lost" in line:
@@ -255,9 +234,16 @@ class Session:
             self.greeting = line
             self.connected = True
             if self._checkpoint is not None:
-                received = self._checkpoint.resume() + [event.id for event, _ in self._events]
-                fields = {"do": "resume", "name": self._checkpoint.name, "received": received[-MAX_RESUMED_IDS:]}
-                self._waiting.appendleft(Request(fields, restores=True))
+                self._resume(self._checkpoint)
+
+    def _resume(self, checkpoint: Checkpoint) -> None:
+        """Restore all durable subscriptions first, because they share the cursors."""
+        requests: list[Mapping[str, Any]] = [
+            {"do": "resume", "name": checkpoint.name},
+            *({"do": "seek", "cursor": cursor} for cursor in self.inbox.resume()),
+            *({"do": "subscribe", "filter": text, "start": start} for text, start in checkpoint.subscriptions.items()),
+        ]
+        self._waiting.extendleft(Request(fields, restores=True) for fields in reversed(requests))
 
     def _on_reply(self, reply: dict[str, Any]) -> None:
         request = self._in_flight
@@ -269,10 +255,15 @@ class Session:
         if reply["ok"] and self._checkpoint is not None:
             self._update_checkpoint(self._checkpoint, request.fields, reply)
         if not reply["ok"]:
-            if request.restores:
+            if reply.get("retry"):
+                request.error_class = NotStoredError
+            elif "start" in request.fields:  # the other subscriptions would move the cursors past this one's events
+                self.ended = f"cannot continue the subscription {request.fields['filter']}: {reply['error']}"
+            elif request.restores:
                 log.warning("%s failed after reconnecting: %s", request.fields, reply["error"])
         elif operation in ("subscribe", "advertise"):
-            self._state[operation, reply["filter"]] = request.fields
+            if not request.restores:
+                self._state[operation, reply["filter"]] = request.fields
         elif operation in ("unsubscribe", "unadvertise"):
             self._state.pop((operation.removeprefix("un"), reply["filter"]), None)
         elif operation == "position":
@@ -285,27 +276,25 @@ class Session:
         if request["do"] == "resume":
             self.greeting["client"] = reply["client"]
         elif request["do"] == "subscribe":
-            checkpoint.subscribed(_checkpoint_key(request), self._sent_at)
-        elif request["do"] == "unsubscribe":  # perhaps in another spelling
-            checkpoint.unsubscribed(_checkpoint_key(self._state.get(("subscribe", reply["filter"]), request)))
+            checkpoint.subscribed(reply["filter"], reply["start"])
+        elif request["do"] == "unsubscribe":
+            checkpoint.unsubscribed(reply["filter"])
 
-    def _on_event(self, line: dict[str, Any]) -> None:
-        is_stored = "retain" in line or (self._checkpoint is not None and line["recovered"])
-        limit = MAX_QUEUED_VALUES if is_stored else MAX_QUEUED_EVENTS
-        if len(self._events) >= limit or self._event_bytes >= MAX_QUEUED_BYTES:
-            self._count_lost(1)
-            return
+    def _on_update(self, line: dict[str, Any]) -> None:
+        gap = Gap(**line["gap"]) if "gap" in line else None
+        self.inbox.put_update(self._parse_event(line) if "event" in line else gap, line["publisher"], line["cursor"])
+
+    @staticmethod
+    def _parse_event(line: dict[str, Any]) -> Received:
         attributes = line["attributes"]
         payload = protocol.decode_bytes("payload", line["payload"])
         with contextlib.suppress(protocol.ProtocolError):  # a nested object that only resembles bytes
             attributes = protocol.decode_attributes(attributes)
         flags: dict[str, Any] = {
-            name: line[name] for name in ("recovered", "retain", "clear", "radius", "age") if name in line
+            name: line[name] for name in ("recovered", "retain", "clear", "radius", "age", "late") if name in line
         }
         flags |= {name: tuple(line[name]) for name in ("position", "area") if name in line}
-        self._event_bytes += len(payload)
-        event = Received(line["event"], attributes, payload, line["hops"], line["published"], **flags)
-        self._events.append((event, line.get("arrived")))
+        return Received(line["event"], attributes, payload, line["hops"], line["published"], **flags)
 
     def _count_lost(self, events: int) -> None:
         self.lost += events
@@ -322,10 +311,18 @@ class BaseClient:
         timeout: float,
         on_lost: Callable[[int], object] | None,
         reconnect: bool,
-        catch_up: bool | str | Path,
+        catch_up: CatchUp,
+        on_gap: OnGap | None,
     ) -> None:
-        self._session = Session(str(path), reconnect, on_lost, open_checkpoint(catch_up))
+        self._session = Session(str(path), reconnect, on_lost, open_checkpoint(catch_up), on_gap)
         self._timeout = timeout
+
+    def confirm(self, event: Received | None = None) -> None:
+        """With `catch_up`, note that the program has handled the events up to this one, by default all so far.
+
+        The next `receive` does this too, and so does the end of a `with` block without an exception.
+        """
+        self._session.inbox.confirm(event)
 
     @property
     def node(self) -> int:

@@ -13,3 +13,7 @@ class OutcomeUnknownError(ClientError):
 
 class CheckpointError(ClientError):
     """The file of a client that catches up cannot be read or written."""
+
+
+class NotStoredError(ClientError):
+    """The node cannot write its log, as on a full disk. The same publication may succeed later."""

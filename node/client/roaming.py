@@ -20,7 +20,7 @@ import queue
 import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, closing, suppress
 from dataclasses import asdict
 from functools import partial
 from pathlib import Path
@@ -32,32 +32,32 @@ import trio
 from roamcast.errors import RoamcastError
 from roamcast.node import wire
 from roamcast.node.client.blocking import POLL_INTERVAL
-from roamcast.node.client.core import (
-    MAX_QUEUED_EVENTS,
-    MAX_QUEUED_VALUES,
-    Received,
-    as_payload,
-    open_checkpoint,
-    report_denied,
-)
-from roamcast.node.client.errors import CheckpointError, ClientError
+from roamcast.node.client.checkpoint import Checkpoint
+from roamcast.node.client.core import CatchUp, as_payload, open_checkpoint, report_denied
+from roamcast.node.client.errors import CheckpointError, ClientError, NotStoredError
+from roamcast.node.client.inbox import Inbox, OnGap
+from roamcast.node.client.received import Received
 from roamcast.node.config import NodeConfig
+from roamcast.node.durable.gap import Gap
+from roamcast.node.durable.service import STORAGE_ADVICE
+from roamcast.node.durable.subscriber import Update
 from roamcast.node.filters import Filter, FilterError, parse
 from roamcast.node.filters.nested import flatten, unflatten
 from roamcast.node.host import DaemonError, credentials
-from roamcast.node.host.control.protocol import host_time
 from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.host.epoch import next_epoch, random_epoch
 from roamcast.node.host.files import lock_files
 from roamcast.node.host.logs import FieldRecordLog
 from roamcast.node.host.network.udp import UdpTransport
 from roamcast.node.host.settings import MEGABYTE, Settings, path_error, value_error
+from roamcast.node.host.sqlite_storage import SqliteStorage, database_path
 from roamcast.node.local_clients import RequestError
 from roamcast.node.location.attributes import destination_attributes, parse_point, restrict, split_location
 from roamcast.node.location.geometry import Position
 from roamcast.node.roaming.device import TOKEN_BYTES, Device
 from roamcast.node.schema import config_warnings
 from roamcast.node.schema.record_values import RESUMING_CLIENT_PREFIX
+from roamcast.node.storage import StorageError
 from roamcast.node.types import NodeId
 from roamcast.node.wire.events import id_of
 from roamcast.node.wire.options import EventOptions, options_of
@@ -87,7 +87,8 @@ class RoamingClient:
         records: str | Path | None = None,
         signing_key: str | Path | None = None,
         roster: str | Path | None = None,
-        catch_up: str | Path | None = None,
+        catch_up: CatchUp = False,
+        on_gap: OnGap | None = None,
     ) -> None:
         """Select the interface by name (`interface`) or by its IPv4 `address`.
 
@@ -96,7 +97,8 @@ class RoamingClient:
         `state` is a file that stores the epoch and the session token, so that a restarted program is the same
         device. `records` is a file for the device's records (JSON Lines), rotated within a node's default disk budget.
         With `config.signatures`, give `id`, and the files `signing_key` and `roster` from `roamcast key sign`.
-        `catch_up` is a file for the client's progress, with which a restarted program gets the events that it missed.
+        `catch_up` and `on_gap` are as for `Client`. The log of the device's own events lies beside `state`, or else in
+        memory.
         """
         if interface is not None and address is not None:
             raise ClientError("address: found together with interface; give only one of the two")
@@ -111,8 +113,8 @@ class RoamingClient:
         self.id: NodeId = SystemRandom().randrange(2**31, 2**32) if id is None else id
         self.lost = 0
         self.denied: list[str] = []
-        self._events: queue.Queue[tuple[Received, float] | None] = queue.Queue()  # with the time of arrival
-        self._checkpoint_lock = threading.Lock()
+        self._changed = threading.Condition()  # guards the inbox and the checkpoint
+        self._is_closed = False
         files = {name: None if path is None else Path(path) for name, path in paths.items()}
         settings = Settings(
             self.id,
@@ -121,6 +123,7 @@ class RoamingClient:
             port=port,
             config=config,
             records=files["records"],
+            state=files["state"],
             key_file=files["keys"],
             signing_key=files["signing_key"],
             roster=files["roster"],
@@ -135,8 +138,9 @@ class RoamingClient:
             self._epoch, self._session_token = _load_identity(self.id, state)
             if self._settings.keyed:
                 self._epoch = random_epoch()
-            self._checkpoint = open_checkpoint(catch_up or False)
-            self._resources.callback(self._close_checkpoint)
+            self._checkpoint = open_checkpoint(catch_up)
+            self._inbox = Inbox(self._checkpoint, None if on_gap is None else partial(self._report_gap, on_gap))
+            self._resources.callback(self._close_inbox)
             self._transport = UdpTransport(self._settings)
             self._resources.callback(self._transport.close)
         except (RoamcastError, OSError) as error:
@@ -164,6 +168,7 @@ class RoamingClient:
         self,
         attributes: Mapping[str, object],
         payload: bytes = b"",
+        synced: bool = True,
         *,
         retain: bool | str = False,
         clear: bool = False,
@@ -171,42 +176,72 @@ class RoamingClient:
         area: Sequence[float] | None = None,
         radius: float | None = None,
     ) -> str:
-        """Publish an event and return its id. The event is buffered until a broker serves this device."""
+        """Publish an event and return its id. The event is buffered until a broker serves this device.
+
+        With `state` and `synced`, this returns once the event is on disk.
+        """
         payload = as_payload(payload)
+        commits: queue.Queue[StorageError | None] = queue.Queue()
 
         def publish_and_flush() -> str:
             addressed = flatten(attributes) | destination_attributes(area, radius)
             name = self._device.publish(self._name, addressed, payload, EventOptions(lifetime, retain, clear))
             self._env.records.flush()
+            self._device.database.when_committed(commits.put)
             return str(name)
 
-        return self._call(publish_and_flush)
+        event = self._call(publish_and_flush)
+        if synced and self._settings.state is not None and (error := self._wait_for_commit(commits)):
+            raise NotStoredError(f"event {event} was sent, but cannot be stored ({error}); {STORAGE_ADVICE}")
+        return event
+
+    def _wait_for_commit(self, commits: queue.Queue[StorageError | None]) -> StorageError | None:
+        while not self._is_closed:
+            with suppress(queue.Empty):
+                return commits.get(timeout=POLL_INTERVAL)
+        raise ClientError("the client is closed")
 
     def set_position(self, x: float, y: float) -> None:
         """Tell the device where it is (m). Areas then work as with `Client`."""
         self._call(lambda: self._device.set_position(Position(*parse_point([x, y]))))
 
-    def receive(self, timeout: float | None = None) -> Received | None:
-        """Return the next event, or None if none arrives within `timeout` seconds (default: wait forever)."""
+    def receive(self, timeout: float | None = None, *, confirm: bool = True) -> Received | None:
+        """Return the next event, or None if none arrives within `timeout` seconds (default: wait forever).
+
+        With `catch_up`, this confirms the earlier events, unless `confirm` is false.
+        """
         deadline = math.inf if timeout is None else time.monotonic() + timeout
-        while True:  # in short waits, so that signal handlers run
-            remaining = deadline - time.monotonic()
-            try:
-                arrival = self._events.get(timeout=min(max(remaining, 0.0), POLL_INTERVAL))
-                break
-            except queue.Empty:
-                if remaining <= POLL_INTERVAL:
+        if confirm:
+            self.confirm()
+        with self._changed:
+            while (event := self._take()) is None:
+                if self._is_closed:
                     self._raise_if_failed()
-                    return None
-        if arrival is None or (self._checkpoint is not None and not self._thread.is_alive()):  # its file is closed
-            self._events.put(None)  # for the next caller
-            self._raise_if_failed()
-            raise ClientError("the client is closed")
-        event, arrived_at = arrival
-        with self._checkpoint_lock:
-            if self._checkpoint is not None:
-                self._checkpoint.received(event.id, arrived_at, event.hops > 0 and not event.recovered)
+                    raise ClientError("the client is closed")
+                if (remaining := deadline - time.monotonic()) <= 0:
+                    break
+                self._changed.wait(min(remaining, POLL_INTERVAL))  # in short waits, so that signal handlers run
         return event
+
+    def _take(self) -> Received | None:
+        event = self._inbox.take()
+        if self._checkpoint is not None and (credit := self._inbox.window.take_grant()):
+            with suppress(trio.RunFinishedError):
+                self._trio_token.run_sync_soon(self._grant, credit)
+        return event
+
+    def _report_gap(self, on_gap: OnGap, gap: Gap) -> None:
+        """Call the program without the lock, because the program may call the device."""
+        self._changed.release()
+        try:
+            on_gap(gap)
+        finally:
+            self._changed.acquire()
+
+    def confirm(self, event: Received | None = None) -> None:
+        """With `catch_up`, note that the program has handled the events up to this one, by default all so far."""
+        with self._changed:
+            self._inbox.confirm(event)
 
     def __iter__(self) -> Iterator[Received]:
         """Yield events as they arrive, until the client is closed."""
@@ -248,8 +283,10 @@ class RoamingClient:
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, *failure: object) -> None:
-        self.close()
+    def __exit__(self, error_type: object, *failure: object) -> None:
+        with closing(self):
+            if error_type is None:
+                self.confirm()
 
     # ---- the device's thread
     def _run(self) -> None:
@@ -260,12 +297,13 @@ class RoamingClient:
         finally:
             self._resources.close()
             self._started.set()
-            self._events.put(None)
 
     async def _main(self) -> None:
         settings = self._settings
         records = FieldRecordLog(settings.records, self.id, settings.disk * MEGABYTE, None)
         self._env = env = HostEnvironment(settings, self._transport, self._epoch, records)
+        if settings.state is not None:
+            env.storage = SqliteStorage(database_path(settings.state), env.callbacks, env.tick)
         self._transport.record = env.record
         token = self._session_token
         keys = settings.keys
@@ -277,7 +315,7 @@ class RoamingClient:
         self._device.start()
         self._device.attach(self._name, self._deliver, partial(self._deliver, recovered=True))
         if self._checkpoint is not None:
-            self._device.resume(self._name, self._checkpoint.resume())
+            self._resume(self._checkpoint)
         async with trio.open_nursery() as nursery:
             self._cancel_scope = nursery.cancel_scope
             nursery.start_soon(env.run, self._device)
@@ -290,37 +328,52 @@ class RoamingClient:
         self._device.stop()
         env.records.close()
 
+    def _resume(self, checkpoint: Checkpoint) -> None:
+        self._device.resume(self._name, self._on_update)
+        for cursor in self._inbox.resume():
+            self._device.seek(self._name, cursor)
+        for text, start in checkpoint.subscriptions.items():
+            self._device.subscribe(self._name, text, start)
+
+    def _grant(self, credit: int) -> None:
+        if self._device.endpoint.running:
+            self._env.tick()
+            self._device.grant(self._name, credit)
+
     def _subscribe(self, subscription: Filter) -> Filter:
-        if self._checkpoint is None:
-            return self._device.subscribe(self._name, subscription)
-        now = host_time()
-        with self._checkpoint_lock:
-            self._device.subscribe(self._name, subscription, self._checkpoint.since(str(subscription), now))
-            self._checkpoint.subscribed(str(subscription), now)
+        self._device.subscribe(self._name, subscription)
+        if self._checkpoint is not None:
+            start = self._device.durable.subscriber(self._name).start_of(subscription)
+            with self._changed:
+                self._checkpoint.subscribed(str(subscription), start)
         return subscription
 
     def _unsubscribe(self, subscription: Filter) -> None:
         self._device.unsubscribe(self._name, subscription)
         if self._checkpoint is not None:
-            with self._checkpoint_lock:
+            with self._changed:
                 self._checkpoint.unsubscribed(str(subscription))
 
-    def _close_checkpoint(self) -> None:
-        if self._checkpoint is not None:
-            with self._checkpoint_lock:
-                self._checkpoint.close()
+    def _close_inbox(self) -> None:
+        with self._changed:
+            self._inbox.close()
+            self._is_closed = True
+            self._changed.notify_all()
 
     def _deliver(self, event: wire.Event, recovered: bool = False) -> bool:
-        attributes, location = split_location(event.attributes)
-        content = unflatten(attributes), event.payload, event.hop_count, event.published
-        options = options_of(event)
-        is_stored = options.key or (recovered and self._checkpoint is not None)
-        if self._events.qsize() >= (MAX_QUEUED_VALUES if is_stored else MAX_QUEUED_EVENTS):
-            self.lost += 1
-            return False
-        received = Received(str(id_of(event)), *content, recovered, options.key, options.clear, **location)
-        self._events.put((received, host_time()))
-        return True
+        with self._changed:
+            is_queued = self._inbox.put(_as_received(event, recovered))
+            self._changed.notify()
+        self.lost += not is_queued
+        return is_queued
+
+    def _on_update(self, update: Update) -> None:
+        content: Received | Gap | None = update.gap
+        if update.event is not None:
+            content = _as_received(update.event, update.recovered)._replace(late=update.late, age=update.age)
+        with self._changed:
+            self._inbox.put_update(content, update.publisher, update.cursor)
+            self._changed.notify()
 
     def _call(self, action: Callable[[], T]) -> T:
         """Run `action` in the device's thread, as one input."""
@@ -341,6 +394,13 @@ class RoamingClient:
     def _raise_if_failed(self) -> None:
         if self._failure is not None:
             raise ClientError(f"the device has failed: {self._failure}") from self._failure
+
+
+def _as_received(event: wire.Event, recovered: bool) -> Received:
+    attributes, location = split_location(event.attributes)
+    content = unflatten(attributes), event.payload, event.hop_count, event.published
+    options = options_of(event)
+    return Received(str(id_of(event)), *content, recovered, options.key, options.clear, **location)
 
 
 def _check_config(config: NodeConfig) -> None:

@@ -27,6 +27,7 @@ from roamcast.node.host.network.gateway import GatewayTransport
 from roamcast.node.host.network.routed import RoutedTransport
 from roamcast.node.host.network.udp import Receiver, UdpTransport
 from roamcast.node.host.settings import MEGABYTE, Settings
+from roamcast.node.host.sqlite_storage import SqliteStorage, database_path
 from roamcast.node.link.endpoint import Decode
 from roamcast.node.location.geometry import Position
 from roamcast.node.roaming.device import Device
@@ -50,6 +51,7 @@ async def _main(settings: Settings) -> None:
         journal = None if settings.journal is None else JournalFile(settings.journal, budget)
         records = resources.enter_context(closing(FieldRecordLog(settings.records, settings.node, budget, journal)))
         env = HostEnvironment(settings, transport, epoch, records)
+        env.storage = SqliteStorage(database_path(state), env.callbacks, env.tick)
         reactor.allow_blocking(records.is_idle)  # only a commit is urgent among the other tasks
         env.logs_neighbors = True
         transport.record = env.record

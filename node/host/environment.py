@@ -12,6 +12,7 @@ from typing import Any
 import trio
 
 from roamcast.node.host import print_status
+from roamcast.node.host.boot import uptime
 from roamcast.node.host.control.status import Totals
 from roamcast.node.host.logs import RecordLog
 from roamcast.node.host.network.gateway import GatewayTransport
@@ -19,6 +20,8 @@ from roamcast.node.host.network.udp import Receiver, UdpTransport
 from roamcast.node.host.reactor import Callback, CallbackGroup
 from roamcast.node.host.settings import Settings
 from roamcast.node.link.endpoint import COUNTER_LIMIT
+from roamcast.node.storage import Storage
+from roamcast.node.storage.memory import Disk, MemoryStorage
 from roamcast.node.types import Epoch
 from roamcast.node.util.ratelimit import Rate, RateLimiter, TokenBucket
 
@@ -79,6 +82,7 @@ class HostEnvironment:
         self.unicast = transport.unicast
         self.source = transport.source
         self.callbacks = CallbackGroup(self._before_timer)
+        self.storage: Storage = MemoryStorage(Disk(), uptime, self.call_later)  # a host with a state file replaces it
         if origin is None:
             ahead = max(time.time() - time.monotonic() for _ in range(5))  # the reading that was delayed least
             origin = time.monotonic() if settings.began is None else settings.began - ahead
@@ -157,6 +161,8 @@ class HostEnvironment:
             )
         elif kind == "event_evicted" and "key" in fields:
             self._log_eviction(fields["key"])
+        elif kind == "storage_failed":
+            print_status(f"{fields['error']}; the node keeps forwarding, but refuses publications meanwhile")
         elif kind == "seed_unreachable":
             print_status(f"seed {fields['address']} does not answer (attempt {fields['attempts']}); still trying")
         elif kind == "seed_reached":

@@ -6,7 +6,9 @@ its code and plugins. One line `{"t", "n", "in", ...}` per input follows, where 
     start, stop, flush, inject, rekey, signing, position
     datagram   data and source in base64, signal in dBm
     timer      its number, in the order in which timers were set
-    attach, detach, resume, subscribe, unsubscribe, advertise, unadvertise, publish
+    attach, detach, resume, seek, grant, subscribe, unsubscribe, advertise, unadvertise, publish
+    committed  the end of a commit, with its error if it failed
+    storage    follows an input during which the node queried its storage, with the result
     untaken    follows an input during which a slow client dropped an event
     junk       counts of datagrams that failed the MAC check, which would otherwise let an outsider fill the journal
 
@@ -20,7 +22,7 @@ import hmac
 import json
 import os
 from collections import Counter
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import asdict
 from functools import cache
 from itertools import count
@@ -32,17 +34,20 @@ from roamcast.node.auth.keys import Key, Keyring
 from roamcast.node.auth.signing import SigningKeys, as_json
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
+from roamcast.node.durable.subscriber import OnUpdate
 from roamcast.node.environment import Environment, Timer
 from roamcast.node.faults import Injection
 from roamcast.node.filters import Filter
 from roamcast.node.host.control.protocol import encode_attributes, encode_bytes
 from roamcast.node.host.files import truncate_partial_line
+from roamcast.node.host.journal_storage import JournaledStorage
 from roamcast.node.link.endpoint import Decode
 from roamcast.node.local_clients import Deliver
 from roamcast.node.location.geometry import Position
 from roamcast.node.schema import secret
 from roamcast.node.schema.config import selected_plugins
 from roamcast.node.schema.plugins import source_digest
+from roamcast.node.storage import Storage
 from roamcast.node.types import Epoch, EventId, NodeId
 from roamcast.node.wire.events import id_of
 from roamcast.node.wire.options import NO_OPTIONS, EventOptions
@@ -53,7 +58,8 @@ FORMAT = 1
 class _NumberedTimers:
     """Wraps an Environment to number its timers and report when one fires."""
 
-    def __init__(self, env: Environment, fired: Callable[[int], None]) -> None:
+    def __init__(self, env: Environment, fired: Callable[[int], None], storage: Storage) -> None:
+        self.storage = storage
         self._env = env
         self._fired = fired
         self._timers = 0
@@ -134,9 +140,8 @@ class JournaledBroker(Broker):
                 "t": env.now(),  # components read the clock in their constructors
             }
         )
-        super().__init__(
-            node, epoch, config, _NumberedTimers(env, self._timer_fired), decode, keys, signing, work_budget
-        )
+        journaled = _NumberedTimers(env, self._timer_fired, JournaledStorage(env.storage, self._input))
+        super().__init__(node, epoch, config, journaled, decode, keys, signing, work_budget)
 
     def _write(self, line: Mapping[str, object]) -> None:
         self._journal.write(json.dumps(line, separators=(",", ":")) + "\n")
@@ -210,13 +215,21 @@ class JournaledBroker(Broker):
         self._input("detach", client=client)
         super().detach(client)
 
-    def resume(self, client: str, received: Collection[str]) -> None:
-        self._input("resume", client=client, received=list(received))
-        super().resume(client, received)
+    def resume(self, client: str, on_update: OnUpdate) -> None:
+        self._input("resume", client=client)
+        super().resume(client, on_update)
 
-    def subscribe(self, client: str, subscription: Filter | str, since: float = 0.0) -> Filter:
-        self._input("subscribe", client=client, filter=str(subscription), **({"since": since} if since else {}))
-        return super().subscribe(client, subscription, since)
+    def seek(self, client: str, cursor: str) -> None:
+        self._input("seek", client=client, cursor=cursor)
+        super().seek(client, cursor)
+
+    def grant(self, client: str, credit: float) -> None:
+        self._input("grant", client=client, credit=credit)
+        super().grant(client, credit)
+
+    def subscribe(self, client: str, subscription: Filter | str, start: float | None = None) -> Filter:
+        self._input("subscribe", client=client, filter=str(subscription), **({} if start is None else {"start": start}))
+        return super().subscribe(client, subscription, start)
 
     def unsubscribe(self, client: str, subscription: Filter | str) -> None:
         self._input("unsubscribe", client=client, filter=str(subscription))

@@ -23,6 +23,7 @@ from roamcast.node.faults import Injection
 from roamcast.node.filters import FilterError
 from roamcast.node.host.control.protocol import decode_bytes
 from roamcast.node.host.journal import FORMAT, code_digest, key_fingerprint
+from roamcast.node.host.journal_storage import MissingResultError, ReplayStorage
 from roamcast.node.local_clients import RequestError
 from roamcast.node.location.geometry import Position
 from roamcast.node.schema.config import defaults, selected_plugins
@@ -56,7 +57,7 @@ def replay(path: str | Path, warn: Warn = lambda warning: None, keys: Keyring | 
     """
     node: _Incarnation | None = None
     for where, line in read_lines(path, "a line of a journal", warn):
-        if node is not None and line.get("in") != "untaken":
+        if node is not None and line.get("in") not in ("untaken", "storage"):
             yield from node.run_pending()
         try:
             if "journal" in line:
@@ -103,6 +104,7 @@ class ReplayEnvironment:
         self.random.setstate((random_state[0], tuple(random_state[1]), random_state[2]))
         self.time = time
         self.address = b""
+        self.storage = ReplayStorage()
         self.records: list[Record] = []
         self.timers: dict[int, Callable[[], None]] = {}
         self._node = node
@@ -133,7 +135,7 @@ class ReplayEnvironment:
 
 
 class _Incarnation:
-    """A broker rebuilt from a header. Each input waits until the `untaken` lines after it have been read."""
+    """A broker rebuilt from a header. Each input waits until its `untaken` and `storage` lines have been read."""
 
     def __init__(self, where: str, header: dict[str, Any], keys: Keyring | None, warn: Warn) -> None:
         self._where = where
@@ -164,6 +166,9 @@ class _Incarnation:
         if line["in"] == "untaken":
             self._untaken.add((line["client"], line["event"]))
             return
+        if line["in"] == "storage":
+            self._env.storage.add_result(line)
+            return
         if not line["t"] >= self._env.time:
             raise JournalError(f"found t = {line['t']} after {self._env.time:g}: lines are out of order; {_RESTORE}")
         self._env.time = float(line["t"])
@@ -172,7 +177,10 @@ class _Incarnation:
     def run_pending(self) -> list[Record]:
         """Handle the pending input, and return its records."""
         if self._pending is not None:
-            self._pending()
+            try:
+                self._pending()
+            except MissingResultError:  # as when the node was killed during this input
+                self._warn(f"a result of the storage is missing, {_MAY_DIFFER}")
         records = self._env.records
         self._env.records = []
         self._pending = None
@@ -256,9 +264,16 @@ class _Incarnation:
             case "detach":
                 return _request(broker.detach, line["client"])
             case "resume":
-                return _request(broker.resume, line["client"], list(map(str, line["received"])))
+                return _request(broker.resume, line["client"], lambda update: None)
+            case "seek":
+                return _request(broker.seek, line["client"], line["cursor"])
+            case "grant":
+                return _request(broker.grant, line["client"], float(line["credit"]))
+            case "committed":
+                return self._env.storage.end_of_commit(line)
             case "subscribe":
-                return _request(broker.subscribe, line["client"], line["filter"], float(line.get("since", 0)))
+                start = float(line["start"]) if "start" in line else None
+                return _request(broker.subscribe, line["client"], line["filter"], start)
             case "unsubscribe" | "advertise" | "unadvertise":
                 return _request(getattr(broker, kind), line["client"], line["filter"])
             case "publish":

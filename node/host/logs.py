@@ -15,7 +15,7 @@ import glob
 import json
 import os
 import time
-from collections.abc import Callable, Generator
+from collections.abc import Generator
 from io import FileIO
 from pathlib import Path
 from typing import BinaryIO, TextIO
@@ -87,13 +87,11 @@ class RecordLog:
     def __init__(self, path: Path | None, node: NodeId) -> None:
         self.lost = 0
         self._written = 0  # bytes
-        self.enabled = path is not None
         self._node = node
         self._pending: list[str] = []
         self._file: FileIO | None = None
         self._sync_requested = trio.Event()
         self._idle = True
-        self._waiters: list[Callable[[bool], None]] = []  # share the next sync
         if path is not None:
             try:
                 path.parent.mkdir(parents=True, exist_ok=True)
@@ -121,14 +119,6 @@ class RecordLog:
         self._pending = []
         return not lines or self._write(lines)
 
-    def sync(self, done: Callable[[bool], None]) -> None:
-        """Call `done` with True when all records so far are on disk, or with False if that fails."""
-        if self.flush() and self._file is not None:
-            self._waiters.append(done)
-            self._request_commit()
-        else:
-            done(False)
-
     def is_idle(self) -> bool:
         """Return whether no commit is requested or in progress."""
         return self._idle
@@ -142,15 +132,12 @@ class RecordLog:
         self.flush()
 
     async def run_commits(self) -> None:
-        """Commit whenever `sync` or `commit_soon` asks for it, until cancelled."""
+        """Commit whenever `commit_soon` asks for it, until cancelled."""
         try:
             while True:
                 await self._sync_requested.wait()
                 self._sync_requested = trio.Event()
-                waiters, self._waiters = self._waiters, []
-                ok = await self.commit()
-                for done in waiters:
-                    done(ok)
+                await self.commit()
                 self._idle = not self._sync_requested.is_set()
         finally:
             self.flush()

@@ -39,6 +39,7 @@ class ScaledEnvironment:
         self._env = env
         self._scale = scale
         self.random = env.random
+        self.storage = env.storage
 
     def now(self) -> float:
         return self._env.now() / self._scale

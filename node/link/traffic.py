@@ -27,12 +27,19 @@ _ENVELOPES: Final = {
     wire.StopFlood,
 }
 # The messages outside the family "events" that carry events.
-_EVENT_CARRIERS: Final = {wire.GossipAnswer, wire.RoutedFragment, wire.Publish, wire.HandOut, wire.Handed}
+_EVENT_CARRIERS: Final = {
+    wire.GossipAnswer,
+    wire.RoutedFragment,
+    wire.Publish,
+    wire.HandOut,
+    wire.Handed,
+    wire.LogReply,
+}
 # The fields that hold filters or their hashes. The papers weigh a message by its number of filters.
 _FILTERS: dict[type[wire.Message], tuple[str, ...]] = {
     **dict.fromkeys((wire.Sub, wire.Unsub, wire.SubFlush, wire.Snapshot, wire.InformedActivate), ("filters",)),
     **dict.fromkeys((wire.Adv, wire.Unadv, wire.AdvSnapshot), ("filters",)),
-    **dict.fromkeys((wire.Want, wire.Unwant, wire.Zone, wire.Patterns, wire.CatchUp), ("filters",)),
+    **dict.fromkeys((wire.Want, wire.Unwant, wire.Zone, wire.Patterns, wire.LogRequest), ("filters",)),
     wire.Rec: ("add", "remove"),
     wire.Dreq: ("zone", "known"),
     wire.Prep: ("zone",),

@@ -17,8 +17,8 @@ from pathlib import Path
 import trio
 
 from roamcast.node.client.asynchronous import AsyncClient
-from roamcast.node.client.core import Received
 from roamcast.node.client.errors import ClientError
+from roamcast.node.client.received import Received
 from roamcast.node.host import DaemonError
 from roamcast.node.mqtt import presence
 from roamcast.node.mqtt.connection import Acknowledge, BrokerAddress, Connection, Session, matches

@@ -7,7 +7,7 @@ import math
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
-from roamcast.node.client.core import Received
+from roamcast.node.client.received import Received
 from roamcast.node.host.control import protocol
 from roamcast.node.mqtt.topics import TOPIC, is_text, is_topic
 from roamcast.node.wire.options import VERSION

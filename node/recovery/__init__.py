@@ -1,7 +1,6 @@
 """The protocols that bring the events which the routing has missed. Each covers another cause of loss.
 
 - backfill.py: a tree link was broken.
-- catch_up.py: the subscriber or its host was down.
 - overhearing.py: the tree is slow to bring an event that the radio has already heard.
 - carry/: no path ever connects the publisher and the subscriber.
 - gossip/: links lose events, as in costa-epidemic-reliability.

@@ -6,7 +6,7 @@ Like `Broker`, a `Device` does no I/O and has the same inputs, so it runs in eve
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from enum import auto
 from typing import Any
@@ -16,6 +16,9 @@ from roamcast.node.auth.keys import Keyring
 from roamcast.node.auth.signatures import Signatures
 from roamcast.node.auth.signing import SigningKeys
 from roamcast.node.config import NodeConfig
+from roamcast.node.database import Database
+from roamcast.node.durable.service import DurableService, Message
+from roamcast.node.durable.subscriber import OnUpdate
 from roamcast.node.environment import Environment
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import HopHandlers
@@ -127,12 +130,20 @@ class Device:
         self.local = self.endpoint.local
         self._token = token
         self._suspended = False  # from `move_out` until `move_in`
-        self.links = ChannelManager(
-            self.endpoint, NoNeighbors(), self, CongestionMonitor(self.endpoint.config.data_rate)
-        )
+        monitor = CongestionMonitor(self.endpoint.config.data_rate)
+        self.links = ChannelManager(self.endpoint, NoNeighbors(), self, monitor)
         self.uplink = Uplink(self.endpoint, self.links, self)
         self.signatures = Signatures(self.endpoint, signing) if config.signatures else None
         self.clients = LocalClients(self.endpoint, self.uplink, signer=self.signatures)
+        self.database = Database(env)
+        self.durable = DurableService(
+            self.endpoint,
+            self.database,
+            self.clients,
+            self.signatures,
+            self._send_to_broker,
+            lambda: monitor.slowdown(self.env.now()),
+        )
         self.on_denied: Callable[[str, Filter], object] = lambda client, subscription: None  # set by the host
         self._selector = BrokerSelector(self.endpoint)
         self._keepalive = Keepalive(self.endpoint, self._selector, self._on_keepalive_timeout, self.uplink.digest)
@@ -148,18 +159,22 @@ class Device:
             wire.Attached: self._on_attached,
             wire.MovedOut: self._on_moved_out,
             wire.Served: self._on_served,
+            wire.Heartbeat: self._on_durable_message,
         }
         self._link_handlers: dict[type[wire.Message], Callable[[Attachment, Any], None]] = {
             wire.Ready: self._on_ready,
             wire.Settled: self._on_settled,
             wire.Denied: lambda attachment, message: self.denied(message.filters),
             wire.HandOut: self._on_hand_out,
+            wire.LogRequest: self._on_durable_message,
+            wire.LogReply: self._on_durable_message,
         }
 
     # ---- inputs
     def start(self) -> None:
         """Start listening for beacons."""
         self.endpoint.start()
+        self.database.open()
         self.endpoint.traffic.start()
         self.env.call_later(self.config.hello_interval * self.env.random.uniform(0.25, 0.5), self._poll)
 
@@ -171,6 +186,7 @@ class Device:
             self.endpoint.unicast(self._attachment.broker.node, wire.MoveOut(self._attachment.link_token, True))
             self._leave(self._attachment, Phase.CLOSED, "stopped", announced=True)
         self.uplink.stop()
+        self.database.close()
         self.endpoint.stop()
 
     def flush_records(self) -> None:
@@ -204,15 +220,19 @@ class Device:
 
     def detach(self, client: str) -> None:
         self.clients.detach(client)
+        self.durable.detach(client)
 
-    def resume(self, client: str, received: Collection[str]) -> None:
-        self.clients.resume(client, received)
+    def resume(self, client: str, on_update: OnUpdate) -> None:
+        self.durable.resume(client, on_update)
 
-    def subscribe(self, client: str, subscription: Filter | str, since: float = 0.0) -> Filter:
-        parsed = self.clients.subscribe(client, subscription, since)
-        if since:
-            self.uplink.catch_up(parsed, self.env.now() - since / self.config.time_scale)
-        return parsed
+    def seek(self, client: str, cursor: str) -> None:
+        self.durable.seek(client, cursor)
+
+    def grant(self, client: str, credit: float) -> None:
+        self.durable.subscriber(client).grant(credit)
+
+    def subscribe(self, client: str, subscription: Filter | str, start: float | None = None) -> Filter:
+        return self.clients.subscribe(client, subscription, start)
 
     def unsubscribe(self, client: str, subscription: Filter | str) -> None:
         self.clients.unsubscribe(client, subscription)
@@ -285,6 +305,15 @@ class Device:
             self.endpoint.limiter.limit_reached("filters_at_broker", self.uplink.requested, f"broker {self.broker}")
             for client, subscription in denials:
                 self.on_denied(client, subscription)
+
+    # ---- durable subscriptions
+    def _send_to_broker(self, message: Message) -> None:
+        attachment = self._attachment
+        if attachment is not None and attachment.is_open and self.links.accepts_control(attachment.link):
+            self.links.send([attachment.link], message)
+
+    def _on_durable_message(self, sender: Peer | Attachment, message: Message) -> None:
+        self.durable.received(message)
 
     # ---- attaching
     def _poll(self) -> None:
@@ -390,6 +419,7 @@ class Device:
                 seconds=seconds,
             )
             self.uplink.serve()
+            self.durable.trigger_heartbeat()
 
     def _on_settled(self, attachment: Attachment, message: wire.Settled) -> None:
         key = message.broker, message.session

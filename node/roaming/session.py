@@ -19,7 +19,7 @@ from roamcast.node.util.containers import SeenSet
 from roamcast.node.util.fsm import State, Transitions, transition
 from roamcast.node.wire.events import BufferedEvent, EventVersion, size_of, version_of
 from roamcast.node.wire.options import options_of
-from roamcast.node.wire.pending_values import PendingValues, unique_key
+from roamcast.node.wire.pending_values import PendingValues
 
 MAX_RECENT = 1024  # events remembered to detect duplicates from a previous broker
 
@@ -103,11 +103,6 @@ class Session:
             self.buffer.add(buffered, self._env.now(), late or published_at is not None)
         self.send_buffered()
         return True
-
-    def deliver_stored(self, event: wire.Event, published_at: float) -> None:
-        """Send an event for a client that catches up, once the buffer has room. The device drops duplicates."""
-        self._values.put(unique_key(event), BufferedEvent(event, published_at))
-        self.send_buffered()
 
     def _defer(self, buffered: BufferedEvent) -> bool:
         """Keep a stored retained value until the buffer has room. Return False for any other event."""

@@ -58,7 +58,6 @@ class Sessions(Component):
         self._verifier = verifier
         self._quota = capacity.FilterQuota(capacity.DEVICE_FILTERS)
         self.on_subscribed: Callable[[str, list[Filter]], None] = lambda hop, filters: None
-        self.on_catch_up: Callable[[str, list[Filter], float], None] = lambda hop, filters, since: None
         self.on_served: Callable[[Session], None] = lambda session: None
         self.by_device: dict[NodeId, Session] = {}
         self.links: dict[LinkId, Session] = {}
@@ -76,7 +75,6 @@ class Sessions(Component):
         }
         self.device_handlers: LinkHandlers = {
             wire.Want: self._on_want,
-            wire.CatchUp: self._on_catch_up,
             wire.Unwant: self._on_unwant,
             wire.MoveIn: self._on_move_in,
             wire.Publish: self._on_publish,
@@ -95,6 +93,11 @@ class Sessions(Component):
     def is_attached(self, device: Peer) -> bool:
         session = self.by_device.get(device.node)
         return session is not None and session.link is not None and session.epoch == device.epoch
+
+    def link_of(self, device: NodeId) -> LinkId | None:
+        """Return the channel of an attached device, or None."""
+        session = self.by_device.get(device)
+        return None if session is None else session.link
 
     # ---- attaching
     def _on_attach(self, sender: Peer, message: wire.Attach) -> None:
@@ -270,12 +273,6 @@ class Sessions(Component):
                 return False
             self.end(largest, "evicted")
         return True
-
-    def _on_catch_up(self, link: LinkId, message: wire.CatchUp) -> None:
-        session = self.links[link]
-        filters = [subscription for subscription in message.filters if subscription.hash in session.filters]
-        if self._endpoint.limiter.allow("catch_up_requests", session.device):
-            self.on_catch_up(session.hop, filters, self._env.now() - message.since / 1000)
 
     def _on_unwant(self, link: LinkId, message: wire.Unwant) -> None:
         self._unsubscribe(self.links[link], list(message.filters))

@@ -6,7 +6,6 @@ broker's capacity are denied locally, because requesting them could overflow the
 
 from __future__ import annotations
 
-import math
 from collections.abc import Iterable, Sequence
 from typing import Protocol
 
@@ -14,13 +13,12 @@ from roamcast.node import capacity, wire
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import LocalNode
 from roamcast.node.link.reliable.channels import ChannelManager
-from roamcast.node.recovery.catch_up import REQUEST_TIME
 from roamcast.node.roaming.buffer import Buffer, Entry
 from roamcast.node.roaming.keepalive import state_digest
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.table import SubscriptionTable, batches
 from roamcast.node.types import LinkId
-from roamcast.node.wire.events import BufferedEvent, age_of, id_of, key_of
+from roamcast.node.wire.events import BufferedEvent, id_of, key_of
 from roamcast.node.wire.options import options_of
 
 FRAMING_BYTES = 8  # upper bound on the overhead of WANT per filter
@@ -52,8 +50,6 @@ class Uplink:
         self._requested: dict[bytes, int] = {}  # hash -> bytes, of the filters that the broker should have
         self._excess: list[bytes] = []  # not sent; denied by the next timer
         self._announced_position = 0  # of the channel, after the last change of filters
-        self._missed_since: dict[bytes, float] = {}  # s, by the hash of a filter that is catching up
-        self._caught_up_at = math.inf  # s; if the device moves earlier, it asks its next broker too
 
     @property
     def unsent(self) -> int:
@@ -76,7 +72,6 @@ class Uplink:
         for batch in batches(filters):
             self._announce(link, wire.Want(batch))
         self._announce(link, wire.MoveIn(len(filters)))
-        self._request_missed(filters)
 
     def digest(self) -> bytes:
         """Return the digest for ALIVE, or no bytes while a change of filters is unacknowledged."""
@@ -94,8 +89,6 @@ class Uplink:
         self._link = None
         self._serving = False
         self._outbox.rewind()
-        if self._env.now() >= self._caught_up_at:
-            self._missed_since.clear()
 
     def acknowledged(self) -> None:
         """Handle an acknowledgement on the channel."""
@@ -141,27 +134,11 @@ class Uplink:
         if is_new and self._link is not None and self._admit([subscription]):
             self._announce(self._link, wire.Want((subscription,)))
 
-    def catch_up(self, subscription: Filter, since: float) -> None:
-        """Request the events of a subscribed filter that were published from `since` (s) on."""
-        self._missed_since[subscription.hash] = min(since, self._missed_since.get(subscription.hash, since))
-        if subscription.hash in self._requested:
-            self._request_missed([subscription])
-
-    def _request_missed(self, filters: Iterable[Filter]) -> None:
-        if self._link is None:
-            return
-        now = self._env.now()
-        for batch in batches(subscription for subscription in filters if subscription.hash in self._missed_since):
-            since = min(self._missed_since[subscription.hash] for subscription in batch)
-            self._channels.send([self._link], wire.CatchUp(batch, age_of(since, now), 0))
-            self._caught_up_at = now + REQUEST_TIME
-
     def unsubscribe(self, client: str, key: bytes) -> None:
         self._table.remove(client, key)
         if self._table.hops_of(key):
             return
         self._denied.pop(key, None)
-        self._missed_since.pop(key, None)
         if self._requested.pop(key, None) and self._link is not None:
             self._announce(self._link, wire.Unwant((key,)))
 
@@ -178,7 +155,7 @@ class Uplink:
     def receive(self, buffered: BufferedEvent, late: bool = False) -> bool:
         """Deliver an event to the matching clients. Return False for a duplicate.
 
-        A client that catches up may lack a stored event that the device has seen, so its own filter decides.
+        A durable subscriber may lack a stored event that the device has seen, so its own cursor decides.
         """
         event, published_at = buffered
         is_new = self._seen.add_if_new(*key_of(event), published_at)

@@ -6,7 +6,7 @@ goes. A *hop* is the target of a table entry: a tree link, or a local client's n
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import ClassVar
 
@@ -155,13 +155,6 @@ class Strategy(Component):
         if new and (self._carries or event.options):
             self._observe(event, None, True)
         return new
-
-    # ---- missed events
-    def backfill(self, link: LinkId, filters: Collection[Filter], since: float | None) -> None:
-        """Send a tree link the stored events since `since` (s) that match these filters. None sends nothing."""
-
-    def extend_repair(self, since: float) -> None:
-        """Fetch missing broadcasts back to `since` (s), even if this node started later."""
 
     # ---- fault injection
     def snapshot(self) -> Entries:

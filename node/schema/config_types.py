@@ -68,12 +68,13 @@ class Keys:
     carry_lifetime: float = 3600.0  # s: how long after its publication an event is carried, unless it has its own lifetime
     spray_copies: int = 8  # hosts that carry each event, including its publisher
     cache_bytes: int = 2097152  # bytes: size of the event store for backfill, recovery, carrying and retained events; an event counts as 200 bytes more than its content
+    log_bytes: int = 33554432  # bytes: size of the log of this node's own events, for durable subscribers; the default holds a day of one 300-byte event a second
     cache_lifetime: float = 120.0  # s: how long after its publication an event can be recovered from a cache
     cache_eviction: str = "fifo"  # which event of its largest class a full store evicts: the oldest or a random one
     flood_rate: int = 0  # events per second that a flooding node rebroadcasts, in bursts of twice as many; 0: no limit
     flood_copies: int = 3  # copies of an event, including the first, that cancel its rebroadcast
     flood_probability: float = 0.7  # probability that a node rebroadcasts an event
-    flood_beacons: bool = True  # send beacons while flooding, for roaming clients and the analysis of a field test; off by default in a scenario without roaming; a group key always needs beacons
+    flood_beacons: bool = True  # send beacons while flooding, for roaming clients, durable subscriptions and the analysis of a field test; off by default in a scenario without the first two; a group key always needs beacons
     announce_interval: float = 2.0  # s: time after which a node without a tree repeats its subscriptions in a beacon
     forward_delay: float = 0.04  # s: delay of a rebroadcast at a node that has met no subscriber within contact_memory; up to a quarter of it is added as jitter
     contact_memory: float = 30.0  # s: time since the last contact with a subscriber at which the estimated distance reaches its maximum

@@ -57,7 +57,8 @@ LIMITS: Mapping[str, Limit] = {
     "scout_replies": Limit(total=Rate(20, 20)),
     "discovery_requests": Limit(per_neighbor=Rate(16, 4)),
     # Recovery
-    "catch_up_requests": Limit(per_neighbor=Rate(64, 16)),  # each is a search of the store
+    "log_requests": Limit(total=Rate(128, 128)),  # each is a read of the log
+    "publisher_searches": Limit(total=Rate(32, 2)),  # each is a flood
     "gossip_reply_bytes": Limit(total=Rate(307200, 131072)),
 }
 

@@ -84,16 +84,27 @@ def unwrap_event(message: wire.Message, now: float) -> BufferedEvent | None:
     return None
 
 
+def decode_event(data: bytes) -> wire.Event | None:
+    """Return the EVENT that these bytes encode, or None."""
+    try:
+        message = wire.decode_message(data)
+    except wire.Malformed:
+        return None
+    return message if isinstance(message, wire.Event) else None
+
+
 def untagged(event: AnyEvent) -> wire.Event:
     """Return the event without recovery data, as clients receive it."""
     if isinstance(event, wire.Event):
         return event
-    return wire.Event(*key_of(event), event.hop_count, event.attributes, event.payload, event.signature, event.options)
+    return wire.Event(
+        *key_of(event), event.hop_count, event.attributes, event.payload, event.signature, event.options, event.silences
+    )
 
 
 def size_of(event: AnyEvent) -> int:
     """Return the approximate size of a stored event, in bytes."""
-    size = ENTRY_OVERHEAD + len(event.payload) + len(event.signature) + len(event.options)
+    size = ENTRY_OVERHEAD + len(event.payload) + len(event.signature) + len(event.options) + len(event.silences)
     for name, value in event.attributes.items():
         size += len(name) + (len(value) if isinstance(value, (str, bytes)) else 8)
     if type(event) is wire.TaggedEvent:

@@ -32,7 +32,6 @@ __all__ = [
     "Late",
     "BackfillOffer",
     "BackfillRequest",
-    "CatchUp",
     "Contact",
     "CarryOffer",
     "CarryRequest",
@@ -141,6 +140,11 @@ __all__ = [
     "Dreq",
     "Prep",
     "Nrep",
+    "Heartbeat",
+    "LogRequest",
+    "LogReply",
+    "PublisherSearch",
+    "PublisherFound",
 ]
 
 
@@ -416,14 +420,14 @@ class Unsub(Message):
 class Event(Message):
     """A published event on its way along the tree."""
 
-    __slots__ = ("source", "epoch", "sequence", "published", "hop_count", "attributes", "payload", "signature", "options")
-    _fields: ClassVar = ("source", "epoch", "sequence", "published", "hop_count", "attributes", "payload", "signature", "options")
+    __slots__ = ("source", "epoch", "sequence", "published", "hop_count", "attributes", "payload", "signature", "options", "silences")
+    _fields: ClassVar = ("source", "epoch", "sequence", "published", "hop_count", "attributes", "payload", "signature", "options", "silences")
     code: ClassVar = 22
     name: ClassVar = "EVENT"
     family: ClassVar = "events"
     scope: ClassVar = "link"
 
-    def __init__(self, source: NodeId, epoch: Epoch, sequence: int, published: float, hop_count: int, attributes: Mapping[str, Value], payload: bytes, signature: bytes = b"", options: bytes = b"") -> None:
+    def __init__(self, source: NodeId, epoch: Epoch, sequence: int, published: float, hop_count: int, attributes: Mapping[str, Value], payload: bytes, signature: bytes = b"", options: bytes = b"", silences: bytes = b"") -> None:
         self.source: Final = source  # the publisher's broker
         self.epoch: Final = epoch  # its boot epoch
         self.sequence: Final = sequence  # counts the events of (source, epoch)
@@ -433,10 +437,11 @@ class Event(Message):
         self.payload: Final = payload  # opaque application data
         self.signature: Final = signature  # with node.signatures: the number of a group key, the first byte of the source's public key, and its Ed25519 signature
         self.options: Final = options  # a CBOR array: the lifetime in s or null, the key of a retained value or false, whether to clear that value, and its revision
+        self.silences: Final = silences  # for each matching slot of durable subscribers: its number in 4 bytes, and in 2 the number of events before this one that did not match
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:
-        return (self.source, self.epoch, self.sequence, self.published, self.hop_count, self.attributes, self.payload, self.signature, self.options)
+        return (self.source, self.epoch, self.sequence, self.published, self.hop_count, self.attributes, self.payload, self.signature, self.options, self.silences)
 
 
 @final
@@ -495,27 +500,6 @@ class BackfillRequest(Message):
 
     def astuple(self) -> tuple[Any, ...]:
         return (self.wanted,)
-
-
-@final
-class CatchUp(Message):
-    """Requests the stored events that a subscriber missed while it was down. Spreads through the tree, or goes from a device to its broker."""
-
-    __slots__ = ("filters", "since", "hop_count")
-    _fields: ClassVar = ("filters", "since", "hop_count")
-    code: ClassVar = 207
-    name: ClassVar = "CATCH_UP"
-    family: ClassVar = "recovery"
-    scope: ClassVar = "link"
-
-    def __init__(self, filters: tuple[Filter, ...], since: int, hop_count: int) -> None:
-        self.filters: Final = filters  # the subscriber's filters
-        self.since: Final = since  # ms: age of the oldest events wanted
-        self.hop_count: Final = hop_count  # tree links crossed so far
-        self.encoded = b""
-
-    def astuple(self) -> tuple[Any, ...]:
-        return (self.filters, self.since, self.hop_count)
 
 
 @final
@@ -1868,16 +1852,16 @@ class Mode(Message):
 
 @final
 class TaggedEvent(Message):
-    """An EVENT with extra fields that let pull recovery detect losses and find the route back. The first seven fields and the last two are those of EVENT."""
+    """An EVENT with extra fields that let pull recovery detect losses and find the route back. The first seven fields and the last three are those of EVENT."""
 
-    __slots__ = ("source", "epoch", "sequence", "published", "hop_count", "attributes", "payload", "counters", "route", "signature", "options")
-    _fields: ClassVar = ("source", "epoch", "sequence", "published", "hop_count", "attributes", "payload", "counters", "route", "signature", "options")
+    __slots__ = ("source", "epoch", "sequence", "published", "hop_count", "attributes", "payload", "counters", "route", "signature", "options", "silences")
+    _fields: ClassVar = ("source", "epoch", "sequence", "published", "hop_count", "attributes", "payload", "counters", "route", "signature", "options", "silences")
     code: ClassVar = 80
     name: ClassVar = "TAGGED_EVENT"
     family: ClassVar = "events"
     scope: ClassVar = "link"
 
-    def __init__(self, source: NodeId, epoch: Epoch, sequence: int, published: float, hop_count: int, attributes: Mapping[str, Value], payload: bytes, counters: tuple[tuple[bytes, int], ...], route: tuple[NodeId, ...], signature: bytes = b"", options: bytes = b"") -> None:
+    def __init__(self, source: NodeId, epoch: Epoch, sequence: int, published: float, hop_count: int, attributes: Mapping[str, Value], payload: bytes, counters: tuple[tuple[bytes, int], ...], route: tuple[NodeId, ...], signature: bytes = b"", options: bytes = b"", silences: bytes = b"") -> None:
         self.source: Final = source  # the publisher's broker
         self.epoch: Final = epoch  # its boot epoch
         self.sequence: Final = sequence  # counts the events of (source, epoch)
@@ -1889,10 +1873,11 @@ class TaggedEvent(Message):
         self.route: Final = route  # brokers visited, the source first and the sender last; empty: not recorded
         self.signature: Final = signature  # as in EVENT; it covers neither counters nor route
         self.options: Final = options  # as in EVENT
+        self.silences: Final = silences  # as in EVENT
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:
-        return (self.source, self.epoch, self.sequence, self.published, self.hop_count, self.attributes, self.payload, self.counters, self.route, self.signature, self.options)
+        return (self.source, self.epoch, self.sequence, self.published, self.hop_count, self.attributes, self.payload, self.counters, self.route, self.signature, self.options, self.silences)
 
 
 @final
@@ -2759,8 +2744,129 @@ class Nrep(Message):
         return (self.number, self.initiator, self.again)
 
 
+@final
+class Heartbeat(Message):
+    """The end of a node's log. Flooded inside the beacons, and only in a network with durable subscriptions."""
+
+    __slots__ = ("source", "epoch", "nonce", "has_subscribers", "sequence", "first_slot", "silences", "route")
+    _fields: ClassVar = ("source", "epoch", "nonce", "has_subscribers", "sequence", "first_slot", "silences", "route")
+    code: ClassVar = 230
+    name: ClassVar = "HEARTBEAT"
+    family: ClassVar = "recovery"
+    scope: ClassVar = "hop"
+
+    def __init__(self, source: NodeId, epoch: Epoch, nonce: int, has_subscribers: bool, sequence: int | None, first_slot: int, silences: bytes, route: tuple[NodeId, ...]) -> None:
+        self.source: Final = source  # a broker or device
+        self.epoch: Final = epoch  # its boot epoch
+        self.nonce: Final = nonce  # random; identifies this heartbeat
+        self.has_subscribers: Final = has_subscribers  # the source has durable subscribers, and so needs the heartbeats of others
+        self.sequence: Final = sequence  # number of the epoch's last event; null if the source has never published
+        self.first_slot: Final = first_slot  # the slot to which the first silence belongs
+        self.silences: Final = silences  # one byte per slot: the number of the latest events that did not match
+        self.route: Final = route  # brokers visited, the sender last
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.source, self.epoch, self.nonce, self.has_subscribers, self.sequence, self.first_slot, self.silences, self.route)
+
+
+@final
+class LogRequest(Message):
+    """A durable subscriber asks a publisher for the next events of its log."""
+
+    __slots__ = ("subscriber", "publisher", "request", "is_retry", "filters", "position", "age", "held", "received_bytes", "max_bytes")
+    _fields: ClassVar = ("subscriber", "publisher", "request", "is_retry", "filters", "position", "age", "held", "received_bytes", "max_bytes")
+    code: ClassVar = 231
+    name: ClassVar = "LOG_REQUEST"
+    family: ClassVar = "recovery"
+    scope: ClassVar = "hop"
+
+    def __init__(self, subscriber: NodeId, publisher: NodeId, request: int, is_retry: bool, filters: tuple[Filter, ...], position: tuple[Epoch, int] | None, age: int, held: tuple[tuple[Epoch, int], ...], received_bytes: int, max_bytes: int) -> None:
+        self.subscriber: Final = subscriber  # a broker or device
+        self.publisher: Final = publisher  # a broker or device
+        self.request: Final = request  # random; repeated in the reply
+        self.is_retry: Final = is_retry  # the previous request had no reply, so the first broker looks for another route
+        self.filters: Final = filters  # the subscriber's filters
+        self.position: Final = position  # the event after which to continue; null at the first contact
+        self.age: Final = age  # ms: without a position: age of the subscription; the highest value means the whole log
+        self.held: Final = held  # events that the subscriber has already
+        self.received_bytes: Final = received_bytes  # bytes that the subscriber has of the event just after the position
+        self.max_bytes: Final = max_bytes  # size of the batch
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.subscriber, self.publisher, self.request, self.is_retry, self.filters, self.position, self.age, self.held, self.received_bytes, self.max_bytes)
+
+
+@final
+class LogReply(Message):
+    """The answer to LOG_REQUEST: all matching events and gaps up to a new position, oldest first."""
+
+    __slots__ = ("subscriber", "publisher", "request", "entries", "position", "is_last", "end", "slot", "hop_count")
+    _fields: ClassVar = ("subscriber", "publisher", "request", "entries", "position", "is_last", "end", "slot", "hop_count")
+    code: ClassVar = 232
+    name: ClassVar = "LOG_REPLY"
+    family: ClassVar = "recovery"
+    scope: ClassVar = "hop"
+
+    def __init__(self, subscriber: NodeId, publisher: NodeId, request: int, entries: tuple[tuple[int, Epoch, int, int, bytes], ...], position: tuple[Epoch, int], is_last: bool, end: tuple[Epoch, int], slot: int, hop_count: int) -> None:
+        self.subscriber: Final = subscriber  # as in the request
+        self.publisher: Final = publisher  # as in the request
+        self.request: Final = request  # as in the request
+        self.entries: Final = entries  # kind (durable/entry.py), epoch, sequence number, age in ms, and the encoded event or a part of it
+        self.position: Final = position  # the new position
+        self.is_last: Final = is_last  # the log has no further committed event
+        self.end: Final = end  # the publisher's current epoch and last number
+        self.slot: Final = slot  # stands for the request's filters in this epoch's events and heartbeats
+        self.hop_count: Final = hop_count  # length of the route, set by its last broker
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.subscriber, self.publisher, self.request, self.entries, self.position, self.is_last, self.end, self.slot, self.hop_count)
+
+
+@final
+class PublisherSearch(Message):
+    """A flooded request for routes to the logs of some publishers."""
+
+    __slots__ = ("nonce", "publishers", "route")
+    _fields: ClassVar = ("nonce", "publishers", "route")
+    code: ClassVar = 233
+    name: ClassVar = "PUBLISHER_SEARCH"
+    family: ClassVar = "recovery"
+    scope: ClassVar = "hop"
+
+    def __init__(self, nonce: int, publishers: tuple[NodeId, ...], route: tuple[NodeId, ...]) -> None:
+        self.nonce: Final = nonce  # random; identifies this search
+        self.publishers: Final = publishers  # brokers or devices
+        self.route: Final = route  # brokers visited, the sender last
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.nonce, self.publishers, self.route)
+
+
+@final
+class PublisherFound(Message):
+    """The answer to PUBLISHER_SEARCH, in ROUTED along the reversed route."""
+
+    __slots__ = ("publishers",)
+    _fields: ClassVar = ("publishers",)
+    code: ClassVar = 234
+    name: ClassVar = "PUBLISHER_FOUND"
+    family: ClassVar = "recovery"
+    scope: ClassVar = "hop"
+
+    def __init__(self, publishers: tuple[NodeId, ...]) -> None:
+        self.publishers: Final = publishers  # the sender, or devices that are attached to the sender
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.publishers,)
+
+
 CLASSES: Final[dict[str, type[Message]]] = {cls.name: cls for cls in Message.__subclasses__()}
 URGENT: Final[frozenset[type[Message]]] = frozenset({Sub, Unsub, BackfillRequest, Resync, Snapshot, Owned, Settings, Adv, Unadv, Loc, AdvResync, AdvSnapshot, Leader, Flush, SubFlush})
 BACKFILL: Final[frozenset[type[Message]]] = frozenset({Late, BackfillOffer, Carried})
-UNAFFECTED_BY_EXCHANGE: Final[frozenset[type[Message]]] = frozenset({Late, BackfillOffer, BackfillRequest, CatchUp})
+UNAFFECTED_BY_EXCHANGE: Final[frozenset[type[Message]]] = frozenset({Late, BackfillOffer, BackfillRequest})
 TABLE_UPDATES: Final[frozenset[type[Message]]] = frozenset({Sub, Unsub, Snapshot, Owned})

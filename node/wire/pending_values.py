@@ -2,12 +2,7 @@
 
 from __future__ import annotations
 
-from roamcast.node.wire.events import AnyEvent, BufferedEvent, id_text, size_of
-
-
-def unique_key(event: AnyEvent) -> str:
-    """Return a key for an event that is not retained, and so replaces no other."""
-    return f"\0{id_text(event)}"
+from roamcast.node.wire.events import BufferedEvent, size_of
 
 
 class PendingValues:

@@ -31,13 +31,14 @@ _build.activate()
 
 from roamcast.errors import RoamcastError
 from roamcast.node import __version__
-from roamcast.node.client import Client, ClientError, Received
+from roamcast.node.client import Client, ClientError, Gap, Received
 
 __all__ = [
     "AnalysisError",
     "AsyncClient",
     "Client",
     "ClientError",
+    "Gap",
     "NodeConfig",
     "Received",
     "Results",

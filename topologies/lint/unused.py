@@ -28,12 +28,6 @@ def check(scenario: Scenario) -> Iterator[Diagnostic]:
         yield Diagnostic("replaced-list", key, message, "repeat the tables that you want to keep")
 
 
-def _stores_events(scenario: Scenario) -> bool:
-    node = scenario.node
-    is_unused = any("backfill_window" in names for names, _ in config.unused_keys(node.model_dump()))
-    return node.carry != "none" or node.strategy == "mpl" or (node.backfill_window > 0 and not is_unused)
-
-
 def _unused_keys(scenario: Scenario) -> Iterator[tuple[str, tuple[str, ...], str]]:
     """Yield (table, keys, missing requirement) for the keys that this scenario does not use."""
     workload = scenario.workload
@@ -43,8 +37,6 @@ def _unused_keys(scenario: Scenario) -> Iterator[tuple[str, tuple[str, ...], str
         # An external program may roam, but brings its own client settings.
         names = _ROAMING_CLIENT if scenario.has_external_programs else _ROAMING_CLIENT + _ROAMING_BROKER
         yield "node", names, "roaming hosts (workload.roam)"
-    if workload.catch_up and not _stores_events(scenario):
-        yield "workload", ("catch_up",), "stored events: a strategy with node.backfill_window, or node.carry"
     is_inherited = any(table.payload == workload.payload for table in workload.sources.values())
     generated = _GENERATED_EVENTS if is_inherited else (*_GENERATED_EVENTS, "payload")
     if not workload.kinds:

@@ -232,7 +232,8 @@ class Workload(Section):
         (), description="roaming clients without a broker, by id or name"
     )
     catch_up: bool = Field(
-        False, description="subscribers ask for the events that they missed while their host was down"
+        False,
+        description="subscriptions are durable: every event arrives in its publisher's order, even after a restart",
     )
     subscribe: Annotated[tuple[Subscribe, ...], AsTuple] = Field((), description="explicit subscriptions")
     publish: Annotated[tuple[Publish, ...], AsTuple] = Field((), description="explicit events")

@@ -93,6 +93,7 @@ class _TrackedEnvironment:
 
     def __init__(self, tracker: Involvement, env: Environment) -> None:
         self.random = env.random
+        self.storage = env.storage
         self.now = env.now
         self.record = env.record
         self.broadcast = env.broadcast

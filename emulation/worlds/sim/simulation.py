@@ -19,6 +19,7 @@ from roamcast.node import wire
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.roaming.device import Device
+from roamcast.node.storage.memory import Disk, MemoryStorage
 from roamcast.topologies.schema.radio import LogDistanceRadio, UnitDiskRadio
 
 
@@ -35,6 +36,7 @@ class SimEnvironment:
         self._transmit = simulation.medium.transmit
         self._underlay = simulation.underlay
         self._source = simulation.sources[host]
+        self.storage = MemoryStorage(simulation.disks[host], self.now, self.call_later)
 
     def broadcast(self, datagram: bytes) -> None:
         self._transmit(self.host, None, datagram)
@@ -86,6 +88,7 @@ class Simulation:
         self.brokers: list[Broker | Device | None] = [None] * len(movement.names)
         self._environments: list[SimEnvironment | None] = [None] * len(movement.names)
         self.sources = [host.to_bytes(4, "big") for host in range(len(movement.names))]  # in place of addresses
+        self.disks = [Disk() for _ in movement.names]
         self._epochs = [0] * len(movement.names)
         self.started: list[Callable[[int, Broker | Device], None]] = []  # called after each start of a node
         self.medium = Medium(

@@ -13,6 +13,8 @@ from typing import TYPE_CHECKING, Any, Protocol, cast
 from roamcast.node import wire
 from roamcast.node.auth.signatures import SIGNATURE_BYTES
 from roamcast.node.broker import Broker
+from roamcast.node.durable.service import STORAGE_ADVICE
+from roamcast.node.durable.subscriber import Update
 from roamcast.node.filters import Filter, FilterError, parse
 from roamcast.node.filters.language import Attributes, check_attributes
 from roamcast.node.filters.nested import flatten, unflatten
@@ -21,16 +23,17 @@ from roamcast.node.host.control.protocol import MAX_LINE_BYTES, PROTOCOL, encode
 from roamcast.node.host.logs import RecordLog
 from roamcast.node.host.reactor import READ, TIME_SLICE, WRITE, CallbackGroup
 from roamcast.node.host.record_kinds import CLIENT_QUEUE_BYTES
-from roamcast.node.local_clients import RequestError
+from roamcast.node.local_clients import RequestError, StorageUnavailableError
 from roamcast.node.location.attributes import destination_attributes, parse_point, restrict, split_location
 from roamcast.node.location.geometry import Position
 from roamcast.node.roaming.device import Device
 from roamcast.node.schema.record_values import RESUMING_CLIENT_PREFIX
+from roamcast.node.storage import StorageError
 from roamcast.node.types import LinkId
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.wire.events import BufferedEvent, id_text
 from roamcast.node.wire.options import NO_OPTIONS, EventOptions, options_of
-from roamcast.node.wire.pending_values import PendingValues, unique_key
+from roamcast.node.wire.pending_values import PendingValues
 
 if TYPE_CHECKING:
     from roamcast.node.recovery.carry.retained import RetainedValues
@@ -88,7 +91,7 @@ class Connection:
         self._closing = False  # the program takes no more events
         self._closed = False
         self._is_first_request = True
-        self._catches_up = False
+        self._is_durable = False
         self._filters: dict[Filter, None] = {}  # subscribed
         self._broker.attach(name, self._deliver, partial(self._deliver, recovered=True))
         local = self._broker.local
@@ -172,13 +175,15 @@ class Connection:
             request = _parse_request(raw)
             self._tick()
             if request["do"] == "publish":
-                self._commit(self._publish(request), request.get("synced", False))
+                self._commit(self._publish(request), request.get("synced", True))
             elif request["do"] == "settle":
                 self._settle(monotonic() + request["within"], {})
             elif "filter" in request:
                 self._reply(self._execute(request) | {"filter": str(request["filter"])})
             else:
                 self._reply(self._execute(request))
+        except StorageUnavailableError as error:
+            self._reply({"ok": False, "error": str(error), "retry": True})
         except (protocol.ProtocolError, RequestError, FilterError) as error:
             self._refuse(_abridged(str(error)))
 
@@ -194,10 +199,12 @@ class Connection:
         """Pass a request to the broker, and return the fields of the reply."""
         operation = request["do"]
         if operation == "subscribe":
-            subscription = self._broker.subscribe(self._name, request["filter"], request.get("since", 0.0))
+            subscription = self._broker.subscribe(self._name, request["filter"], request.get("start"))
             self._filters[subscription] = None
             if request.get("cleared"):
                 self._watch_tombstones(subscription)
+            if self._is_durable:
+                return {"start": self._broker.durable.subscriber(self._name).start_of(subscription)}
             return {}
         if operation == "unsubscribe":
             self._broker.unsubscribe(self._name, request["filter"])
@@ -211,11 +218,17 @@ class Connection:
             self._broker.set_position(Position(*parse_point([request["x"], request["y"]])))
             return {}
         if operation == "resume":
-            self._resume(RESUMING_CLIENT_PREFIX + request["name"], request["received"])
+            self._resume(RESUMING_CLIENT_PREFIX + request["name"])
             return {"client": self._name}
+        if operation == "seek":
+            self._broker.seek(self._name, request["cursor"])
+            return {}
+        if operation == "grant":
+            self._broker.grant(self._name, request["credit"])
+            return {}
         return self._control.status()
 
-    def _resume(self, name: str, received: list[str]) -> None:
+    def _resume(self, name: str) -> None:
         """Take the program's lasting name, unless its previous connection is still open."""
         if not self._is_first_request:
             raise RequestError('found "resume" after another request; send it first')
@@ -227,8 +240,8 @@ class Connection:
             connections[name] = connections.pop(self._name)
             self._name = name
             self._broker.attach(name, self._deliver, partial(self._deliver, recovered=True))
-        self._broker.resume(self._name, received)
-        self._catches_up = True
+        self._broker.resume(self._name, self._send_update)
+        self._is_durable = True
 
     def _watch_tombstones(self, subscription: Filter) -> None:
         clients = self._broker.clients
@@ -246,25 +259,24 @@ class Connection:
             payload = protocol.decode_bytes("payload", request.get("payload", ""))
             options = EventOptions(request.get("lifetime"), request.get("retain", False), request.get("clear", False))
         _refuse_oversized(self._broker, attributes, payload)
-        if request.get("synced") and (self._records is None or not self._records.enabled):
-            raise RequestError("this node keeps no records to sync; give it a records file, or publish without synced")
         event = str(self._broker.publish(self._name, attributes, payload, options))
         return {"event": event, "congested": True} if self._broker.links.is_congested() else {"event": event}
 
     def _commit(self, reply: dict[str, Any], synced: bool) -> None:
-        """Write a publication's record, and reply."""
-        if synced and self._records is not None:
-            self._records.sync(partial(self._synced, reply))
-        elif self._records is None or self._records.flush():
+        """Write a publication's record, and reply: at once, or when the event is on disk."""
+        if self._records is not None and not self._records.flush():
+            reply["recorded"] = False
+        if synced:
+            self._broker.database.when_committed(partial(self._committed, reply))
+        else:
+            self._reply(reply)
+
+    def _committed(self, reply: dict[str, Any], error: StorageError | None) -> None:
+        if error is None:
             self._reply(reply)
         else:
-            self._reply(reply | {"recorded": False})
-
-    def _synced(self, reply: dict[str, Any], ok: bool) -> None:
-        if ok:
-            self._reply(reply | {"synced": True})
-        else:
-            self._refuse(f"event {reply['event']} is published, but its record is not on disk; see the node's log")
+            problem = f"event {reply['event']} was sent, but cannot be stored ({error}); {STORAGE_ADVICE}"
+            self._reply({"ok": False, "error": problem, "retry": True})
 
     def _settle(self, deadline: float, targets: dict[LinkId, int]) -> None:
         """Reply once every tree neighbor has acknowledged the current subscriptions, or at the deadline."""
@@ -290,11 +302,9 @@ class Connection:
         if self._closing:
             return False
         key = options_of(event).key if event.options else None
-        if key is None and recovered and self._catches_up:
-            key = unique_key(event)
         if key is not None and (self._queued_bytes > DEFER_BYTES or key in self._values.events):
             return self._defer(key, event, recovered)
-        raw = self._event_line(event, recovered)
+        raw = encode(self._event_fields(event, recovered))
         total = self._queued_bytes + len(raw)
         if total > MAX_QUEUED_BYTES and total > min(MIN_QUEUED_EVENTS * len(raw), HARD_QUEUE_BYTES):
             self._count_lost()
@@ -313,7 +323,19 @@ class Connection:
             self._queue.append((key, recovered))
         return True
 
-    def _event_line(self, event: wire.Event, recovered: bool) -> bytes:
+    def _send_update(self, update: Update) -> None:
+        """Queue an update of the durable subscriptions. The program's credit limits the queue."""
+        if self._closing:
+            return
+        line: dict[str, object] = {"publisher": update.publisher, "cursor": update.cursor}
+        if update.gap is not None:
+            line["gap"] = update.gap._asdict()
+        if update.event is not None:
+            line |= self._event_fields(update.event, update.recovered)
+            line.update(late=update.late, age=round(update.age, 3))
+        self._enqueue(encode(line))
+
+    def _event_fields(self, event: wire.Event, recovered: bool) -> dict[str, object]:
         attributes, location = split_location(event.attributes)
         line: dict[str, object] = {
             "event": id_text(event),
@@ -328,9 +350,7 @@ class Connection:
             if (retained := self._retained()) is not None and (value := retained.get(options.key)) is not None:
                 age = self._broker.endpoint.env.now() - value.entry.published_at
                 line["age"] = round(age * self._broker.config.time_scale, 3)
-        elif self._catches_up and not recovered:
-            line["arrived"] = round(protocol.host_time(), 3)
-        return encode(line | location if location else line)
+        return line | location if location else line
 
     def _retained(self) -> RetainedValues | None:
         broker = self._broker
@@ -408,7 +428,7 @@ class Connection:
             elif isinstance(line, tuple):
                 key, recovered = line
                 value = self._values.pop(key)
-                line = b"" if value is None else self._event_line(value.event, recovered)
+                line = b"" if value is None else encode(self._event_fields(value.event, recovered))
                 self._queued_bytes += len(line)
             lines.append(line)
             size += len(line)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import base64
 import json
-import time
 from collections.abc import Mapping
 from typing import Any
 
@@ -14,19 +13,13 @@ from roamcast.node.util import compact_json
 
 PROTOCOL = 1
 MAX_SETTLE_TIME = 60.0  # s
-MAX_SINCE = 1e6  # s
-MAX_RECEIVED = 16384  # ids that a client remembers: more than a store of the default size holds
+BEFORE_BOOT = -1e9  # Seconds of uptime: the start of a subscription that an earlier boot has made.
 MAX_PAYLOAD = 1 << 18  # bytes, as in schema/messages.toml, which a client need not take the time to parse
 MAX_LINE_BYTES = 1 << 21  # fits the largest event, with base64 and escapes
 
 
 class ProtocolError(ValueError):
     """A malformed line or request."""
-
-
-def host_time() -> float:
-    """Return the seconds since the host booted, a clock that the node shares with its programs."""
-    return time.clock_gettime(time.CLOCK_BOOTTIME)
 
 
 def encode(line: Mapping[str, object]) -> bytes:
@@ -66,7 +59,7 @@ _FILTER = Key("filter", "text", required=True)
 _AREA = Key("area", "any")
 # The keys of each request besides "do". The broker checks those of type "any".
 _REQUESTS = {
-    "subscribe": _keys(_FILTER, _AREA, Key("cleared", "bool"), Key("since", "float", unit="s", range=(0.0, MAX_SINCE))),
+    "subscribe": _keys(_FILTER, _AREA, Key("cleared", "bool"), Key("start", "float", unit="s")),
     "unsubscribe": _keys(_FILTER, _AREA),
     "publish": _keys(
         Key("attributes", "table", required=True),
@@ -83,7 +76,9 @@ _REQUESTS = {
     "unadvertise": _keys(_FILTER),
     "status": _keys(),
     "position": _keys(Key("x", "float", required=True), Key("y", "float", required=True)),
-    "resume": _keys(Key("name", "text", longest=32, required=True), Key("received", "list", required=True)),
+    "resume": _keys(Key("name", "text", longest=32, required=True)),
+    "seek": _keys(Key("cursor", "text", required=True)),
+    "grant": _keys(Key("credit", "int", unit="bytes", range=(1, 1 << 24), required=True)),
 }
 _REQUIRED = {operation: [name for name in keys if keys[name].required] for operation, keys in _REQUESTS.items()}
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, deque
 from typing import Any
 
 from roamcast.node import __version__, schema
@@ -12,6 +12,7 @@ from roamcast.node.roaming.device import Device
 from roamcast.node.types import NodeId
 
 MAX_LISTED_CHARACTERS = 1 << 18  # of all filters, so that the status fits a line of the control protocol
+MAX_LISTED_GAPS = 8  # The latest gap notices that the status shows.
 # The records of dropped events, and the name under which each is counted.
 DROP_RECORDS = {
     "event_dropped": "{reason}",
@@ -32,7 +33,10 @@ class Totals:
         self.position: dict[str, Any] | None = None
         self.interfaces: dict[str, dict[str, Any]] = {}  # by name
         self.signals: dict[str, dict[NodeId, int]] = {}  # dBm, by interface and peer
-        self.counters = Counter(published=0, delivered=0, delivered_remote=0, datagrams_sent=0, datagrams_received=0)
+        self.counters = Counter(
+            published=0, delivered=0, delivered_remote=0, gaps=0, datagrams_sent=0, datagrams_received=0
+        )
+        self.gaps: deque[dict[str, Any]] = deque(maxlen=MAX_LISTED_GAPS)
         self.dropped_events: Counter[str] = Counter()
         self.dropped_datagrams: Counter[str] = Counter()
 
@@ -41,6 +45,9 @@ class Totals:
             self.counters[kind] += 1
             if kind == "delivered" and not fields["event"].startswith(self._own_prefix):
                 self.counters["delivered_remote"] += 1
+        elif kind == "gap":
+            self.counters["gaps"] += 1
+            self.gaps.append(fields)
         elif kind == "interface":
             self.interfaces[fields["name"]] = {"name": fields["name"], "state": fields["state"], "cell": None}
         elif kind == "wifi_state":
@@ -74,6 +81,12 @@ def node_status(node: Broker | Device, totals: Totals, records_lost: int) -> dic
         "interfaces": list(totals.interfaces.values()),
         **(_broker_topology(node, totals) if isinstance(node, Broker) else _device_topology(node)),
         "subscriptions": _subscriptions(node),
+        "log": {
+            "bytes": node.durable.log.bytes,
+            "max_bytes": node.config.log_bytes,
+            "error": None if node.database.error is None else str(node.database.error),
+        },
+        "gaps": list(totals.gaps),
         "queues": [_queue(node, channel) for channel in node.links.channels()],
         "congested": node.links.is_congested(),
         "counters": dict(counters),

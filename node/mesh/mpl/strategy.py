@@ -87,9 +87,7 @@ class Mpl(MeshStrategy):
 
     def _deliver_received(self, event: Event, header: Header) -> None:
         is_late = header.is_repair or event.published_at < self.now() - LATE_AFTER
-        if self._summaries.wanted_since < event.published_at < self._started_at:  # for a client that catches up
-            self._deliver(event.message, event.published_at)
-        elif event.published_at <= self._started_at + (AGE_ERROR if is_late else 0.0):
+        if event.published_at <= self._started_at + (AGE_ERROR if is_late else 0.0):
             # The previous incarnation may have delivered the event, so date it before all subscriptions.
             self._deliver(event.message, event.published_at - AGE_ERROR)
         else:
@@ -99,10 +97,6 @@ class Mpl(MeshStrategy):
         self._broadcast_together(events, Header(is_repair))
 
     # ---- repair
-    def extend_repair(self, since: float) -> None:
-        if since - AGE_RESOLUTION < self._summaries.wanted_since:
-            self._summaries.wanted_since = since - AGE_RESOLUTION
-            self._summaries.trickle.reset()
 
     def on_neighbor_up(self, neighbor: int) -> None:
         self._summaries.trickle.reset()
@@ -116,7 +110,7 @@ class Mpl(MeshStrategy):
     def _summary_received(self, sender: Peer, summary: wire.MplSummary) -> None:
         tags = split_tags(summary.tags)
         self._summaries.received(summary.span / 1000, tags)
-        max_age = self.now() - self._summaries.wanted_since
+        max_age = self.now() - self._started_at
         known = self._history.by_tag
         listed = zip(tags, summary.ages, strict=False)
         missing = {tag: age for tag, age in listed if tag not in known and age <= max_age}

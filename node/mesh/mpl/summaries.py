@@ -45,7 +45,7 @@ class Summaries:
         self._store = store
         self._summary_budget = AirtimeBudget(node, SUMMARY_SHARE)
         self._offer_budget = AirtimeBudget(node, OFFER_SHARE)
-        self.wanted_since = wanted_since  # no client here is subscribed to older events
+        self._wanted_since = wanted_since  # no client here is subscribed to older events
         self._offers: dict[Tag, Entry] = {}
         self._outage_start = math.inf  # of the events to add to the next offer
         self._scheduled = False
@@ -61,7 +61,7 @@ class Summaries:
         entries = self._history.received_since(now - self.window)
         recent = [entry for entry in entries[: MAX_TAGS - OLDER_SAMPLES] if entry.received_at >= now - span]
         older = entries[len(recent) :]
-        since = older[0].received_at if older else max(self.wanted_since, now - self.window)
+        since = older[0].received_at if older else max(self._wanted_since, now - self.window)
         samples = self._env.random.sample(older, min(len(older), OLDER_SAMPLES))
         return (self._summary(age_of(since, now), [*recent, *filter(self._is_stored, samples)]),)
 

@@ -18,10 +18,12 @@ from itertools import islice, takewhile
 from roamcast.node import wire
 from roamcast.node.auth.signatures import Signatures
 from roamcast.node.component import Component
+from roamcast.node.database import Database
 from roamcast.node.filters import Attributes, Filter
 from roamcast.node.interfaces import Neighborhood, Radio, TreeView
 from roamcast.node.link.reliable.channels import ChannelManager
 from roamcast.node.recovery.carry.contacts import HASH_BYTES, MAX_CURSORS, Contacts, Replica
+from roamcast.node.recovery.carry.persistence import SavedReplicas
 from roamcast.node.recovery.carry.retained import RetainedValues
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.strategy import MAX_HOPS
@@ -56,6 +58,7 @@ class Context:
     channels: ChannelManager
     tree: TreeView
     store: EventStore
+    database: Database
     signatures: Signatures | None
     tree_links: Callable[[], Collection[LinkId]]
     subscribers: Callable[[Attributes], list[str]]  # the matching clients and sessions
@@ -74,7 +77,8 @@ class Carrier(Component):
         self._config = config = ctx.endpoint.config
         self._sprays = config.carry == "spray_and_wait"
         self.contacts = Contacts(ctx.endpoint, ctx.neighbors, ctx.channels, self)
-        self.retained = RetainedValues(ctx.store, config.backfill_window)
+        self.retained = RetainedValues(ctx.store, config.backfill_window, env.now)
+        self._saved = SavedReplicas(ctx.endpoint, ctx.database)
         self._fetched = SeenEvents(env.now, config.signatures)  # for subscribers here; not to be requested again
         self._replicas: dict[EventVersion, Replica] = {}  # by ascending serial
         self._discarded: SeenSet[EventVersion] = SeenSet(MAX_DISCARDED)
@@ -89,6 +93,13 @@ class Carrier(Component):
         """Consider carrying an event that the routing handles. `published_at` (s) is None unless it is late."""
         copies = self._config.spray_copies if published_here else 0
         self._take(event, self._env.now() if published_at is None else published_at, copies, None)
+
+    def restore(self, has_rebooted: bool) -> None:
+        """Merge the replicas of a storage that has just been opened with those in memory. Raises StorageError."""
+        for event, published_at, copies in self._saved.take_all(has_rebooted):
+            self._take(event, published_at, copies, None)
+        for replica in self._replicas.values():
+            self._saved.save(replica)
 
     def latest(self, filters: Collection[Filter], max_bytes: int) -> list[StoredEvent]:
         """Return the latest matching events that fit in `max_bytes`, oldest first, without the retained ones."""
@@ -135,6 +146,7 @@ class Carrier(Component):
         self._serial += 1
         digest = blake2s(version, digest_size=HASH_BYTES).digest()
         self._replicas[version] = Replica(entry, self._serial, copies if self._sprays else 0, previous_hop, digest)
+        self._saved.save(self._replicas[version])
         if not self._poll_scheduled:
             self._poll_scheduled = True
             self._env.call_later(BATCH_DELAY * self._env.random.uniform(0.5, 1.5), self._poll)
@@ -143,7 +155,8 @@ class Carrier(Component):
         return version in self._replicas or version in self._discarded
 
     def _discard(self, event: AnyEvent) -> None:
-        self._replicas.pop(version_of(event), None)
+        if self._replicas.pop(version_of(event), None) is not None:
+            self._saved.delete(event)
         self._discarded.put(version_of(event), None)
 
     def _removed(self, entry: StoredEvent) -> None:
@@ -222,7 +235,9 @@ class Carrier(Component):
         for index, replica in enumerate(batch):
             if request.wanted >> index & 1 and self._store.holds(entry := replica.entry):
                 handed = replica.copies // 2
-                replica.copies -= handed
+                if handed:
+                    replica.copies -= handed
+                    self._saved.save(replica)
                 event = untagged(entry.event)._replace(hop_count=min(entry.event.hop_count + 1, MAX_HOPS))
                 messages.append(wire.Carried(age_of(entry.published_at, self._env.now()), handed, event))
         return messages

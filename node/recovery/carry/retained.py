@@ -7,16 +7,17 @@ clears a key stays as a tombstone. Otherwise a returning host would bring the ol
 from __future__ import annotations
 
 import math
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from typing import NamedTuple
 
 from roamcast.node.filters import Filter
 from roamcast.node.store import EventStore, StoredEvent
 from roamcast.node.types import AGE_ERROR
-from roamcast.node.wire.events import AnyEvent, key_of
+from roamcast.node.wire.events import MAX_AGE, AnyEvent, key_of
 from roamcast.node.wire.options import MAX_REVISION, VERSION, options_of
 
 SEQUENCE_HORIZON = 30.0  # s beyond which ages also order one publisher's events, so that a forgery does not last
+UNDATED = MAX_AGE / 1000  # Seconds of age that stand for an unknown age, as after a reboot without a clock.
 
 
 class Value(NamedTuple):
@@ -37,7 +38,8 @@ class Value(NamedTuple):
 class RetainedValues:
     """An index of the store by key. A replaced value stays stored for `keep_replaced` seconds, for backfill."""
 
-    def __init__(self, store: EventStore, keep_replaced: float) -> None:
+    def __init__(self, store: EventStore, keep_replaced: float, now: Callable[[], float]) -> None:
+        self._now = now
         self._store = store
         self._keep_replaced = keep_replaced
         self._values: dict[str | None, Value] = {}
@@ -55,7 +57,8 @@ class RetainedValues:
         """Make a retained event its key's value and return its entry, unless it is known, outdated or too large."""
         key = options_of(event).key
         if (old := self.get(key)) is not None:
-            if not _replaces(event, published_at, old.entry):
+            now = self._now()
+            if not replaces(event, now - published_at, old.entry.event, now - old.entry.published_at):
                 return None
             del self._values[key]
             self._store.release(old.entry, self._keep_replaced)
@@ -85,10 +88,10 @@ class RetainedValues:
             del self._values[key]
 
 
-def _replaces(event: AnyEvent, published_at: float, current: StoredEvent) -> bool:
-    """Return whether an event is newer. Where ages are too close to tell, all nodes apply the same tie-break."""
-    old = current.event
-    later_by = published_at - current.published_at
+def replaces(event: AnyEvent, age: float, old: AnyEvent, old_age: float) -> bool:
+    """Return whether an event is newer. Where the ages (s) cannot tell, all nodes apply the same tie-break."""
+    is_undated = max(age, old_age) >= UNDATED - AGE_ERROR and min(age, old_age) > AGE_ERROR
+    later_by = 0.0 if is_undated else old_age - age
     if key_of(event) == key_of(old):
         return False
     version = event.attributes.get(VERSION)

@@ -69,7 +69,7 @@ class Pull(Gossip):
         counters = self._published.count(event.sequence, event.attributes, patterns)
         for key, number in counters:
             self._update_latest((key, event.source, event.epoch), number, None)
-        return wire.TaggedEvent(*event[:7] + (counters, (self._local,) if self.records_routes else ()) + event[-2:])
+        return wire.TaggedEvent(*event[:7] + (counters, (self._local,) if self.records_routes else ()) + event[7:])
 
     def _extend_route(self, event: wire.TaggedEvent, in_link: LinkId | None) -> Route:
         """Return the event's route including this broker, or an empty route if it is invalid or too long."""

@@ -10,8 +10,8 @@ from unittest.mock import patch
 
 import trio
 
-from roamcast.node.client.core import Received
 from roamcast.node.client.errors import ClientError
+from roamcast.node.client.received import Received
 from roamcast.node.filters.nested import flatten, unflatten
 from roamcast.node.mqtt import bridge
 from roamcast.node.mqtt.connection import BrokerAddress, matches

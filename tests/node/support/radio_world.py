@@ -7,12 +7,14 @@ datagram takes 1 to 3 ms, is lost with a fixed probability, and frames never que
 from __future__ import annotations
 
 import random
+from collections import defaultdict
 from functools import lru_cache
 from itertools import pairwise
 
 from roamcast.node import wire
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
+from roamcast.node.storage.memory import Disk, MemoryStorage
 from tests.node.support.clocked_world import ClockedWorld
 
 
@@ -22,6 +24,7 @@ class Env:
         self.node = node
         self.random = random.Random(f"{world.seed} node {node} {epoch}")
         self.alive = True
+        self.storage = MemoryStorage(world.disks[node], self.now, self.call_later)
 
     def now(self):
         """Return the host's local time. The clocks of consecutive hosts are an hour apart."""
@@ -58,6 +61,7 @@ class RadioWorld(ClockedWorld):
         self.config = NodeConfig(**{"max_links": 256, "max_devices": 256} | config)  # attacks get the largest crowd
         self.radio = random.Random(f"{seed} radio")
         self.hears = {node: set() for node in range(nodes)}
+        self.disks = defaultdict(Disk)
         self.envs = {}
         self.brokers = {}
         self.epochs = {}

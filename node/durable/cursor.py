@@ -1,0 +1,139 @@
+"""A subscriber's progress in one publisher's log."""
+
+from __future__ import annotations
+
+import json
+from typing import NamedTuple
+
+from roamcast.node.types import Epoch, NodeId
+from roamcast.node.util import compact_json
+
+MAX_SEQUENCE = 2**32 - 1
+MAX_EPOCHS = 16  # Incarnations of the publisher whose events are recognized as duplicates.
+MAX_RANGES = 512  # Ranges per epoch. Only the events that were delivered beyond a hole need more than two.
+
+
+class Position(NamedTuple):
+    """A place in a log: just after the event with this number."""
+
+    epoch: Epoch
+    sequence: int
+
+
+class Registration(NamedTuple):
+    """The result of reading a log to its end with one set of filters."""
+
+    filters: str  # a digest
+    epoch: Epoch
+    slot: int
+
+
+class Cursor:
+    """The position from which to fetch, and the numbers that are *handled*: delivered, or known not to match.
+
+    Attributes:
+        position: None until the publisher has answered.
+        epochs_ahead: The epochs from which events were delivered before the position reached them.
+    """
+
+    def __init__(self, publisher: NodeId) -> None:
+        self.publisher = publisher
+        self.position: Position | None = None
+        self.registration: Registration | None = None
+        self.epochs_ahead: list[Epoch] = []
+        self._ranges: dict[Epoch, list[tuple[int, int]]] = {}  # sorted, and both ends are included
+
+    def encode(self) -> str:
+        """Return the text that a program stores."""
+        ranges = list(self._ranges.items())
+        return compact_json.dumps([self.publisher, self.position, self.registration, self.epochs_ahead, ranges])
+
+    @classmethod
+    def decode(cls, text: str) -> Cursor:
+        """Return the cursor for a result of `encode`. Raises ValueError."""
+        try:
+            publisher, position, registration, ahead, ranges = json.loads(text)
+            cursor = cls(_number(publisher))
+            if position is not None:
+                cursor.position = Position(_number(position[0], lowest=1), _number(position[1]))
+            if registration is not None:
+                cursor.registration = Registration(str(registration[0]), *map(_number, registration[1:]))
+            cursor.epochs_ahead = list(map(_number, ahead))
+            for epoch, spans in ranges:
+                cursor._ranges[_number(epoch)] = [(_number(first), _number(last)) for first, last in spans]
+        except (TypeError, LookupError, RecursionError) as error:
+            raise ValueError(str(error)) from None
+        return cursor
+
+    def is_handled(self, event: Position) -> bool:
+        return any(first <= event.sequence <= last for first, last in self._ranges.get(event.epoch, ()))
+
+    def is_in(self, epoch: Epoch) -> bool:
+        """Return whether the position lies in this epoch."""
+        return self.position is not None and self.position.epoch == epoch
+
+    def highest(self, epoch: Epoch) -> int:
+        """Return an epoch's highest number that is handled or before the position, or -1."""
+        ranges = self._ranges.get(epoch)
+        reached = self.position.sequence if self.position is not None and self.is_in(epoch) else -1
+        return max(ranges[-1][1], reached) if ranges else reached
+
+    def has_hole(self) -> bool:
+        """Return whether events beyond the position were delivered."""
+        position = self.position
+        return bool(self.epochs_ahead) or (position is not None and self.highest(position.epoch) > position.sequence)
+
+    def is_overtaken(self, event: Position) -> bool:
+        """Return whether a later event may have been delivered. Only the publisher knows the order of its epochs."""
+        is_past_epoch = event.epoch in self._ranges and not self.is_in(event.epoch)
+        return (
+            event.sequence <= self.highest(event.epoch)
+            or any(epoch != event.epoch for epoch in self.epochs_ahead)
+            or (is_past_epoch and event.epoch not in self.epochs_ahead)
+        )
+
+    def advance(self, to: Position) -> None:
+        """Move the position forward, over events that are all handled."""
+        first = 0
+        if self.position is not None and self.is_in(to.epoch):
+            first = self.position.sequence + 1
+        elif self.position is not None:
+            self.mark(self.position.epoch, self.position.sequence + 1, MAX_SEQUENCE)
+        self.skip(to)
+        self.mark(to.epoch, first, to.sequence)
+
+    def skip(self, to: Position) -> None:
+        """Move the position forward over a gap, whose events may still arrive by another way."""
+        if self.position is None or not self.is_in(to.epoch) or to.sequence > self.position.sequence:
+            self.position = to
+        if to.epoch in self.epochs_ahead:
+            self.epochs_ahead.remove(to.epoch)
+
+    def mark(self, epoch: Epoch, first: int, last: int) -> None:
+        """Note that the events from `first` to `last` are handled."""
+        if first > last:
+            return
+        others = []
+        for low, high in self._ranges.pop(epoch, ()):
+            if low <= last + 1 and first <= high + 1:
+                first = min(first, low)
+                last = max(last, high)
+            else:
+                others.append((low, high))
+        self._ranges[epoch] = sorted([*others, (first, last)])[-MAX_RANGES:]
+        if len(self._ranges) > MAX_EPOCHS:
+            del self._ranges[next(iter(self._ranges))]
+            self.epochs_ahead = [one for one in self.epochs_ahead if one in self._ranges]
+
+    def rewind(self, end: Position) -> None:
+        """Forget the numbers beyond the log's end, which only a forgery can have brought."""
+        if self.position is not None and self.is_in(end.epoch):
+            self.position = min(self.position, end)
+        ranges = self._ranges.get(end.epoch, ())
+        self._ranges[end.epoch] = [(low, min(high, end.sequence)) for low, high in ranges if low <= end.sequence]
+
+
+def _number(value: object, lowest: int = 0) -> int:
+    if type(value) is not int or not lowest <= value <= MAX_SEQUENCE:
+        raise ValueError(f"{value!r:.20} is not a number of 32 bits")
+    return value

@@ -1,0 +1,29 @@
+"""An item of LOG_REPLY."""
+
+from __future__ import annotations
+
+from enum import IntEnum
+from typing import NamedTuple
+
+from roamcast.node.types import Epoch
+
+
+class Kind(IntEnum):
+    EVENT = 0  # an encoded event, or its last part
+    PART = 1  # any other part of an encoded event
+    HELD = 2  # an event that the subscriber has already
+    # A gap from the previous entry up to this one. The names are those of `gap.REASONS`.
+    OVERFLOW = 3
+    EXPIRED = 4
+    LOG_LOST = 5
+
+
+GAPS = Kind.OVERFLOW, Kind.EXPIRED, Kind.LOG_LOST
+
+
+class Entry(NamedTuple):
+    kind: int
+    epoch: Epoch
+    sequence: int
+    age: int  # real ms, at least
+    data: bytes

@@ -1,0 +1,109 @@
+"""The log of the events that a node has published, in all its incarnations.
+
+A row's key, the *offset*, has the incarnation's number in its upper bits, and the sequence number in its lower 32.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from contextlib import suppress
+
+from roamcast.node import wire
+from roamcast.node.database import Database
+from roamcast.node.durable.cursor import MAX_SEQUENCE, Position
+from roamcast.node.storage import EPOCHS, LOG, MAX_KEY, ROW_OVERHEAD, TRUNCATION, Opened, Row, StorageError
+from roamcast.node.types import Epoch
+
+SEQUENCE_BITS = 32
+TRUNCATION_STEPS = 256  # A full log discards one in this many of its bytes at a time, which saves writes.
+
+
+class PublicationLog:
+    """Holds the latest `max_bytes` of events. Methods that read raise StorageError.
+
+    Attributes:
+        sequence: The number of this incarnation's last event, which may be uncommitted.
+        truncation: The offset and time of the last event that is gone, with the reason as its data; or None.
+    """
+
+    def __init__(self, database: Database, epoch: Epoch, max_bytes: int) -> None:
+        self.sequence = 0
+        self.bytes = 0
+        self.truncation: Row | None = None
+        self._database = database
+        self._epoch = epoch
+        self._max_bytes = max_bytes
+        self._epochs: dict[int, Epoch] = {}  # by incarnation
+        self._incarnations: dict[Epoch, int] = {}
+        self._base = 0  # the offset before this incarnation's first event
+        database.on_open.append(self._load)
+
+    def _load(self, opened: Opened) -> None:
+        database = self._database
+        rows = database.read(EPOCHS, 0, MAX_KEY)
+        self._epochs = {row.key: int.from_bytes(row.data) or MAX_SEQUENCE for row in rows}
+        incarnation = max(self._epochs, default=0) + 1
+        self._epochs[incarnation] = self._epoch
+        self._incarnations = {epoch: number for number, epoch in self._epochs.items()}
+        self._base = incarnation << SEQUENCE_BITS
+        self.bytes = opened.log_bytes
+        self.truncation = next(iter(database.read(TRUNCATION, 0, 1)), None)
+        database.put(EPOCHS, Row(incarnation, database.now(), self._epoch.to_bytes(4)))
+        if opened.was_damaged or self.sequence:
+            self._truncate(Row(self.end, database.now(), b"log_lost"))
+            self.bytes = 0
+        database.commit_soon()
+
+    @property
+    def start(self) -> int:
+        """The offset after which the log is complete."""
+        return 1 << SEQUENCE_BITS if self.truncation is None else self.truncation.key
+
+    @property
+    def end(self) -> int:
+        """The offset of the last event, or of this incarnation's start."""
+        return self._base + self.sequence
+
+    def append(self, event: wire.Event) -> None:
+        """Add an event, and discard the oldest ones if the log is full."""
+        data = wire.encode_message(event)
+        self.sequence = event.sequence
+        self.bytes += len(data) + ROW_OVERHEAD
+        self._database.put(LOG, Row(self.end, self._database.now(), data))
+        self._database.commit_soon()
+        if self.bytes > self._max_bytes:
+            with suppress(StorageError):  # the database reports the error to the publisher
+                self._discard(self.bytes - self._max_bytes + self._max_bytes // TRUNCATION_STEPS)
+
+    def _discard(self, size: int) -> None:
+        if rows := self.read(self.start, size):
+            self.bytes -= sum(len(row.data) + ROW_OVERHEAD for row in rows)
+            self._truncate(rows[-1]._replace(data=b"overflow"))
+
+    def _truncate(self, last: Row) -> None:
+        self.truncation = last
+        self._database.delete(LOG, 0, last.key)
+        self._database.delete(TRUNCATION, 0, last.key - 1)
+        self._database.put(TRUNCATION, last)
+
+    def read(self, after: int, max_bytes: int) -> list[Row]:
+        """Return the committed rows after an offset, up to the row that reaches `max_bytes`."""
+        return self._database.read(LOG, after, max_bytes)
+
+    def offset_at(self, time: float) -> int:
+        """Return the offset of the last event before a time (s, by the database's clock), or else `start`."""
+
+        def precedes_only_later_events(offset: int) -> bool:
+            return all(row.time >= time for row in self.read(offset, 1))
+
+        if precedes_only_later_events(self.start):
+            return self.start
+        return self.start + bisect_left(range(self.start, self.end), True, key=precedes_only_later_events)
+
+    def offset_of(self, position: Position) -> int | None:
+        """Return a position's offset, or None if this log has never had the epoch."""
+        incarnation = self._incarnations.get(position.epoch)
+        return None if incarnation is None else incarnation << SEQUENCE_BITS | position.sequence
+
+    def position_of(self, offset: int) -> Position:
+        return Position(self._epochs[offset >> SEQUENCE_BITS], offset & MAX_SEQUENCE)

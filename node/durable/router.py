@@ -1,0 +1,185 @@
+"""Relays the messages of durable subscriptions, whatever the routing strategy.
+
+Heartbeats are flooded inside the beacons. Requests and replies follow source routes, which come from the heartbeats or
+from a route discovery, as in DSR (RFC 4728, section 3.1). The route to a device ends at the device's broker.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from functools import partial
+
+from roamcast.node import capacity, schema, wire
+from roamcast.node.component import Component
+from roamcast.node.durable.service import HEARTBEAT_INTERVAL, Message
+from roamcast.node.interfaces import LinkHandlers, ManagedChannels, Neighborhood, Radio, SourceRouting
+from roamcast.node.types import LinkId, NodeId, Peer, Route, is_valid_route_record
+from roamcast.node.util.containers import BoundedDict, SeenSet
+
+MAX_ROUTE = schema.bound("HEARTBEAT", "route")
+MAX_TARGETS = schema.bound("PUBLISHER_SEARCH", "publishers")
+MAX_SEEN = 8192  # Floods that are recognized as duplicates.
+BEACON_BYTES = 256  # Bytes of heartbeats in one beacon, after which the others wait.
+SEARCH_INTERVAL = 1.0  # Seconds between two route discoveries of one broker, at least.
+SEARCH_JITTER = 0.01  # Seconds for which a broker delays a search that came over a perfect link, at most.
+MAX_ETX = 4.0  # Transmissions per datagram beyond which a link delays a search no further.
+
+
+class DurableRouter(Component):
+    """`receive` takes the messages for this broker. `device_link` returns an attached device's channel, or None."""
+
+    def __init__(
+        self,
+        endpoint: Radio,
+        neighbors: Neighborhood,
+        source_router: SourceRouting,
+        channels: ManagedChannels,
+        device_link: Callable[[NodeId], LinkId | None],
+        receive: Callable[[Message], None],
+    ) -> None:
+        super().__init__()
+        self._endpoint = endpoint
+        self._env = endpoint.env
+        self._local = endpoint.local.node
+        self._neighbors = neighbors
+        self._source_router = source_router
+        self._channels = channels
+        self._device_link = device_link
+        self._receive = receive
+        self._routes: BoundedDict[NodeId, Route] = BoundedDict(capacity.DURABLE_PUBLISHERS)
+        self._seen: SeenSet[tuple[NodeId, int]] = SeenSet(MAX_SEEN)
+        self._heartbeats: BoundedDict[NodeId, tuple[wire.Heartbeat, float]] = BoundedDict(capacity.DURABLE_PUBLISHERS)
+        self._unrouted: BoundedDict[NodeId, wire.LogRequest] = BoundedDict(MAX_TARGETS)  # by publisher
+        self._targets: SeenSet[NodeId] = SeenSet(MAX_TARGETS)  # of the next search
+        self._searched_at = -math.inf  # s
+        self._searches: dict[tuple[NodeId, int], float] = {}  # s at which to handle each search that waits
+        self.hop_handlers = {wire.Heartbeat: self._on_heartbeat, wire.PublisherSearch: self._on_search}
+        self.routed_handlers = {
+            wire.LogRequest: self._on_request,
+            wire.LogReply: self._on_reply,
+            wire.PublisherFound: self._on_found,
+        }
+        self.device_handlers: LinkHandlers = dict.fromkeys(
+            (wire.Heartbeat, wire.LogRequest, wire.LogReply), self._from_device
+        )
+
+    def send(self, message: Message) -> None:
+        """Send a message of this broker or of one of its devices, with best effort."""
+        if isinstance(message, wire.Heartbeat):
+            self._flood(message._replace(route=()))
+        elif isinstance(message, wire.LogReply):
+            self._forward(message.subscriber, message)
+        else:
+            if message.is_retry:
+                self._routes.pop(message.publisher, None)
+            if not self._forward(message.publisher, message):
+                self._search_soon(message)
+
+    def _from_device(self, link: LinkId, message: Message) -> None:
+        self.send(message)
+
+    def _forward(self, destination: NodeId, message: Message) -> bool:
+        """Return False if no route is known."""
+        if self._deliver(destination, message):
+            return True
+        route = self._routes.get(destination)
+        if route is None or route[1] not in self._neighbors.two_way:
+            return False
+        self._source_router.send(route, message)
+        return True
+
+    def _deliver(self, destination: NodeId, message: Message) -> bool:
+        """Return False unless the destination is this broker or one of its devices."""
+        if destination == self._local:
+            self._receive(message)
+            return True
+        link = self._device_link(destination)
+        if link is not None and self._channels.accepts_control(link):
+            self._channels.send([link], message)
+        return link is not None
+
+    def _learn(self, node: NodeId, route_here: Route) -> None:
+        self._routes.put(node, route_here[::-1])
+        if (request := self._unrouted.pop(node, None)) is not None:
+            self._forward(node, request)
+
+    def _on_request(self, route: Route, request: wire.LogRequest) -> None:
+        self._learn(request.subscriber, route)
+        self._deliver(request.publisher, request)
+
+    def _on_reply(self, route: Route, reply: wire.LogReply) -> None:
+        self._deliver(reply.subscriber, reply._replace(hop_count=len(route) - 1))
+
+    def _is_reversible(self, route: Route, sender: Peer) -> bool:
+        return (
+            sender.node in self._neighbors.two_way
+            and len(route) < MAX_ROUTE
+            and is_valid_route_record(route, self._local, sender.node)
+        )
+
+    # ---- heartbeats
+    def _on_heartbeat(self, sender: Peer, heartbeat: wire.Heartbeat) -> None:
+        if (heartbeat.source, heartbeat.nonce) not in self._seen and self._is_reversible(heartbeat.route, sender):
+            self._learn(heartbeat.source, (*heartbeat.route, self._local))
+            self._flood(heartbeat)
+
+    def _flood(self, heartbeat: wire.Heartbeat) -> None:
+        self._seen.put((heartbeat.source, heartbeat.nonce), None)
+        onward = heartbeat._replace(route=(*heartbeat.route, self._local))
+        self._heartbeats.put(heartbeat.source, (onward, self._env.now()))
+        self._receive(heartbeat)
+
+    def beacon_messages(self) -> list[wire.Message]:
+        """Return the heartbeats to pass on with the next beacon."""
+        messages: list[wire.Message] = []
+        size = 0
+        while self._heartbeats and size < BEACON_BYTES:
+            _, (heartbeat, queued_at) = self._heartbeats.popitem(last=False)
+            if self._env.now() - queued_at < HEARTBEAT_INTERVAL:
+                messages.append(heartbeat)
+                size += wire.encoded_size(heartbeat)
+        return messages
+
+    # ---- route discovery
+    def _search_soon(self, request: wire.LogRequest) -> None:
+        if not self._targets:
+            self._env.call_later(max(self._searched_at + SEARCH_INTERVAL - self._env.now(), 0.0), self._search)
+        self._unrouted.put(request.publisher, request)
+        self._targets.put(request.publisher, None)
+
+    def _search(self) -> None:
+        publishers = tuple(publisher for publisher in self._targets if publisher in self._unrouted)
+        self._targets.clear()
+        if publishers and self._neighbors.two_way and self._endpoint.limiter.allow("publisher_searches"):
+            self._searched_at = self._env.now()
+            self._endpoint.broadcast(wire.PublisherSearch(self._env.random.getrandbits(32), publishers, (self._local,)))
+
+    def _on_search(self, sender: Peer, search: wire.PublisherSearch) -> None:
+        """Delay each copy by its link's loss, so that the copy with the best route wins."""
+        if not self._is_reversible(search.route, sender) or (key := (search.route[0], search.nonce)) in self._seen:
+            return
+        if key not in self._searches and not self._endpoint.limiter.allow("publisher_searches"):
+            self._seen.put(key, None)
+            return
+        etx = MAX_ETX if self._neighbors.is_fading(sender.node) else min(self._neighbors.etx(sender.node), MAX_ETX)
+        delay = SEARCH_JITTER * (etx**2 - self._env.random.random())
+        if self._env.now() + delay < self._searches.get(key, math.inf):
+            self._searches[key] = self._env.now() + delay
+            self._env.call_later(delay, partial(self._handle_search, key, search))
+
+    def _handle_search(self, key: tuple[NodeId, int], search: wire.PublisherSearch) -> None:
+        if self._searches.pop(key, None) is None:
+            return
+        self._seen.put(key, None)
+        route = (*search.route, self._local)
+        self._learn(route[0], route)
+        found = tuple(one for one in search.publishers if one == self._local or self._device_link(one) is not None)
+        if found:
+            self._source_router.send(route[::-1], wire.PublisherFound(found))
+        if others := tuple(one for one in search.publishers if one not in found):
+            self._endpoint.broadcast(wire.PublisherSearch(search.nonce, others, route))
+
+    def _on_found(self, route: Route, found: wire.PublisherFound) -> None:
+        for publisher in found.publishers:
+            self._learn(publisher, route)

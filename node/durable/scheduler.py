@@ -1,0 +1,123 @@
+"""Paces the requests of all streams of a node, so that backlogs yield to fresh events. Times are in seconds.
+
+As in LEDBAT (RFC 6817), a growing round trip is the sign to send less.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from dataclasses import dataclass, field
+
+from roamcast.node import wire
+from roamcast.node.durable.server import MAX_BATCH_BYTES
+from roamcast.node.durable.stream import Request, Stream
+from roamcast.node.environment import Timer
+from roamcast.node.interfaces import LocalNode
+
+MIN_BATCH_BYTES = 640  # Bytes of a batch that needs no fragments.
+TARGET_ROUND_TRIP = 0.1  # Seconds that a batch should take.
+MIN_PAUSE = 0.01  # Seconds between a reply and the next request, at least.
+MAX_PAUSE = 2.0  # Seconds between a reply and the next request, at most.
+TURN_TIME = 0.3  # Seconds for which an unanswered request holds up the other streams.
+RETRY_DELAYS = (1.0, 2.0, 4.0, 8.0)  # Seconds after each unanswered request; the last delay repeats.
+PATIENCE = 16.0  # Seconds after a publisher's last sign of life for which requests continue.
+
+
+@dataclass
+class _Transfer:
+    due_at: float
+    heard_at: float
+    failures: int = 0
+    max_bytes: int = MIN_BATCH_BYTES
+    requests: dict[int, tuple[Request, float]] = field(default_factory=dict)  # with the time of sending, by number
+
+
+class FetchScheduler:
+    """Sends one request at a time. `slowdown` returns the factor, at least 1, by which congestion lengthens pauses."""
+
+    def __init__(self, node: LocalNode, send: Callable[[wire.LogRequest], None], slowdown: Callable[[], float]) -> None:
+        self._env = node.env
+        self._local = node.local.node
+        self._send = send
+        self._slowdown = slowdown
+        self._transfers: dict[Stream, _Transfer] = {}
+        self._free_at = -math.inf
+        self._timer: Timer | None = None
+
+    def add(self, stream: Stream, delay: float) -> None:
+        """Fetch for a stream after a delay, for as long as the stream is behind and its publisher seems reachable."""
+        now = self._env.now()
+        if stream in self._transfers:
+            self._transfers[stream].heard_at = now
+        else:
+            self._transfers[stream] = _Transfer(now + delay, now)
+            self._schedule()
+
+    def route_found(self, stream: Stream) -> None:
+        """Retry soon, because a heartbeat has brought a fresh route."""
+        transfer = self._transfers.get(stream)
+        if transfer is not None and transfer.failures > 1:
+            transfer.failures = 0
+            transfer.due_at = self._env.now()
+            self._schedule()
+
+    def cancel(self, stream: Stream) -> None:
+        self._transfers.pop(stream, None)
+
+    def reply_received(self, reply: wire.LogReply, uptime: float) -> None:
+        """Pass a reply to the stream that waits for it, if any. `uptime` is the host's."""
+        for stream, transfer in self._transfers.items():
+            if reply.request in transfer.requests and stream.cursor.publisher == reply.publisher:
+                break
+        else:
+            return
+        now = self._env.now()
+        request, sent_at = transfer.requests[reply.request]
+        transfer.requests.clear()
+        round_trip = now - sent_at
+        self._free_at = now + min(max(round_trip * self._slowdown(), MIN_PAUSE), MAX_PAUSE)
+        if round_trip > TARGET_ROUND_TRIP:
+            transfer.max_bytes = max(transfer.max_bytes // 2, MIN_BATCH_BYTES)
+        else:
+            transfer.max_bytes = min(transfer.max_bytes + MIN_BATCH_BYTES, MAX_BATCH_BYTES)
+        transfer.failures = 0
+        if stream.reply_received(request, reply, uptime):
+            transfer.due_at = transfer.heard_at = now
+        if not stream.is_behind():
+            self.cancel(stream)
+        self._schedule()
+
+    def _schedule(self) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+        if self._transfers:
+            due_at = max(min(transfer.due_at for transfer in self._transfers.values()), self._free_at)
+            self._timer = self._env.call_later(max(due_at - self._env.now(), 0.0), self._send_next)
+
+    def _send_next(self) -> None:
+        now = self._env.now()
+        due = []
+        for stream, transfer in list(self._transfers.items()):
+            if not stream.is_behind() or now - transfer.heard_at > PATIENCE:
+                self.cancel(stream)
+            elif transfer.due_at <= now + MIN_PAUSE:
+                due.append((stream, transfer))
+        if due:
+            self._request(*min(due, key=lambda pair: pair[1].due_at))
+        self._schedule()
+
+    def _request(self, stream: Stream, transfer: _Transfer) -> None:
+        now = self._env.now()
+        is_retry = transfer.failures > 0
+        if is_retry:
+            transfer.max_bytes = MIN_BATCH_BYTES
+        number = self._env.random.getrandbits(32)
+        request = stream.request(self._local, number, transfer.max_bytes)
+        # The previous request stays open, because a long route can take longer than the first delay.
+        transfer.requests = dict([*list(transfer.requests.items())[-1:], (number, (request, now))])
+        delay = RETRY_DELAYS[min(transfer.failures, len(RETRY_DELAYS) - 1)]
+        transfer.due_at = now + delay * self._env.random.uniform(0.75, 1.0)
+        transfer.failures += 1
+        self._free_at = now + TURN_TIME * self._slowdown()
+        self._send(request.message._replace(is_retry=is_retry))

@@ -1,0 +1,197 @@
+"""Both ends of durable subscriptions in one broker or device, and the node's heartbeats (DDSI-RTPS 2.5, 8.4.2.2)."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+
+from roamcast.node import capacity, wire
+from roamcast.node.auth.signatures import Signatures
+from roamcast.node.database import Database
+from roamcast.node.durable.cursor import Cursor
+from roamcast.node.durable.log import PublicationLog
+from roamcast.node.durable.scheduler import FetchScheduler
+from roamcast.node.durable.server import LogServer
+from roamcast.node.durable.silence import SilenceTable
+from roamcast.node.durable.subscriber import Context, OnUpdate, Subscriber
+from roamcast.node.environment import Timer
+from roamcast.node.interfaces import LocalNode
+from roamcast.node.local_clients import LocalClients, RequestError, StorageUnavailableError
+from roamcast.node.storage import StorageError
+from roamcast.node.types import NodeId
+from roamcast.node.util.containers import BoundedDict
+from roamcast.node.util.ratelimit import Rate, TokenBucket
+
+HEARTBEAT_INTERVAL = 15.0  # Seconds between two heartbeats, at most.
+ABSENCE = 2.5 * HEARTBEAT_INTERVAL  # Seconds without a heartbeat after which a node counts as absent.
+TRIGGER_DELAY = 0.5  # Seconds for which a triggered heartbeat waits for further causes.
+TRIGGERS = Rate(burst=3, per_second=1 / 30)
+STORAGE_ADVICE = "free some space on the node's disk, and publish again"
+
+Message = wire.Heartbeat | wire.LogRequest | wire.LogReply
+
+
+class DurableService:
+    """Logs the publications of `clients`, and serves their durable subscriptions. Requests raise RequestError.
+
+    `send` takes a message for other nodes, with best effort. For `slowdown`, see `FetchScheduler`.
+    """
+
+    def __init__(
+        self,
+        node: LocalNode,
+        database: Database,
+        clients: LocalClients,
+        signatures: Signatures | None,
+        send: Callable[[Message], None],
+        slowdown: Callable[[], float],
+    ) -> None:
+        self._node = node
+        self._env = node.env
+        self._database = database
+        self._clients = clients
+        self._send = send
+        self.log = PublicationLog(database, node.local.epoch, node.config.log_bytes)
+        self._slots = SilenceTable()
+        self._server = LogServer(node.local, database, self.log, self._slots, signatures)
+        self._scheduler = FetchScheduler(node, lambda request: self._send_to(request.publisher, request), slowdown)
+        self._ctx = Context(
+            node=node, uptime=database.uptime, scheduler=self._scheduler, locator=clients.locator, signatures=signatures
+        )
+        self._subscribers: dict[str, Subscriber] = {}
+        self._heartbeats: BoundedDict[NodeId, tuple[wire.Heartbeat, float]] = BoundedDict(capacity.DURABLE_PUBLISHERS)
+        self._subscriber_heard_at = -math.inf  # s
+        self._triggers = TokenBucket(TRIGGERS, self._env.now())
+        self._timer: Timer | None = None
+        self._heartbeat_at = math.inf  # s
+        clients.log_event = self._log_event
+
+    # ---- publishers
+    def _log_event(self, event: wire.Event) -> wire.Event:
+        if self._database.error is not None:
+            raise StorageUnavailableError(f"cannot store the event ({self._database.error}); {STORAGE_ADVICE}")
+        is_first = not self.log.bytes
+        self.log.append(event)
+        if is_first:
+            self.trigger_heartbeat()
+        return self._slots.stamp(event)
+
+    def _answer(self, request: wire.LogRequest, end: int, error: StorageError | None) -> None:
+        if self._database.is_open:
+            with suppress(StorageError):  # the database handles the error, and the subscriber asks again
+                self._send_to(request.subscriber, self._server.reply(request, committed=0 if error else end))
+
+    # ---- subscribers
+    def resume(self, client: str, on_update: OnUpdate) -> None:
+        """Make the future subscriptions of an attached client durable. `on_update` must not re-enter the node."""
+        subscriber = Subscriber(self._ctx, client, on_update)
+        self._clients.make_durable(client, subscriber)
+        self._subscribers[client] = subscriber
+        subscriber.stream(self._node.local.node)
+        for publisher, (heartbeat, _) in self._heartbeats.items():
+            if heartbeat.sequence is not None and self._is_present(publisher, ABSENCE):
+                subscriber.stream(publisher)
+        self.trigger_heartbeat()
+
+    def subscriber(self, client: str) -> Subscriber:
+        """Return a client that has resumed."""
+        if client not in self._subscribers:
+            raise RequestError("found a client that has not resumed; send resume first")
+        return self._subscribers[client]
+
+    def seek(self, client: str, cursor: str) -> None:
+        """Continue from the cursor of an earlier update."""
+        subscriber = self.subscriber(client)
+        try:
+            subscriber.seek(Cursor.decode(cursor))
+        except ValueError:
+            raise RequestError(f"cursor: found {cursor!r:.60}; expected a cursor as a node has sent it") from None
+
+    def detach(self, client: str) -> None:
+        if client in self._subscribers:
+            self._subscribers.pop(client).close()
+
+    # ---- messages
+    def received(self, message: Message) -> None:
+        """Handle a message for this node."""
+        if isinstance(message, wire.Heartbeat):
+            self._heartbeat_received(message)
+        elif isinstance(message, wire.LogReply):
+            self._scheduler.reply_received(message, self._database.uptime())
+        elif self._node.limiter.allow("log_requests"):
+            self._database.when_committed(partial(self._answer, message, self.log.end))
+
+    def _send_to(self, destination: NodeId, message: Message) -> None:
+        if destination == self._node.local.node:
+            self._env.call_later(0.0, partial(self.received, message))
+        else:
+            self._send(message)
+
+    # ---- heartbeats
+    def neighbor_up(self, neighbor: NodeId) -> None:
+        """Greet a neighbor that may come from another partition."""
+        if not self._is_present(neighbor, HEARTBEAT_INTERVAL):
+            self.trigger_heartbeat()
+
+    def _is_present(self, node: NodeId, within: float) -> bool:
+        return node in self._heartbeats and self._env.now() - self._heartbeats[node][1] <= within
+
+    def _heartbeat_received(self, heartbeat: wire.Heartbeat) -> None:
+        source = heartbeat.source
+        previous = self._heartbeats[source][0] if self._is_present(source, ABSENCE) else None
+        if source == self._node.local.node or (previous is not None and previous.nonce == heartbeat.nonce):
+            return
+        self._heartbeats.put(source, (heartbeat, self._env.now()))
+        if heartbeat.has_subscribers:
+            self._subscriber_heard_at = self._env.now()
+            if previous is None or previous.epoch != heartbeat.epoch or not previous.has_subscribers:
+                self.trigger_heartbeat()
+        self._notify_streams(heartbeat)
+
+    def _notify_streams(self, heartbeat: wire.Heartbeat) -> None:
+        if heartbeat.sequence is not None:
+            for subscriber in self._subscribers.values():
+                stream = subscriber.stream(heartbeat.source)
+                stream.heartbeat_received(heartbeat)
+                self._scheduler.route_found(stream)
+
+    def trigger_heartbeat(self) -> None:
+        """Send the next heartbeat early, if any subscriber needs heartbeats."""
+        now = self._env.now()
+        if not self._has_audience() or self._heartbeat_at <= now + TRIGGER_DELAY:
+            return
+        if self._triggers.try_consume(1, now) or self._heartbeat_at == math.inf:
+            self._schedule_heartbeat(TRIGGER_DELAY)
+
+    def _has_audience(self) -> bool:
+        return bool(self._subscribers) or self._env.now() - self._subscriber_heard_at <= ABSENCE
+
+    def _schedule_heartbeat(self, max_delay: float) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+        delay = max_delay * self._env.random.uniform(0.8, 1.0)
+        self._heartbeat_at = self._env.now() + delay
+        self._timer = self._env.call_later(delay, self._send_heartbeat)
+
+    def _send_heartbeat(self) -> None:
+        self._heartbeat_at = math.inf
+        if not self._has_audience():
+            return
+        self._schedule_heartbeat(HEARTBEAT_INTERVAL)
+        has_published = self.log.bytes > 0 or self.log.truncation is not None
+        if not has_published and not self._subscribers:
+            return
+        heartbeat = wire.Heartbeat(
+            source=self._node.local.node,
+            epoch=self._node.local.epoch,
+            nonce=self._env.random.getrandbits(32),
+            has_subscribers=bool(self._subscribers),
+            sequence=self.log.sequence if has_published else None,
+            first_slot=self._slots.first_slot,
+            silences=self._slots.silences(self.log.sequence),
+            route=(),
+        )
+        self._send(heartbeat)
+        self._notify_streams(heartbeat)

@@ -1,0 +1,353 @@
+"""One publisher's events on their way to one durable subscriber: the reorder buffer, and the decision to fetch."""
+
+from __future__ import annotations
+
+import math
+from bisect import insort
+from collections.abc import Iterator
+from itertools import islice
+from typing import NamedTuple, Protocol
+
+from roamcast.node import schema, wire
+from roamcast.node.durable.cursor import Cursor, Position, Registration
+from roamcast.node.durable.entry import GAPS, Entry, Kind
+from roamcast.node.durable.gap import Gap
+from roamcast.node.durable.silence import last_match, match_before
+from roamcast.node.environment import Runtime, Timer
+from roamcast.node.filters import Filter
+from roamcast.node.types import Epoch, EventId, NodeId
+from roamcast.node.wire.events import decode_event, size_of
+
+MAX_WAIT = 60.0  # Seconds without progress after which the held events are delivered despite a hole.
+REORDER_DELAY = 1.0  # Seconds in which the routing usually fills a hole by itself.
+SAVE_DISTANCE = 256  # Hidden events after which the program gets a cursor without an event.
+MAX_LISTED = schema.bound("LOG_REQUEST", "held")
+
+
+class Arrival(NamedTuple):
+    """An event that has reached the subscriber's node."""
+
+    event: wire.Event
+    published_at: float  # s of the host's uptime; an estimate
+    recovered: bool  # from a log or a store
+
+
+class Sink(Protocol):
+    """The subscriber, as its streams see it; see subscriber.py."""
+
+    filters: tuple[Filter, ...]
+    digest: str
+    room: int
+
+    def is_ready(self) -> bool: ...
+    def age(self) -> int: ...
+    def deliver(self, cursor: Cursor, arrival: Arrival, is_late: bool, is_due: bool) -> None: ...
+    def report(self, cursor: Cursor, gap: Gap | None) -> None: ...
+    def fetch(self, stream: Stream, delay: float) -> None: ...
+    def verify(self, event: wire.Event) -> bool: ...
+
+
+class Request(NamedTuple):
+    """A stream's state when it began to fetch a batch."""
+
+    message: wire.LogRequest
+    digest: str
+    highest: dict[Epoch, int]  # of the handled and held events
+    heartbeat: wire.Heartbeat | None
+
+
+class Stream:
+    """Passes each event to the sink once, in order or marked as late."""
+
+    def __init__(self, env: Runtime, sink: Sink, cursor: Cursor) -> None:
+        self.cursor = cursor
+        self._env = env
+        self._sink = sink
+        self._held: dict[Position, Arrival] = {}
+        self._held_numbers: dict[Epoch, list[int]] = {}  # sorted
+        self._partial = b""  # the start of the large event after `_partial_after`
+        self._partial_after: Position | None = None
+        self._heartbeat: wire.Heartbeat | None = None  # the latest, until the position has reached it
+        self._at_heartbeat: Position | None = None  # the highest handled event when the previous heartbeat arrived
+        self._must_fetch = True
+        self._hidden = 0  # events that heartbeats have skipped since the last cursor without an event
+        self._waiting_since = 0.0  # s
+        self._timer: Timer | None = None
+
+    def close(self) -> None:
+        """Drop the held events, and fetch no more."""
+        for position in list(self._held):
+            self._take(position)
+        self._set_partial(b"")
+        if self._timer is not None:
+            self._timer.cancel()
+
+    def is_behind(self) -> bool:
+        """Return whether the log may have events for which the subscriber is ready."""
+        is_missing = self._must_fetch or self._held or self._heartbeat is not None or self.cursor.has_hole()
+        return bool(is_missing) and self._sink.is_ready()
+
+    # ---- input from the routing
+    def event_received(self, arrival: Arrival) -> None:
+        """Deliver or hold an event. Without room, the event is left to a later request."""
+        position = Position(arrival.event.epoch, arrival.event.sequence)
+        if position in self._held or self.cursor.is_handled(position):
+            return
+        if not self._held:
+            self._waiting_since = self._env.now()
+        self._held[position] = arrival
+        insort(self._held_numbers.setdefault(position.epoch, []), position.sequence)
+        self._sink.room -= size_of(arrival.event)
+        self._release()
+        if self._sink.room < 0 and position in self._held:
+            self._take(position)
+            self._must_fetch = True
+        self._fetch_if_behind(position.epoch)
+
+    def heartbeat_received(self, heartbeat: wire.Heartbeat) -> None:
+        """Skip the hidden events, or fetch the missing ones."""
+        earlier = self._at_heartbeat
+        if earlier is not None and earlier.epoch == heartbeat.epoch and earlier.sequence > (heartbeat.sequence or 0):
+            self._must_fetch = True  # events overtake one heartbeat, but not two
+        self._at_heartbeat = Position(heartbeat.epoch, self.cursor.highest(heartbeat.epoch))
+        self._heartbeat = heartbeat
+        self._release()
+        self._fetch_if_behind(heartbeat.epoch)
+
+    def resume(self) -> None:
+        """Continue after the subscriber has become ready."""
+        self._release()
+        self._fetch_if_behind(None)
+
+    def extend_wait(self, seconds: float) -> None:
+        """Discount a time in which the subscriber was not ready, so that nothing was fetched."""
+        self._waiting_since = min(self._waiting_since + seconds, self._env.now())
+
+    def _fetch_if_behind(self, epoch: Epoch | None) -> None:
+        if self.is_behind():
+            self._sink.fetch(self, 0.0 if self._slot(epoch) is None else REORDER_DELAY)
+            if self._held and self._timer is None:
+                self._check_wait()
+
+    # ---- delivering in order
+    def _registration(self) -> Registration | None:
+        registration = self.cursor.registration
+        return registration if registration is not None and registration.filters == self._sink.digest else None
+
+    def _slot(self, epoch: Epoch | None) -> int | None:
+        registration = self._registration()
+        return registration.slot if registration is not None and registration.epoch == epoch else None
+
+    def _first_held(self, epoch: Epoch) -> Iterator[Position]:
+        """Yield the epoch's lowest held event again and again. The caller must remove each."""
+        while numbers := self._held_numbers.get(epoch):
+            yield Position(epoch, numbers[0])
+
+    def _take(self, position: Position) -> Arrival:
+        arrival = self._held.pop(position)
+        self._sink.room += size_of(arrival.event)
+        numbers = self._held_numbers[position.epoch]
+        numbers.remove(position.sequence)
+        if not numbers:
+            del self._held_numbers[position.epoch]
+        return arrival
+
+    def _release(self) -> None:
+        """Deliver the held events that follow no unreported hole, and then apply the heartbeat."""
+        cursor = self.cursor
+        for epoch in [*cursor.epochs_ahead, *([] if cursor.position is None else [cursor.position.epoch])]:
+            for position in self._first_held(epoch):
+                previous = match_before(self._held[position].event, self._slot(epoch))
+                if not self._sink.is_ready() or previous > cursor.highest(epoch):
+                    break
+                self._waiting_since = self._env.now()
+                if self._is_next(previous, position):
+                    self._deliver_next(self._take(position))
+                else:
+                    self._deliver_out_of_turn(self._take(position))
+        if self._heartbeat is not None and self._sink.is_ready():
+            self._skip_silence(self._heartbeat)
+
+    def _is_next(self, previous: int, event: Position) -> bool:
+        at = self.cursor.position
+        return at is not None and at.epoch == event.epoch and previous <= at.sequence < event.sequence
+
+    def _skip_silence(self, heartbeat: wire.Heartbeat) -> None:
+        at = self.cursor.position
+        if at is None or at.epoch != heartbeat.epoch or last_match(heartbeat, self._slot(at.epoch)) > at.sequence:
+            return
+        self._heartbeat = None
+        end = Position(heartbeat.epoch, heartbeat.sequence or 0)
+        self.cursor.advance(end)
+        self._hidden += max(end.sequence - at.sequence, 0)
+        if self._hidden >= SAVE_DISTANCE:
+            self._hidden = 0
+            self._sink.report(self.cursor, None)
+
+    def _deliver_next(self, arrival: Arrival) -> None:
+        """Move the position to an event before which nothing is missing."""
+        cursor = self.cursor
+        position = Position(arrival.event.epoch, arrival.event.sequence)
+        is_new = not cursor.is_handled(position)
+        is_late = cursor.is_overtaken(position)
+        cursor.advance(position)
+        if is_new:
+            cursor.mark(position.epoch, position.sequence, position.sequence)
+            # The registration followed the start of all subscriptions, so later events need no estimate of their age.
+            self._sink.deliver(cursor, arrival, is_late, is_due=self._registration() is not None)
+
+    def _deliver_out_of_turn(self, arrival: Arrival, is_late: bool = False) -> None:
+        """Deliver an event without moving the position."""
+        cursor = self.cursor
+        event = arrival.event
+        position = Position(event.epoch, event.sequence)
+        if cursor.is_handled(position):
+            return
+        is_late = is_late or cursor.is_overtaken(position)
+        first = max(match_before(event, self._slot(event.epoch)) + 1, 0)
+        cursor.mark(event.epoch, first, event.sequence)
+        self._sink.deliver(cursor, arrival, is_late, is_due=False)
+
+    # ---- the bounded wait
+    def _check_wait(self) -> None:
+        self._timer = None
+        if not self._held or not self._sink.is_ready():
+            return
+        remaining = self._waiting_since + MAX_WAIT - self._env.now()
+        if remaining > REORDER_DELAY:
+            self._timer = self._env.call_later(remaining, self._check_wait)
+            return
+        for epoch in sorted(self._held_numbers, key=self._estimated_order):
+            self._give_up(epoch)
+
+    def _estimated_order(self, epoch: Epoch) -> float:
+        return -math.inf if self.cursor.is_in(epoch) else self._held[next(self._first_held(epoch))].published_at
+
+    def _give_up(self, epoch: Epoch) -> None:
+        """Report one gap up to the epoch's last hole, and deliver the held events."""
+        cursor = self.cursor
+        highest = cursor.highest(epoch)
+        after = cursor.position if highest < 0 else Position(epoch, highest)
+        before = self._held_numbers[epoch][0]
+        for sequence in self._held_numbers[epoch]:
+            if match_before(self._held[Position(epoch, sequence)].event, self._slot(epoch)) > highest:
+                before = sequence
+            highest = sequence
+        self._report_gap(after, Position(epoch, before), "timeout")
+        if cursor.highest(epoch) < 0:
+            cursor.epochs_ahead.append(epoch)
+        for position in self._first_held(epoch):
+            self._deliver_out_of_turn(self._take(position))
+
+    def _report_gap(self, after: Position | None, before: Position, reason: str) -> None:
+        publisher = self.cursor.publisher
+        start = None if after is None else str(EventId(publisher, *after))
+        self._sink.report(self.cursor, Gap(publisher, start, str(EventId(publisher, *before)), reason))
+
+    # ---- fetching
+    def request(self, local: NodeId, number: int, max_bytes: int) -> Request:
+        """Return the request for the next batch."""
+        cursor = self.cursor
+        if self._partial_after != cursor.position:
+            self._set_partial(b"")
+        held = ((epoch, sequence) for epoch, numbers in self._held_numbers.items() for sequence in numbers)
+        message = wire.LogRequest(
+            subscriber=local,
+            publisher=cursor.publisher,
+            request=number,
+            is_retry=False,
+            filters=self._sink.filters,
+            position=None if cursor.position is None else (cursor.position.epoch, cursor.position.sequence),
+            age=self._sink.age() if cursor.position is None else 0,
+            held=tuple(islice(held, MAX_LISTED)),
+            received_bytes=len(self._partial),
+            max_bytes=max_bytes,
+        )
+        epochs = [
+            *cursor.epochs_ahead,
+            *self._held_numbers,
+            *([self._at_heartbeat.epoch] if self._at_heartbeat else []),
+        ]
+        highest = {epoch: max([cursor.highest(epoch), *self._held_numbers.get(epoch, ())]) for epoch in epochs}
+        return Request(message, self._sink.digest, highest, self._heartbeat)
+
+    def reply_received(self, request: Request, reply: wire.LogReply, uptime: float) -> bool:
+        """Deliver a batch, and return whether the stream has advanced. `uptime` (s) is the host's."""
+        cursor = self.cursor
+        if request.digest != self._sink.digest:
+            return False
+        before = cursor.position, len(self._partial)
+        end = Position(*reply.end)
+        if request.highest.get(end.epoch, 0) > end.sequence:
+            self._forget_beyond(end)
+        for entry in map(Entry._make, reply.entries):
+            if not self._apply(entry, request.message, reply.hop_count, uptime - entry.age / 1000):
+                return False
+        cursor.advance(Position(*reply.position))
+        self._partial_after = Position(*reply.position)
+        self._must_fetch = not reply.is_last
+        if reply.is_last:
+            self._finish(request, reply)
+        self._sink.report(cursor, None)
+        self._release()
+        if has_advanced := before != (cursor.position, len(self._partial)):
+            self._waiting_since = self._env.now()
+        return has_advanced
+
+    def _apply(self, entry: Entry, request: wire.LogRequest, hop_count: int, published_at: float) -> bool:
+        """Handle an entry, and return whether it was valid."""
+        position = Position(entry.epoch, entry.sequence)
+        if entry.kind in GAPS:
+            self._skip_gap(position, Kind(entry.kind))
+            return True
+        if position in self._held:
+            self._deliver_next(self._take(position)._replace(published_at=published_at))
+            return True
+        if self.cursor.is_handled(position):
+            self.cursor.advance(position)
+            return True
+        continues = request.position == (entry.epoch, entry.sequence - 1)
+        data = self._partial + entry.data if continues else entry.data
+        self._set_partial(b"")
+        if entry.kind == Kind.PART:
+            self._set_partial(data if len(data) < wire.MAX_MESSAGE else b"")
+            return bool(self._partial)
+        event = decode_event(data)
+        if event is None or event[:3] != (self.cursor.publisher, *position) or not self._sink.verify(event):
+            return False
+        self._deliver_next(Arrival(event._replace(hop_count=hop_count), published_at, recovered=True))
+        return True
+
+    def _set_partial(self, data: bytes) -> None:
+        self._sink.room += len(self._partial) - len(data)
+        self._partial = data
+
+    def _skip_gap(self, last: Position, kind: Kind) -> None:
+        cursor = self.cursor
+        after = cursor.position
+        if after is not None and after.epoch == last.epoch and after.sequence >= last.sequence:
+            return
+        if kind is Kind.EXPIRED:
+            cursor.advance(last)
+        else:
+            cursor.skip(last)
+        self._report_gap(after, Position(last.epoch, last.sequence + 1), kind.name.lower())
+
+    def _finish(self, request: Request, reply: wire.LogReply) -> None:
+        """At the log's end, settle the epochs that were known at the request and are not the current one."""
+        cursor = self.cursor
+        current = reply.end[0]
+        cursor.registration = Registration(request.digest, current, reply.slot)
+        if self._heartbeat is request.heartbeat:
+            self._heartbeat = None
+        for epoch in request.highest:
+            if epoch != current:
+                if epoch in cursor.epochs_ahead:
+                    cursor.epochs_ahead.remove(epoch)
+                for position in self._first_held(epoch):
+                    self._deliver_out_of_turn(self._take(position), is_late=True)
+
+    def _forget_beyond(self, end: Position) -> None:
+        self.cursor.rewind(end)
+        for position in [one for one in self._held if one.epoch == end.epoch and one.sequence > end.sequence]:
+            self._take(position)

@@ -1,0 +1,169 @@
+"""A real host's storage: one SQLite file. A thread commits, because an SD card can take a second to sync."""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+import zlib
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import closing, contextmanager, suppress
+from functools import partial
+from pathlib import Path
+from time import monotonic
+
+from roamcast.node.host import print_status
+from roamcast.node.host.boot import boot_id, uptime
+from roamcast.node.host.reactor import READ, CallbackGroup
+from roamcast.node.storage import LOG, ROW_OVERHEAD, TABLES, Change, Committed, Opened, Put, Row, StorageError
+
+CLOCK_INTERVAL = 60.0  # Seconds between two saves of the clock, which a power cut can set back by as much.
+PAGE_BYTES = 1024  # Bytes of a page. A commit writes whole pages, so small ones spare an SD card.
+DAMAGE_CODES = sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB
+
+
+def database_path(state: Path) -> Path:
+    """Return the database that belongs to a node's state file."""
+    return state.with_name(f"{state.name.removesuffix('.json')}.db")
+
+
+class SqliteStorage:
+    """Implements `Storage`. Calls `tick` before it reports the end of a commit."""
+
+    def __init__(self, path: Path, callbacks: CallbackGroup, tick: Callable[[], object]) -> None:
+        self._path = path
+        self._callbacks = callbacks
+        self._tick = tick
+        self._thread = ThreadPoolExecutor(1, "storage")
+        self._writer: sqlite3.Connection | None = None  # of the thread
+        self._reader: sqlite3.Connection | None = None
+        self._commit_ended = os.eventfd(0)
+        self._clock_offset = 0.0  # s
+        self._was_damaged = False
+        callbacks.call_at(monotonic() + CLOCK_INTERVAL, self._save_clock_periodically)
+
+    def open(self) -> Opened:
+        return self._thread.submit(self._open).result()
+
+    def uptime(self) -> float:
+        return uptime()
+
+    def read(self, table: str, after: int, max_bytes: int) -> list[Row]:
+        assert self._reader is not None
+        rows = []
+        query = f"SELECT key, time, CAST(data AS BLOB), checksum FROM {table} WHERE key > ? ORDER BY key"
+        with self._errors(), closing(self._reader.execute(query, (after,))) as found:
+            for key, time, data, checksum in found:
+                row = Row(key, time, data)
+                rows.append(
+                    row if data and _checksum(row) == checksum else Row(key, uptime() + self._clock_offset, b"")
+                )
+                max_bytes -= len(rows[-1].data) + ROW_OVERHEAD
+                if max_bytes <= 0:
+                    break
+        return rows
+
+    def commit(self, changes: Sequence[Change], done: Committed) -> None:
+        future = self._thread.submit(self._write, changes)
+        future.add_done_callback(lambda _: os.eventfd_write(self._commit_ended, 1))
+        self._callbacks.watch(self._commit_ended, READ, partial(self._report, future, done))
+
+    def _report(self, future: Future[StorageError | None], done: Committed) -> None:
+        os.eventfd_read(self._commit_ended)
+        self._callbacks.unwatch(self._commit_ended)
+        self._tick()
+        done(future.result())
+
+    def close(self, changes: Sequence[Change]) -> None:
+        if changes:
+            self._thread.submit(self._write, changes)
+        self._thread.submit(self._save_clock)
+        self._thread.shutdown()
+        self._disconnect()
+        self._callbacks.unwatch(self._commit_ended)
+        os.close(self._commit_ended)
+
+    def _save_clock_periodically(self) -> None:
+        self._thread.submit(self._save_clock)
+        self._callbacks.call_at(monotonic() + CLOCK_INTERVAL, self._save_clock_periodically)
+
+    # ---- in the thread
+    def _open(self) -> Opened:
+        try:
+            with self._errors():
+                return self._connect()
+        except StorageError as error:
+            if not error.is_damage:
+                raise
+            print_status(f"{error}; moving it to {self._path}.damaged, and starting an empty log")
+        with self._errors():
+            self._disconnect()
+            for suffix in ("-shm", "-wal", ""):
+                with suppress(FileNotFoundError):
+                    os.replace(f"{self._path}{suffix}", f"{self._path}.damaged{suffix}")
+            self._was_damaged = True
+            return self._connect()
+
+    def _connect(self) -> Opened:
+        self._disconnect()
+        writer = self._writer = sqlite3.connect(self._path, check_same_thread=False)
+        writer.executescript(f"PRAGMA page_size = {PAGE_BYTES}; PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL")
+        if writer.execute("PRAGMA quick_check(1)").fetchall() != [("ok",)]:
+            raise StorageError(f"{self._path}: the database is damaged", is_damage=True)
+        with writer:
+            writer.execute("BEGIN")
+            for table in TABLES:
+                writer.execute(f"CREATE TABLE IF NOT EXISTS {table} (key INTEGER PRIMARY KEY, time, checksum, data)")
+            writer.execute("CREATE TABLE IF NOT EXISTS clock (boot, offset, time)")
+            size, logged_at = writer.execute(
+                f"SELECT total(length(data) + {ROW_OVERHEAD}), max(time) FROM {LOG}"
+            ).fetchone()
+            boot, offset, saved_at = writer.execute("SELECT * FROM clock").fetchone() or (None, 0.0, 0.0)
+            if has_rebooted := boot != boot_id():
+                offset = max(saved_at, logged_at or 0.0)
+                writer.execute("DELETE FROM clock")
+                writer.execute("INSERT INTO clock VALUES (?, ?, ?)", (boot_id(), offset, offset + uptime()))
+        self._clock_offset = offset
+        self._reader = sqlite3.connect(self._path, check_same_thread=False)
+        was_damaged, self._was_damaged = self._was_damaged, False
+        return Opened(offset, int(size), has_rebooted, was_damaged)
+
+    def _disconnect(self) -> None:
+        for connection in (self._reader, self._writer):
+            if connection is not None:
+                connection.close()
+        self._reader = self._writer = None
+
+    def _write(self, changes: Sequence[Change]) -> StorageError | None:
+        assert self._writer is not None
+        try:
+            with self._errors(), self._writer as writer:
+                for change in changes:
+                    if isinstance(change, Put):
+                        row = change.row
+                        values = row.key, row.time, _checksum(row), row.data
+                        writer.execute(f"REPLACE INTO {change.table} VALUES (?, ?, ?, ?)", values)
+                    else:
+                        span = change.first, change.last
+                        writer.execute(f"DELETE FROM {change.table} WHERE key BETWEEN ? AND ?", span)
+        except StorageError as error:
+            return error
+        return None
+
+    def _save_clock(self) -> None:
+        if self._writer is not None:
+            with suppress(sqlite3.Error), self._writer as writer:  # the next commit reports a lasting error
+                writer.execute("UPDATE clock SET time = offset + ? WHERE boot = ?", (uptime(), boot_id()))
+
+    @contextmanager
+    def _errors(self) -> Iterator[None]:
+        try:
+            yield
+        except (sqlite3.Error, OSError) as error:
+            primary_code = getattr(error, "sqlite_errorcode", 0) & 0xFF
+            raise StorageError(f"{self._path}: {error}", primary_code in DAMAGE_CODES) from None
+
+
+def _checksum(row: Row) -> int:
+    """Return a row's CRC. SQLite checks the structure of a file, but not the content."""
+    return zlib.crc32(row.data, zlib.crc32(f"{row.key} {row.time}".encode()))
