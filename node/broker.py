@@ -214,7 +214,7 @@ class Broker:
         self.neighbors.beacon_extensions.append(self.routing.beacon_status)
         self.relay.set_handlers(relay_handlers, self._unhandled)
         self.neighbors.periodic_extensions.append(self.routing.beacon_messages)
-        self.neighbors.periodic_extensions.append(self._durable_router.beacon_messages)
+        self.neighbors.periodic_extensions.append(self._durable_router.heartbeats.beacon_messages)
         self.sessions.device_handlers.update(self._durable_router.device_handlers)
         self.neighbors.is_idle = self._is_idle
         self.core.link_handlers = self.settings_check.wrap_handlers(self.core.link_handlers)

@@ -12,15 +12,15 @@ from functools import partial
 
 from roamcast.node import capacity, schema, wire
 from roamcast.node.component import Component
-from roamcast.node.durable.service import HEARTBEAT_INTERVAL, Message
+from roamcast.node.durable.heartbeat_flood import HeartbeatFlood
+from roamcast.node.durable.service import Message
 from roamcast.node.interfaces import LinkHandlers, ManagedChannels, Neighborhood, Radio, SourceRouting
 from roamcast.node.types import LinkId, NodeId, Peer, Route, is_valid_route_record
 from roamcast.node.util.containers import BoundedDict, SeenSet
 
 MAX_ROUTE = schema.bound("HEARTBEAT", "route")
 MAX_TARGETS = schema.bound("PUBLISHER_SEARCH", "publishers")
-MAX_SEEN = 8192  # Floods that are recognized as duplicates.
-BEACON_BYTES = 256  # Bytes of heartbeats in one beacon, after which the others wait.
+MAX_SEEN = 1024  # Searches that are recognized as duplicates.
 SEARCH_INTERVAL = 1.0  # Seconds between two route discoveries of one broker, at least.
 SEARCH_JITTER = 0.01  # Seconds for which a broker delays a search that came over a perfect link, at most.
 MAX_ETX = 4.0  # Transmissions per datagram beyond which a link delays a search no further.
@@ -47,9 +47,9 @@ class DurableRouter(Component):
         self._channels = channels
         self._device_link = device_link
         self._receive = receive
+        self.heartbeats = HeartbeatFlood(endpoint, neighbors)
         self._routes: BoundedDict[NodeId, Route] = BoundedDict(capacity.DURABLE_PUBLISHERS)
         self._seen: SeenSet[tuple[NodeId, int]] = SeenSet(MAX_SEEN)
-        self._heartbeats: BoundedDict[NodeId, tuple[wire.Heartbeat, float]] = BoundedDict(capacity.DURABLE_PUBLISHERS)
         self._unrouted: BoundedDict[NodeId, wire.LogRequest] = BoundedDict(MAX_TARGETS)  # by publisher
         self._targets: SeenSet[NodeId] = SeenSet(MAX_TARGETS)  # of the next search
         self._searched_at = -math.inf  # s
@@ -67,7 +67,8 @@ class DurableRouter(Component):
     def send(self, message: Message) -> None:
         """Send a message of this broker or of one of its devices, with best effort."""
         if isinstance(message, wire.Heartbeat):
-            self._flood(message._replace(route=()))
+            self.heartbeats.add_if_new(message._replace(route=()))
+            self._receive(message)
         elif isinstance(message, wire.LogReply):
             self._forward(message.subscriber, message)
         else:
@@ -118,28 +119,11 @@ class DurableRouter(Component):
             and is_valid_route_record(route, self._local, sender.node)
         )
 
-    # ---- heartbeats
     def _on_heartbeat(self, sender: Peer, heartbeat: wire.Heartbeat) -> None:
-        if (heartbeat.source, heartbeat.nonce) not in self._seen and self._is_reversible(heartbeat.route, sender):
+        if self._is_reversible(heartbeat.route, sender) and self.heartbeats.add_if_new(heartbeat):
             self._learn(heartbeat.source, (*heartbeat.route, self._local))
-            self._flood(heartbeat)
-
-    def _flood(self, heartbeat: wire.Heartbeat) -> None:
-        self._seen.put((heartbeat.source, heartbeat.nonce), None)
-        onward = heartbeat._replace(route=(*heartbeat.route, self._local))
-        self._heartbeats.put(heartbeat.source, (onward, self._env.now()))
-        self._receive(heartbeat)
-
-    def beacon_messages(self) -> list[wire.Message]:
-        """Return the heartbeats to pass on with the next beacon."""
-        messages: list[wire.Message] = []
-        size = 0
-        while self._heartbeats and size < BEACON_BYTES:
-            _, (heartbeat, queued_at) = self._heartbeats.popitem(last=False)
-            if self._env.now() - queued_at < HEARTBEAT_INTERVAL:
-                messages.append(heartbeat)
-                size += wire.encoded_size(heartbeat)
-        return messages
+            self._receive(heartbeat)
+        self.heartbeats.heard(sender.node, heartbeat)
 
     # ---- route discovery
     def _search_soon(self, request: wire.LogRequest) -> None:

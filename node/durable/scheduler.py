@@ -30,7 +30,7 @@ class _Transfer:
     heard_at: float
     failures: int = 0
     max_bytes: int = MIN_BATCH_BYTES
-    requests: dict[int, tuple[Request, float]] = field(default_factory=dict)  # with the time of sending, by number
+    requests: dict[int, Request] = field(default_factory=dict)  # by number
 
 
 class FetchScheduler:
@@ -73,9 +73,11 @@ class FetchScheduler:
         else:
             return
         now = self._env.now()
-        request, sent_at = transfer.requests[reply.request]
+        request = transfer.requests[reply.request]
+        round_trip = now - request.sent_at
+        if request.message.position is None and round_trip > request.timeout:
+            return  # the subscription may have been older on arrival than the request said
         transfer.requests.clear()
-        round_trip = now - sent_at
         self._free_at = now + min(max(round_trip * self._slowdown(), MIN_PAUSE), MAX_PAUSE)
         if round_trip > TARGET_ROUND_TRIP:
             transfer.max_bytes = max(transfer.max_bytes // 2, MIN_BATCH_BYTES)
@@ -113,10 +115,10 @@ class FetchScheduler:
         if is_retry:
             transfer.max_bytes = MIN_BATCH_BYTES
         number = self._env.random.getrandbits(32)
-        request = stream.request(self._local, number, transfer.max_bytes)
-        # The previous request stays open, because a long route can take longer than the first delay.
-        transfer.requests = dict([*list(transfer.requests.items())[-1:], (number, (request, now))])
         delay = RETRY_DELAYS[min(transfer.failures, len(RETRY_DELAYS) - 1)]
+        request = stream.request(self._local, number, transfer.max_bytes, delay)
+        # The previous request stays open, because a long route can take longer than the first delay.
+        transfer.requests = dict([*list(transfer.requests.items())[-1:], (number, request)])
         transfer.due_at = now + delay * self._env.random.uniform(0.75, 1.0)
         transfer.failures += 1
         self._free_at = now + TURN_TIME * self._slowdown()

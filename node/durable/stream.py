@@ -40,7 +40,8 @@ class Sink(Protocol):
     room: int
 
     def is_ready(self) -> bool: ...
-    def age(self) -> int: ...
+    def first_start(self) -> float: ...
+    def age(self, margin: float) -> int: ...
     def deliver(self, cursor: Cursor, arrival: Arrival, is_late: bool, is_due: bool) -> None: ...
     def report(self, cursor: Cursor, gap: Gap | None) -> None: ...
     def fetch(self, stream: Stream, delay: float) -> None: ...
@@ -51,6 +52,8 @@ class Request(NamedTuple):
     """A stream's state when it began to fetch a batch."""
 
     message: wire.LogRequest
+    sent_at: float  # s
+    timeout: float  # s
     digest: str
     highest: dict[Epoch, int]  # of the handled and held events
     heartbeat: wire.Heartbeat | None
@@ -70,6 +73,7 @@ class Stream:
         self._heartbeat: wire.Heartbeat | None = None  # the latest, until the position has reached it
         self._at_heartbeat: Position | None = None  # the highest handled event when the previous heartbeat arrived
         self._must_fetch = True
+        self._is_silent = False  # nothing has come from the publisher since the last request
         self._hidden = 0  # events that heartbeats have skipped since the last cursor without an event
         self._waiting_since = 0.0  # s
         self._timer: Timer | None = None
@@ -93,6 +97,7 @@ class Stream:
         position = Position(arrival.event.epoch, arrival.event.sequence)
         if position in self._held or self.cursor.is_handled(position):
             return
+        self._is_silent = False
         if not self._held:
             self._waiting_since = self._env.now()
         self._held[position] = arrival
@@ -111,6 +116,7 @@ class Stream:
             self._must_fetch = True  # events overtake one heartbeat, but not two
         self._at_heartbeat = Position(heartbeat.epoch, self.cursor.highest(heartbeat.epoch))
         self._heartbeat = heartbeat
+        self._is_silent = False
         self._release()
         self._fetch_if_behind(heartbeat.epoch)
 
@@ -125,7 +131,8 @@ class Stream:
 
     def _fetch_if_behind(self, epoch: Epoch | None) -> None:
         if self.is_behind():
-            self._sink.fetch(self, 0.0 if self._slot(epoch) is None else REORDER_DELAY)
+            if not self._is_silent:
+                self._sink.fetch(self, 0.0 if self._slot(epoch) is None else REORDER_DELAY)
             if self._held and self._timer is None:
                 self._check_wait()
 
@@ -245,8 +252,9 @@ class Stream:
         self._sink.report(self.cursor, Gap(publisher, start, str(EventId(publisher, *before)), reason))
 
     # ---- fetching
-    def request(self, local: NodeId, number: int, max_bytes: int) -> Request:
-        """Return the request for the next batch."""
+    def request(self, local: NodeId, number: int, max_bytes: int, timeout: float) -> Request:
+        """Return the request for the next batch. Its reply is expected within `timeout` (s)."""
+        self._is_silent = True
         cursor = self.cursor
         if self._partial_after != cursor.position:
             self._set_partial(b"")
@@ -258,7 +266,7 @@ class Stream:
             is_retry=False,
             filters=self._sink.filters,
             position=None if cursor.position is None else (cursor.position.epoch, cursor.position.sequence),
-            age=self._sink.age() if cursor.position is None else 0,
+            age=self._sink.age(timeout) if cursor.position is None else 0,
             held=tuple(islice(held, MAX_LISTED)),
             received_bytes=len(self._partial),
             max_bytes=max_bytes,
@@ -269,11 +277,12 @@ class Stream:
             *([self._at_heartbeat.epoch] if self._at_heartbeat else []),
         ]
         highest = {epoch: max([cursor.highest(epoch), *self._held_numbers.get(epoch, ())]) for epoch in epochs}
-        return Request(message, self._sink.digest, highest, self._heartbeat)
+        return Request(message, self._env.now(), timeout, self._sink.digest, highest, self._heartbeat)
 
     def reply_received(self, request: Request, reply: wire.LogReply, uptime: float) -> bool:
         """Deliver a batch, and return whether the stream has advanced. `uptime` (s) is the host's."""
         cursor = self.cursor
+        self._is_silent = False
         if request.digest != self._sink.digest:
             return False
         before = cursor.position, len(self._partial)
@@ -298,7 +307,7 @@ class Stream:
         """Handle an entry, and return whether it was valid."""
         position = Position(entry.epoch, entry.sequence)
         if entry.kind in GAPS:
-            self._skip_gap(position, Kind(entry.kind))
+            self._skip_gap(position, Kind(entry.kind), published_at)
             return True
         if position in self._held:
             self._deliver_next(self._take(position)._replace(published_at=published_at))
@@ -322,7 +331,7 @@ class Stream:
         self._sink.room += len(self._partial) - len(data)
         self._partial = data
 
-    def _skip_gap(self, last: Position, kind: Kind) -> None:
+    def _skip_gap(self, last: Position, kind: Kind, published_at: float) -> None:
         cursor = self.cursor
         after = cursor.position
         if after is not None and after.epoch == last.epoch and after.sequence >= last.sequence:
@@ -331,7 +340,8 @@ class Stream:
             cursor.advance(last)
         else:
             cursor.skip(last)
-        self._report_gap(after, Position(last.epoch, last.sequence + 1), kind.name.lower())
+        if published_at >= self._sink.first_start():
+            self._report_gap(after, Position(last.epoch, last.sequence + 1), kind.name.lower())
 
     def _finish(self, request: Request, reply: wire.LogReply) -> None:
         """At the log's end, settle the epochs that were known at the request and are not the current one."""

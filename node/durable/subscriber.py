@@ -27,9 +27,6 @@ from roamcast.node.wire.events import MAX_AGE, id_text
 from roamcast.node.wire.options import VERSION, options_of
 
 MAX_VALUES = 8192  # Retained keys whose latest delivery is remembered.
-TRANSIT_TIME = (
-    20.0  # Seconds by which a request overstates the subscription's age; more than any answered request takes.
-)
 
 
 class Update(NamedTuple):
@@ -165,14 +162,14 @@ class Subscriber:
         """
         age = 0.0 if published_at is None else (self._env.now() - published_at) * self._time_scale
         arrival = Arrival(event, self._ctx.uptime() - age, recovered=published_at is not None)
-        is_due = self._first_start(event) <= arrival.published_at
+        is_due = self._start_for(event) <= arrival.published_at
         stream = self.stream(event.source)
         if is_due and not stream.cursor.is_handled(Position(event.epoch, event.sequence)):
             stream.event_received(arrival)
             return True
         return options_of(event).key is None or not self._update_value(arrival, is_in_order=False)
 
-    def _first_start(self, event: wire.Event) -> float:
+    def _start_for(self, event: wire.Event) -> float:
         return min(cast("set[float]", self._index.match(event.attributes)), default=math.inf)
 
     def _update_value(self, arrival: Arrival, is_in_order: bool) -> bool:
@@ -195,9 +192,13 @@ class Subscriber:
         """Return whether the program takes updates."""
         return self._credit > 0 and bool(self._starts)
 
-    def age(self) -> int:
-        """Return the real ms since the oldest subscription began, at most."""
-        seconds = self._ctx.uptime() - min(self._starts.values()) + TRANSIT_TIME * self._time_scale
+    def first_start(self) -> float:
+        """Return the start of the oldest subscription, in s of the host's uptime."""
+        return min(self._starts.values())
+
+    def age(self, margin: float) -> int:
+        """Return the real ms that the oldest subscription will have lasted after `margin` (s, by the node's clock)."""
+        seconds = self._ctx.uptime() - self.first_start() + margin * self._time_scale
         return int(min(seconds * 1000, MAX_AGE))
 
     def fetch(self, stream: Stream, delay: float) -> None:
@@ -209,7 +210,7 @@ class Subscriber:
     def deliver(self, cursor: Cursor, arrival: Arrival, is_late: bool, is_due: bool) -> None:
         """Pass a matching event to the program. Unless `is_due`, the event's age must show that it is."""
         event = arrival.event
-        start = self._first_start(event)
+        start = self._start_for(event)
         if start == math.inf or (start > arrival.published_at and not is_due):
             return
         age = self._ctx.uptime() - arrival.published_at

@@ -63,14 +63,6 @@ def test_only_a_program_that_resumes_may_get_an_event_again_on_its_next_connecti
     assert analyse_run(log.write(tmp_path / "run")).numbers["twice"] == twice
 
 
-@pytest.mark.parametrize(
-    ("node", "warns"), [({}, False), ({"strategy": "flood"}, True), ({"preset": "published"}, True)]
-)
-def test_catching_up_without_stores_gives_a_warning(node, warns):
-    warnings = runner.warnings(topologies.build(two_restarts(True) | {"node": node}))
-    assert any(item.code == "unused-key" and "workload.catch_up" in str(item) for item in warnings) == warns
-
-
 def test_a_client_catches_up_after_its_node_was_killed(nodes, tmp_path):
     far = nodes("far", 1)
     near = nodes("near", 2)

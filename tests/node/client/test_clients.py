@@ -7,6 +7,7 @@ import re
 import signal
 import subprocess
 import sys
+from contextlib import closing, suppress
 from itertools import islice
 
 import pytest
@@ -95,6 +96,48 @@ def test_more_missed_events_than_the_queue_holds_reach_a_client_under_its_old_na
         second.subscribe("part exists")
         assert [second.receive(WAIT).id for _ in sent] == sent
     assert second.name == first.name
+
+
+def test_an_event_comes_again_until_the_program_has_confirmed_it(node, tmp_path):
+    def connect():
+        return Client(node.socket, catch_up=tmp_path / "file")
+
+    with suppress(ZeroDivisionError), connect() as client:
+        client.subscribe("job exists")
+        sent = [client.publish({"job": job}) for job in (1, 0, 2, 3)]
+        for event in client:
+            print(1 / event.attributes["job"])
+    with closing(connect()) as client:
+        events = [client.receive(WAIT, confirm=False) for _ in sent[1:]]
+        assert [event.id for event in events] == sent[1:]
+        client.confirm(events[1])
+    with connect() as client:
+        assert client.receive(WAIT).id == sent[3]
+    with connect() as client:
+        assert client.receive(0.2) is None
+
+
+def test_a_gap_reaches_both_clients_sub_and_the_status(node, tmp_path):
+    for name in ("blocking", "trio", "sub"):
+        with Client(node.socket, catch_up=tmp_path / name) as client:
+            client.subscribe("alarm exists")
+    with Client(node.socket) as writer:
+        writer.publish({"alarm": 1}, lifetime=0.001)
+        last = writer.publish({"alarm": 2})
+    gaps = []
+
+    async def receive():
+        async with AsyncClient(node.socket, catch_up=tmp_path / "trio", on_gap=gaps.append) as client:
+            return await client.receive(WAIT)
+
+    assert trio.run(receive).id == last
+    with Client(node.socket, catch_up=tmp_path / "blocking", on_gap=gaps.append) as client:
+        assert client.receive(WAIT).id == last
+    assert [(gap.publisher, gap.before, gap.reason) for gap in gaps] == [(1, last, "expired")] * 2
+    sub = "sub", "--control", node.socket, "--catch-up", "sub", "-C", 1, "-W", WAIT
+    assert "repeat that filter" in here(*sub, "alram exists", cwd=tmp_path).stderr
+    assert str(gaps[0]) in here(*sub, "alarm exists", cwd=tmp_path).stderr
+    assert str(gaps[0]) in here("status", "--control", node.socket, cwd=tmp_path).stdout
 
 
 def test_pub_refuses_bad_payloads(tmp_path):

@@ -64,64 +64,27 @@ def test_delivery_records_survive_a_kill(node):
 
 
 @pytest.mark.extended
-def test_synced_publications_share_an_fsync(node, tmp_path):
-    (tmp_path / "site").mkdir()
-    (tmp_path / "site" / "sitecustomize.py").write_text(
-        "import os\nreal = os.fsync\ndef fsync(fd):\n    size = os.fstat(fd).st_size\n    real(fd)\n"
-        "    with open(os.environ['FSYNCS'], 'a') as log:\n        log.write(f'{os.fstat(fd).st_ino} "
-        "{size}\\n')\nos.fsync = fsync\n"
-    )
-    log = tmp_path / "fsyncs"
-    names = environment() | {"FSYNCS": str(log)}
-    names["PYTHONPATH"] = f"{tmp_path / 'site'}{os.pathsep}{names['PYTHONPATH']}"
-    node.process = subprocess.Popen(
-        [*node.command(), "--control", str(node.socket), "--records", str(node.records)], env=names
-    )
-    node.ready()
-
-    def on_disk() -> int:
-        inode = node.records.stat().st_ino
-        return max(int(size) for found, size in map(str.split, log.read_text().splitlines()) if int(found) == inode)
-
-    def publish(number: int) -> None:
-        with Client(node.socket) as client:
-            for _ in range(25):
-                name = client.publish({"from": number}, synced=True)
-                assert name.encode() in node.records.read_bytes()[: on_disk()]
-
-    began = log.read_text().count("\n")
-    with ThreadPoolExecutor(8) as programs:
-        for done in [programs.submit(publish, number) for number in range(8)]:
-            done.result()
-    assert log.read_text().count("\n") - began < 200  # publications
-
-
-@pytest.mark.extended
 def test_unrecorded_publications_are_reported(node):
     node.start(records=False)
     node.ready()
     with Client(node.socket) as client:
         client.publish({"kind": "a"})
-        with pytest.raises(ClientError, match="keeps no records to sync"):
-            client.publish({"kind": "a"}, synced=True)
     node.end()
     node.start("--records", "/dev/full", records=False)
     node.ready()
     with Client(node.socket) as client:
         client.publish({"kind": "a"})
         assert client.unrecorded == 1
-        with pytest.raises(ClientError, match=r"event 1\.\d+\.2 is published, but its record is not on disk"):
-            client.publish({"kind": "a"}, synced=True)
     done = roamcast("pub", "--control", node.socket, "kind=a")
     assert done.returncode == 0
     assert "the node could not record it" in done.stderr
 
 
 @pytest.mark.extended
-def test_pub_synced(node):
+def test_pub_need_not_wait_for_the_disk(node):
     node.start()
     node.ready()
-    done = roamcast("pub", "--synced", "--control", node.socket, "kind=a")
+    done = roamcast("pub", "--no-sync", "--control", node.socket, "kind=a")
     assert done.returncode == 0
     assert node.kinds("published")[0]["event"] == done.stdout.strip()
 

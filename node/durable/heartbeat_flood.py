@@ -1,0 +1,71 @@
+"""Floods heartbeats inside the beacons. A neighbor's copy is a passive acknowledgement (RFC 4728, section 8.3.2)."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from roamcast.node import capacity, wire
+from roamcast.node.durable.service import HEARTBEAT_INTERVAL
+from roamcast.node.interfaces import LocalNode, Neighborhood
+from roamcast.node.types import NodeId
+from roamcast.node.util.containers import BoundedDict, SeenSet
+
+BEACON_BYTES = 256  # Bytes of heartbeats in one beacon, after which the others wait.
+MAX_SEEN = 8192  # Heartbeats that are recognized as duplicates.
+MAX_TRANSMISSIONS = 3  # Transmissions of one heartbeat by one broker.
+RETRY_BEACONS = 4  # Beacon intervals in which the neighbors pass a heartbeat on.
+REDUNDANCY = 3  # Neighbors whose copies make a repetition needless, even if there are more neighbors.
+
+
+@dataclass
+class _Waiting:
+    heartbeat: wire.Heartbeat
+    expires_at: float  # s
+    due_at: float  # s
+    transmissions: int = 0
+    heard_from: set[NodeId] = field(default_factory=set)
+
+
+class HeartbeatFlood:
+    """Keeps only the latest heartbeat of each source."""
+
+    def __init__(self, node: LocalNode, neighbors: Neighborhood) -> None:
+        self._node = node
+        self._neighbors = neighbors
+        self._seen: SeenSet[tuple[NodeId, int]] = SeenSet(MAX_SEEN)
+        self._waiting: BoundedDict[NodeId, _Waiting] = BoundedDict(capacity.DURABLE_PUBLISHERS)
+
+    def add_if_new(self, heartbeat: wire.Heartbeat) -> bool:
+        """Queue a heartbeat and return True, or return False for a duplicate."""
+        if not self._seen.add_if_new((heartbeat.source, heartbeat.nonce)):
+            return False
+        now = self._node.env.now()
+        onward = heartbeat._replace(route=(*heartbeat.route, self._node.local.node))
+        self._waiting.put(heartbeat.source, _Waiting(onward, now + HEARTBEAT_INTERVAL, now))
+        return True
+
+    def heard(self, neighbor: NodeId, heartbeat: wire.Heartbeat) -> None:
+        """Note that a neighbor has a heartbeat."""
+        waiting = self._waiting.get(heartbeat.source)
+        if waiting is not None and waiting.heartbeat.nonce == heartbeat.nonce and len(waiting.heard_from) < REDUNDANCY:
+            waiting.heard_from.add(neighbor)
+
+    def beacon_messages(self) -> list[wire.Message]:
+        """Return the heartbeats to send with the next beacon."""
+        messages: list[wire.Message] = []
+        now = self._node.env.now()
+        size = 0
+        for source, waiting in list(self._waiting.items()):
+            if now > waiting.expires_at or self._is_done(waiting):
+                del self._waiting[source]
+            elif now >= waiting.due_at and size < BEACON_BYTES:
+                messages.append(waiting.heartbeat)
+                size += wire.encoded_size(waiting.heartbeat)
+                waiting.transmissions += 1
+                waiting.due_at = now + RETRY_BEACONS * self._node.config.hello_interval
+                self._waiting.move_to_end(source)
+        return messages
+
+    def _is_done(self, waiting: _Waiting) -> bool:
+        is_acknowledged = len(waiting.heard_from) >= min(len(self._neighbors.two_way), REDUNDANCY)
+        return waiting.transmissions >= (1 if is_acknowledged else MAX_TRANSMISSIONS)

@@ -1,0 +1,114 @@
+"""A real node's database: kills, damage, a full disk and a reboot."""
+
+import os
+import signal
+import subprocess
+import time
+from contextlib import suppress
+
+import pytest
+import trio
+
+from roamcast import Client
+from roamcast.node.client.errors import NotStoredError
+from roamcast.node.host import boot, sqlite_storage
+from roamcast.node.host.reactor import CallbackGroup
+from tests.node.support.field_hosts import PATIENCE, until
+from tests.node.support.loopback_node import node, nodes
+
+__all__ = ["node", "nodes"]  # fixtures
+
+
+def publish_for_an_absent_subscriber(node, tmp_path):
+    node.start()
+    node.ready()
+    with Client(node.socket, catch_up=tmp_path / "progress") as client:
+        client.subscribe("n exists")
+    with Client(node.socket) as client:
+        return [client.publish({"n": n}, b"reading %03d" % n) for n in range(100)]
+
+
+def read_after_a_restart(node, tmp_path):
+    """Return the ids of the earlier events, and the gaps."""
+    node.start()
+    node.ready()
+    gaps = []
+    with Client(node.socket, catch_up=tmp_path / "progress", on_gap=gaps.append) as client:
+        last = client.publish({"n": -1})
+        return list(iter(lambda: client.receive(PATIENCE).id, last)), gaps
+
+
+def test_acknowledged_events_survive_a_kill(node, tmp_path):
+    sent = publish_for_an_absent_subscriber(node, tmp_path)
+    node.end(signal.SIGKILL)
+    assert read_after_a_restart(node, tmp_path) == (sent, [])
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("offset", [0, 200, 1024, 8192])
+def test_a_damaged_database_is_set_aside_and_reported(node, tmp_path, offset):
+    publish_for_an_absent_subscriber(node, tmp_path)
+    node.end()
+    with open(tmp_path / "1.state.db", "r+b") as file:
+        file.seek(offset)
+        file.write(b"\xa5" * 800)
+    damaged = (tmp_path / "1.state.db").read_bytes()
+    events, [gap] = read_after_a_restart(node, tmp_path)
+    assert (events, gap.publisher, gap.reason) == ([], 1, "log_lost")
+    assert (tmp_path / "1.state.db.damaged").read_bytes() == damaged
+    assert "1.state.db.damaged" in node.said.read_text()
+
+
+@pytest.mark.extended
+def test_a_changed_byte_loses_only_its_event(node, tmp_path):
+    sent = publish_for_an_absent_subscriber(node, tmp_path)
+    node.end()
+    path = tmp_path / "1.state.db"
+    path.write_bytes(path.read_bytes().replace(b"reading 050", b"reading 950"))
+    assert read_after_a_restart(node, tmp_path) == (sent[:50] + sent[51:], [(1, sent[49], sent[51], "log_lost")])
+
+
+@pytest.fixture
+def small_disk(tmp_path):
+    (path := tmp_path / "disk").mkdir()
+    if os.geteuid() or subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1m", "tmpfs", path]).returncode:
+        pytest.skip("needs the right to mount")
+    yield path
+    subprocess.run(["umount", "--lazy", path], check=True)
+
+
+@pytest.mark.extended
+def test_a_full_disk_stops_only_publishing(small_disk, nodes, tmp_path):
+    full, left, right = nodes("full", 1), nodes("left", 2), nodes("right", 3)
+    (tmp_path / "node.toml").write_text(f'[node]\ntree = "fixed"\nseeds = ["127.0.0.1:{full.bare[-1]}"]\n')
+    full.state = ["--state", str(small_disk / "state")]
+    for one in (full, left, right):
+        one.start("--config", str(tmp_path / "node.toml"))
+        one.ready()
+    with Client(full.socket) as local, Client(left.socket) as writer, Client(right.socket, catch_up=True) as reader:
+        reader.subscribe("n exists")
+        until(lambda: len(local.status()["children"]) == 2, "the node with the full disk is not the relay")
+        with suppress(OSError):
+            (small_disk / "filler").write_bytes(bytes(1 << 20))
+        for _ in range(2):
+            with pytest.raises(NotStoredError, match=r"disk is full.*free some space"):
+                local.publish({"photo": 1}, bytes(20_000))
+        assert writer.publish({"n": 1}) == reader.receive(PATIENCE).id
+        (small_disk / "filler").unlink()
+        until(lambda: local.status()["log"]["error"] is None, "the node does not recover")
+        assert local.publish({"n": 2}) == reader.receive(PATIENCE).id
+
+
+def test_the_clock_counts_only_the_time_for_which_the_host_is_on(tmp_path, monkeypatch):
+    async def clock_at(boot_name, uptime):
+        (tmp_path / "boot").write_text(boot_name)
+        monkeypatch.setattr(sqlite_storage, "uptime", lambda: uptime)
+        storage = sqlite_storage.SqliteStorage(tmp_path / "db", CallbackGroup(), time.monotonic)
+        opened = storage.open()
+        storage.close([])
+        return opened.clock_offset + uptime, opened.has_rebooted
+
+    monkeypatch.setattr(boot, "BOOT_ID", tmp_path / "boot")
+    trio.run(clock_at, "first", 100.0)
+    assert trio.run(clock_at, "first", 500.0) == (500, False)
+    assert trio.run(clock_at, "second", 30.0) == (530, True)
