@@ -79,6 +79,7 @@ nav:
       - concepts/adaptive.md
       - concepts/mesh.md
       - concepts/congestion.md
+      - concepts/guarantees.md
       - concepts/recovery.md
       - concepts/roaming.md
       - concepts/stabilization.md
@@ -126,4 +127,5 @@ nav:
       - development/design.md
       - development/testing.md
       - development/extending.md
+      - development/durable-subscriptions.md
       - development/loop-freedom.md

@@ -142,17 +142,9 @@ class RecordLog:
         finally:
             self.flush()
 
-    async def commit(self) -> bool:
-        """Flush, and sync in a thread. Return whether the records are on disk."""
+    async def commit(self) -> None:
+        """Write the pending records."""
         self.flush()
-        return await trio.to_thread.run_sync(self._sync_file)
-
-    def _sync_file(self) -> bool:
-        try:
-            os.fsync(self._open_file.fileno())
-        except OSError:
-            return False
-        return True
 
     def close(self) -> None:
         self.flush()
@@ -264,15 +256,15 @@ class FieldRecordLog(RecordLog):
     def commit_soon(self) -> None:
         self._request_commit()
 
-    async def commit(self) -> bool:
-        """Flush, rotate if the file is full, and sync in a thread. Return whether the records are on disk."""
+    async def commit(self) -> None:
+        """Flush, rotate if the file is full, and sync in a thread."""
         self.flush()
         if self._synced and (self._journal is None or self._journal.synced):
-            return self._can_sync or self._file is None
+            return
         full = None
         if self._budget and self._state and self._size() >= max(self._budget // SEGMENTS, 2 * self._carried):
             full = self._rotate(list(self._state.values()))
-        return await trio.to_thread.run_sync(self._sync_all, full)
+        await trio.to_thread.run_sync(self._sync_all, full)
 
     def close(self) -> None:
         self.flush()
@@ -282,16 +274,15 @@ class FieldRecordLog(RecordLog):
             self._cleanup.close()
         super().close()
 
-    def _sync_all(self, full: BinaryIO | None) -> bool:
+    def _sync_all(self, full: BinaryIO | None) -> None:
         """Sync the records, the journal, and a segment that was just rotated. Runs in a thread."""
         began = time.monotonic()
         if full is not None:
             with contextlib.suppress(OSError), full:
                 os.fsync(full.fileno())
             self._cleanup = self._cleanup or self._free_space()
-        ok = self._can_sync
         if self._can_sync and not self._synced:
-            ok = self._sync_file()
+            self._sync_file()
         if self._journal is not None:
             self._journal.sync()
         if (took := time.monotonic() - began) > SLOW_SYNC and not self._reported_slow and self._file is not None:
@@ -302,7 +293,6 @@ class FieldRecordLog(RecordLog):
             )
             self._from_thread.append(self._line(self._now, "slow_sync", {"seconds": round(took, 3)}))
         self._advance_cleanup()
-        return ok
 
     def _advance_cleanup(self) -> None:
         """Compact twice as many bytes as were written, so that a flood cannot outrun the cleanup."""
@@ -312,7 +302,7 @@ class FieldRecordLog(RecordLog):
             if self._cleanup is not None and next(self._cleanup, True):
                 self._cleanup = None
 
-    def _sync_file(self) -> bool:
+    def _sync_file(self) -> None:
         self._synced = True  # before the sync, so that a concurrent write resets it
         try:
             os.fsync(self._open_file.fileno())
@@ -321,7 +311,6 @@ class FieldRecordLog(RecordLog):
             print_status(
                 f"{self._path}: cannot be synced ({error.strerror}); a power cut may lose more than the last second"
             )
-        return self._can_sync
 
     def _size(self) -> int:
         return os.fstat(self._open_file.fileno()).st_size if self._file is not None and self._path.is_file() else 0

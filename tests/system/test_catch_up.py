@@ -1,6 +1,7 @@
 """Catching up after restarts: in scenarios, in the analysis, and with real nodes."""
 
 import signal
+import statistics
 import time
 
 import pytest
@@ -8,6 +9,7 @@ import pytest
 from roamcast import Client, topologies
 from roamcast.analysis.driver import analyse_run
 from roamcast.emulation import runner
+from roamcast.emulation.observe import observe
 from roamcast.emulation.studies.backends import measure_scenario
 from roamcast.node.host.journal_replay import replay
 from tests.analysis.support.rundirs import Log
@@ -93,3 +95,65 @@ def test_park_churn_delivers_nearly_all_that_is_possible_to_all_subscribers(seed
     print(numbers["ratio_all_to_bound"], numbers["ratio_all"], numbers["ratio_to_bound"])
     assert numbers["ratio_all_to_bound"] >= 0.97
     assert numbers["twice"] + numbers["unsubscribed"] == 0
+
+
+def published_and_delivered(scenario):
+    """Return the times (s) of both by event id, in their order, for a scenario with one subscriber per event."""
+    times = {"published": {}, "delivered": {}}
+
+    def record(time, node, kind, fields):
+        assert kind != "gap"
+        if kind in times:
+            assert fields["event"] not in times[kind]
+            times[kind][fields["event"]] = time
+
+    observe(topologies.build(scenario), record)
+    return times["published"], times["delivered"]
+
+
+@pytest.mark.parametrize("back_at", [330, pytest.param(8 * 3600 + 330, marks=pytest.mark.slow)])
+def test_a_subscriber_that_was_off_for_minutes_or_a_night_gets_every_reading(back_at):
+    published, delivered = published_and_delivered(
+        {
+            "run": {"duration": back_at + 30, "warm_up": 10},
+            "mobility": {"positions": [[0, 0], [100, 0], [200, 0]]},
+            "workload": {
+                "catch_up": True,
+                "flows": {"pairs": [[0, 2]], "at": 35, "until": back_at, "every": 10, "payload": 100},
+            },
+            "faults": [{"at": 30, "host": 2, "action": "stop"}, {"at": back_at, "host": 2, "action": "start"}],
+        }
+    )
+    assert len(published) >= 30
+    assert list(delivered) == list(published)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("strategy", ["adaptive", "mpl"])
+def test_a_backlog_crosses_three_slow_hops_behind_fresh_events(strategy):
+    back_at = 215
+    published, delivered = published_and_delivered(
+        {
+            "run": {"duration": 500, "warm_up": 5},
+            "mobility": {"positions": [[0, 0], [100, 0], [200, 0], [300, 0], [0, 20]]},
+            "radio": {"standard": "802.11b", "range": 110, "base_rate": 1e6, "data_rate": 1e6},
+            "node": {"strategy": strategy},
+            "workload": {
+                "catch_up": True,
+                "subscribe": [{"hosts": [3], "filter": "n > 0"}],
+                "publish": [
+                    {"hosts": [0], "at": 10, "until": 210, "every": 0.02, "event": {"n": 1}, "payload": 32},
+                    {"hosts": [1, 4], "at": back_at + 3, "until": 480, "every": 0.5, "event": {"n": 2}},
+                ],
+            },
+            "faults": [{"at": 8, "host": 3, "action": "crash"}, {"at": back_at, "host": 3, "action": "start"}],
+        }
+    )
+    backlog = [event for event in published if event.startswith("0.")]
+    assert len(backlog) >= 10_000
+    assert [event for event in delivered if event.startswith("0.")] == backlog
+    end = delivered[backlog[-1]]
+    delays = [delivered[event] - time for event, time in published.items() if back_at < time < end]
+    p95 = statistics.quantiles(delays, n=20)[-1]
+    print(f"the backlog took {end - back_at:.0f} s; p95 of the others: {p95:.3f} s")
+    assert p95 < 1
