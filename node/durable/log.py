@@ -5,16 +5,21 @@ A row's key, the *offset*, has the incarnation's number in its upper bits, and t
 
 from __future__ import annotations
 
+import math
 from bisect import bisect_left
+from collections import deque
+from collections.abc import Collection
 from contextlib import suppress
 
 from roamcast.node import wire
 from roamcast.node.database import Database
 from roamcast.node.durable.cursor import MAX_SEQUENCE, Position
+from roamcast.node.filters import Attributes, Filter
 from roamcast.node.storage import EPOCHS, LOG, MAX_KEY, ROW_OVERHEAD, TRUNCATION, Opened, Row, StorageError
 from roamcast.node.types import Epoch
 
 SEQUENCE_BITS = 32
+MAX_RECENT = 32  # The latest events, whose attributes stay in memory.
 TRUNCATION_STEPS = 256  # A full log discards one in this many of its bytes at a time, which saves writes.
 
 
@@ -36,6 +41,8 @@ class PublicationLog:
         self._epochs: dict[int, Epoch] = {}  # by incarnation
         self._incarnations: dict[Epoch, int] = {}
         self._base = 0  # the offset before this incarnation's first event
+        self._recent: deque[tuple[Attributes, float]] = deque()  # with their times (s)
+        self._time_before_recent = -math.inf  # s, at most
         database.on_open.append(self._load)
 
     def _load(self, opened: Opened) -> None:
@@ -52,7 +59,14 @@ class PublicationLog:
         if opened.was_damaged or self.sequence:
             self._truncate(Row(self.end, database.now(), b"log_lost"))
             self.bytes = 0
+        self._recent.clear()
+        self._time_before_recent = database.now() if self.has_published else -math.inf
         database.commit_soon()
+
+    @property
+    def has_published(self) -> bool:
+        """Whether this or an earlier incarnation has logged an event."""
+        return self.bytes > 0 or self.truncation is not None
 
     @property
     def start(self) -> int:
@@ -64,12 +78,15 @@ class PublicationLog:
         """The offset of the last event, or of this incarnation's start."""
         return self._base + self.sequence
 
-    def append(self, event: wire.Event) -> None:
-        """Add an event, and discard the oldest ones if the log is full."""
+    def append(self, event: wire.Event, now: float) -> None:
+        """Add an event with its time (s), and discard the oldest ones if the log is full."""
         data = wire.encode_message(event)
         self.sequence = event.sequence
         self.bytes += len(data) + ROW_OVERHEAD
-        self._database.put(LOG, Row(self.end, self._database.now(), data))
+        self._database.put(LOG, Row(self.end, now, data))
+        self._recent.append((event.attributes, now))
+        if len(self._recent) > MAX_RECENT:
+            _, self._time_before_recent = self._recent.popleft()
         self._database.commit_soon()
         if self.bytes > self._max_bytes:
             with suppress(StorageError):  # the database reports the error to the publisher
@@ -89,6 +106,13 @@ class PublicationLog:
     def read(self, after: int, max_bytes: int) -> list[Row]:
         """Return the committed rows after an offset, up to the row that reaches `max_bytes`."""
         return self._database.read(LOG, after, max_bytes)
+
+    def last_match(self, filters: Collection[Filter]) -> tuple[int, float]:
+        """Return a sequence number and a time (s) after which no event matches. Reads no row."""
+        for distance, (attributes, time) in enumerate(reversed(self._recent)):
+            if any(subscription.matches(attributes) for subscription in filters):
+                return self.sequence - distance, time
+        return self.sequence - len(self._recent), self._time_before_recent
 
     def offset_at(self, time: float) -> int:
         """Return the offset of the last event before a time (s, by the database's clock), or else `start`."""

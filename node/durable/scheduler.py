@@ -14,6 +14,8 @@ from roamcast.node.durable.server import MAX_BATCH_BYTES
 from roamcast.node.durable.stream import Request, Stream
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import LocalNode
+from roamcast.node.link.airtime import unicast_cost
+from roamcast.node.util.ratelimit import Rate, TokenBucket
 
 MIN_BATCH_BYTES = 640  # Bytes of a batch that needs no fragments.
 TARGET_ROUND_TRIP = 0.1  # Seconds that a batch should take.
@@ -22,25 +24,42 @@ MAX_PAUSE = 2.0  # Seconds between a reply and the next request, at most.
 TURN_TIME = 0.3  # Seconds for which an unanswered request holds up the other streams.
 RETRY_DELAYS = (1.0, 2.0, 4.0, 8.0)  # Seconds after each unanswered request; the last delay repeats.
 PATIENCE = 16.0  # Seconds after a publisher's last sign of life for which requests continue.
+PROBE_AIRTIME = Rate(burst=0.25, per_second=0.03)  # Seconds of airtime for the probes of all nodes together.
+FRAMES_PER_HOP = 4  # Frames of a probe: the request, the reply, and their acknowledgements.
+PROBE_BYTES = 60  # Bytes of such a frame, roughly.
 
 
 @dataclass
 class _Transfer:
     due_at: float
-    heard_at: float
+    expires_at: float
+    is_probe: bool = False  # only the next heartbeat repeats the request
     failures: int = 0
     max_bytes: int = MIN_BATCH_BYTES
     requests: dict[int, Request] = field(default_factory=dict)  # by number
 
 
 class FetchScheduler:
-    """Sends one request at a time. `slowdown` returns the factor, at least 1, by which congestion lengthens pauses."""
+    """Sends one request at a time.
 
-    def __init__(self, node: LocalNode, send: Callable[[wire.LogRequest], None], slowdown: Callable[[], float]) -> None:
+    `slowdown` returns the factor, at least 1, by which congestion lengthens pauses. `subscriber_count` returns the
+    number of nodes with durable subscribers.
+    """
+
+    def __init__(
+        self,
+        node: LocalNode,
+        send: Callable[[wire.LogRequest], None],
+        slowdown: Callable[[], float],
+        subscriber_count: Callable[[], int],
+    ) -> None:
         self._env = node.env
         self._local = node.local.node
         self._send = send
         self._slowdown = slowdown
+        self._subscriber_count = subscriber_count
+        self._hop_airtime = FRAMES_PER_HOP * unicast_cost(PROBE_BYTES, node.config.base_rate, node.config.data_rate)
+        self._probe_budget = TokenBucket(PROBE_AIRTIME, self._env.now())
         self._transfers: dict[Stream, _Transfer] = {}
         self._free_at = -math.inf
         self._timer: Timer | None = None
@@ -49,18 +68,26 @@ class FetchScheduler:
         """Fetch for a stream after a delay, for as long as the stream is behind and its publisher seems reachable."""
         now = self._env.now()
         if stream in self._transfers:
-            self._transfers[stream].heard_at = now
+            self._transfers[stream].expires_at = now + PATIENCE
+            self._transfers[stream].is_probe = False
         else:
-            self._transfers[stream] = _Transfer(now + delay, now)
+            self._transfers[stream] = _Transfer(now + delay, now + PATIENCE)
             self._schedule()
 
-    def route_found(self, stream: Stream) -> None:
-        """Retry soon, because a heartbeat has brought a fresh route."""
+    def heartbeat_received(self, stream: Stream, hops: int) -> None:
+        """Use the fresh route of a heartbeat: retry a request, or probe a publisher at which the stream has no slot.
+
+        Most probes find nothing, and their number grows with the square of the hosts. So all nodes share a budget.
+        """
+        now = self._env.now()
         transfer = self._transfers.get(stream)
-        if transfer is not None and transfer.failures > 1:
+        if transfer is None and stream.is_behind() and self._probe_budget.available(now) > 0:
+            self._probe_budget.consume(hops * self._hop_airtime * self._subscriber_count(), now)
+            self._transfers[stream] = _Transfer(now, now + PATIENCE, is_probe=True)
+        elif transfer is not None and transfer.failures > 1:
             transfer.failures = 0
-            transfer.due_at = self._env.now()
-            self._schedule()
+            transfer.due_at = now
+        self._schedule()
 
     def cancel(self, stream: Stream) -> None:
         self._transfers.pop(stream, None)
@@ -84,8 +111,10 @@ class FetchScheduler:
         else:
             transfer.max_bytes = min(transfer.max_bytes + MIN_BATCH_BYTES, MAX_BATCH_BYTES)
         transfer.failures = 0
+        transfer.is_probe = False
         if stream.reply_received(request, reply, uptime):
-            transfer.due_at = transfer.heard_at = now
+            transfer.due_at = now
+            transfer.expires_at = now + PATIENCE
         if not stream.is_behind():
             self.cancel(stream)
         self._schedule()
@@ -101,7 +130,7 @@ class FetchScheduler:
         now = self._env.now()
         due = []
         for stream, transfer in list(self._transfers.items()):
-            if not stream.is_behind() or now - transfer.heard_at > PATIENCE:
+            if not stream.is_behind() or now > transfer.expires_at:
                 self.cancel(stream)
             elif transfer.due_at <= now + MIN_PAUSE:
                 due.append((stream, transfer))
@@ -121,5 +150,7 @@ class FetchScheduler:
         transfer.requests = dict([*list(transfer.requests.items())[-1:], (number, request)])
         transfer.due_at = now + delay * self._env.random.uniform(0.75, 1.0)
         transfer.failures += 1
+        if transfer.is_probe:
+            transfer.expires_at = transfer.due_at - 2 * MIN_PAUSE
         self._free_at = now + TURN_TIME * self._slowdown()
         self._send(request.message._replace(is_retry=is_retry))

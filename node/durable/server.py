@@ -49,7 +49,7 @@ class LogServer:
             position=log.position_of(offset),
             is_last=is_last,
             end=log.position_of(log.end),
-            slot=self._slots.register(request.filters, log.sequence),
+            slot=self._slots.register(request.filters, *log.last_match(request.filters)),
             hop_count=0,
         )
 

@@ -17,6 +17,7 @@ from roamcast.node.durable.server import LogServer
 from roamcast.node.durable.silence import SilenceTable
 from roamcast.node.durable.subscriber import Context, OnUpdate, Subscriber
 from roamcast.node.environment import Timer
+from roamcast.node.filters import Filter
 from roamcast.node.interfaces import LocalNode
 from roamcast.node.local_clients import LocalClients, RequestError, StorageUnavailableError
 from roamcast.node.storage import StorageError
@@ -27,6 +28,7 @@ from roamcast.node.util.ratelimit import Rate, TokenBucket
 HEARTBEAT_INTERVAL = 15.0  # Seconds between two heartbeats, at most.
 ABSENCE = 2.5 * HEARTBEAT_INTERVAL  # Seconds without a heartbeat after which a node counts as absent.
 TRIGGER_DELAY = 0.5  # Seconds for which a triggered heartbeat waits for further causes.
+MAX_ANNOUNCED_BYTES = 256  # Bytes of the filters in a heartbeat. Other subscribers register by their requests.
 TRIGGERS = Rate(burst=3, per_second=1 / 30)
 STORAGE_ADVICE = "free some space on the node's disk, and publish again"
 
@@ -56,9 +58,16 @@ class DurableService:
         self.log = PublicationLog(database, node.local.epoch, node.config.log_bytes)
         self._slots = SilenceTable()
         self._server = LogServer(node.local, database, self.log, self._slots, signatures)
-        self._scheduler = FetchScheduler(node, lambda request: self._send_to(request.publisher, request), slowdown)
+        self._scheduler = FetchScheduler(
+            node, lambda request: self._send_to(request.publisher, request), slowdown, self._subscriber_count
+        )
         self._ctx = Context(
-            node=node, uptime=database.uptime, scheduler=self._scheduler, locator=clients.locator, signatures=signatures
+            node=node,
+            uptime=database.uptime,
+            scheduler=self._scheduler,
+            locator=clients.locator,
+            signatures=signatures,
+            on_filters_changed=self._filters_changed,
         )
         self._subscribers: dict[str, Subscriber] = {}
         self._heartbeats: BoundedDict[NodeId, tuple[wire.Heartbeat, float]] = BoundedDict(capacity.DURABLE_PUBLISHERS)
@@ -66,17 +75,19 @@ class DurableService:
         self._triggers = TokenBucket(TRIGGERS, self._env.now())
         self._timer: Timer | None = None
         self._heartbeat_at = math.inf  # s
+        self._announce_until = -math.inf  # s
         clients.log_event = self._log_event
 
     # ---- publishers
     def _log_event(self, event: wire.Event) -> wire.Event:
         if self._database.error is not None:
             raise StorageUnavailableError(f"cannot store the event ({self._database.error}); {STORAGE_ADVICE}")
-        is_first = not self.log.bytes
-        self.log.append(event)
+        is_first = not self.log.has_published
+        now = self._database.now()
+        self.log.append(event, now)
         if is_first:
             self.trigger_heartbeat()
-        return self._slots.stamp(event)
+        return self._slots.stamp(event, now)
 
     def _answer(self, request: wire.LogRequest, end: int, error: StorageError | None) -> None:
         if self._database.is_open:
@@ -93,7 +104,6 @@ class DurableService:
         for publisher, (heartbeat, _) in self._heartbeats.items():
             if heartbeat.sequence is not None and self._is_present(publisher, ABSENCE):
                 subscriber.stream(publisher)
-        self.trigger_heartbeat()
 
     def subscriber(self, client: str) -> Subscriber:
         """Return a client that has resumed."""
@@ -144,18 +154,42 @@ class DurableService:
         if source == self._node.local.node or (previous is not None and previous.nonce == heartbeat.nonce):
             return
         self._heartbeats.put(source, (heartbeat, self._env.now()))
+        if previous is None or previous.epoch != heartbeat.epoch:
+            self._announce_until = self._env.now() + HEARTBEAT_INTERVAL
+        if heartbeat.filters:
+            self._register(heartbeat.filters)
         if heartbeat.has_subscribers:
             self._subscriber_heard_at = self._env.now()
             if previous is None or previous.epoch != heartbeat.epoch or not previous.has_subscribers:
                 self.trigger_heartbeat()
         self._notify_streams(heartbeat)
 
+    def _register(self, filters: tuple[Filter, ...]) -> None:
+        if filters not in self._slots and not self._slots.is_full():  # only a request evicts another subscriber
+            self._slots.register(filters, *self.log.last_match(filters))
+        self._slots.announced(filters)
+
+    def _announcement(self) -> tuple[Filter, ...]:
+        if not self._subscribers or self._env.now() > self._announce_until:
+            return ()
+        filters = self._env.random.choice(list(self._subscribers.values())).filters
+        return filters if sum(len(one.key) for one in filters) <= MAX_ANNOUNCED_BYTES else ()
+
+    def _subscriber_count(self) -> int:
+        """Return the number of nodes with durable subscribers, including this one."""
+        present = (one for source, (one, _) in self._heartbeats.items() if self._is_present(source, ABSENCE))
+        return 1 + sum(heartbeat.has_subscribers for heartbeat in present)
+
+    def _filters_changed(self) -> None:
+        self._announce_until = self._env.now() + HEARTBEAT_INTERVAL
+        self.trigger_heartbeat()
+
     def _notify_streams(self, heartbeat: wire.Heartbeat) -> None:
         if heartbeat.sequence is not None:
             for subscriber in self._subscribers.values():
                 stream = subscriber.stream(heartbeat.source)
                 stream.heartbeat_received(heartbeat)
-                self._scheduler.route_found(stream)
+                self._scheduler.heartbeat_received(stream, hops=len(heartbeat.route))
 
     def trigger_heartbeat(self) -> None:
         """Send the next heartbeat early, if any subscriber needs heartbeats."""
@@ -180,7 +214,7 @@ class DurableService:
         if not self._has_audience():
             return
         self._schedule_heartbeat(HEARTBEAT_INTERVAL)
-        has_published = self.log.bytes > 0 or self.log.truncation is not None
+        has_published = self.log.has_published
         if not has_published and not self._subscribers:
             return
         heartbeat = wire.Heartbeat(
@@ -188,6 +222,7 @@ class DurableService:
             epoch=self._node.local.epoch,
             nonce=self._env.random.getrandbits(32),
             has_subscribers=bool(self._subscribers),
+            filters=self._announcement(),
             sequence=self.log.sequence if has_published else None,
             first_slot=self._slots.first_slot,
             silences=self._slots.silences(self.log.sequence),

@@ -6,17 +6,38 @@ understated, which only costs the subscriber a request.
 
 from __future__ import annotations
 
-import struct
 from collections.abc import Iterable
-from typing import cast
+from dataclasses import dataclass
+from hashlib import blake2s
+from typing import NamedTuple, cast
+
+import cbor2
 
 from roamcast.node import schema, wire
 from roamcast.node.filters import Filter, Index
+from roamcast.node.schema import canonical
 
 MAX_SLOTS = schema.bound("HEARTBEAT", "silences")
 MAX_FILTER_BYTES = 64 << 10  # Bytes of the encoded filters of all slots.
-_PAIR = struct.Struct("!IH")  # a slot and its silence
-MAX_PAIRS = schema.bound("EVENT", "silences") // _PAIR.size
+MAX_FIELD_BYTES = schema.bound("EVENT", "silences")
+FOREVER = 2**32 - 1  # Seconds of a silence that covers the whole log.
+
+
+class Silence(NamedTuple):
+    """The silence that an event ends in a slot. The last two fields appear once after each announcement."""
+
+    slot: int
+    events: int
+    filters: int | None = None  # see `hash_filters`
+    seconds: int = 0  # real ones, at least
+
+
+@dataclass(slots=True)
+class _Slot:
+    filters: frozenset[Filter]
+    sequence: int  # of the last event that may match
+    time: float  # s, of that event
+    is_announced: bool = False
 
 
 class SilenceTable:
@@ -24,54 +45,85 @@ class SilenceTable:
 
     def __init__(self) -> None:
         self.first_slot = 0
-        self._slots: dict[frozenset[Filter], int] = {}
-        self._last_match: dict[int, int] = {}  # a sequence number, by slot
+        self._numbers: dict[frozenset[Filter], int] = {}
+        self._slots: dict[int, _Slot] = {}
         self._index = Index()
         self._bytes = 0
 
-    def register(self, filters: Iterable[Filter], sequence: int) -> int:
-        """Return the slot of these filters. `sequence` is the number of the publisher's last event."""
+    def __contains__(self, filters: Iterable[Filter]) -> bool:
+        return frozenset(filters) in self._numbers
+
+    def is_full(self) -> bool:
+        return len(self._slots) >= MAX_SLOTS
+
+    def register(self, filters: Iterable[Filter], sequence: int, time: float) -> int:
+        """Return the slot of these filters. No event after the one with this number and time (s) may match them."""
         key = frozenset(filters)
-        if key in self._slots:
-            return self._slots[key]
-        slot = self._slots[key] = self.first_slot + len(self._slots)
-        self._last_match[slot] = sequence
+        if key in self._numbers:
+            return self._numbers[key]
+        number = self._numbers[key] = self.first_slot + len(self._slots)
+        self._slots[number] = _Slot(key, sequence, time)
         for subscription in key:
-            self._index.add(subscription, slot)
+            self._index.add(subscription, number)
             self._bytes += len(subscription.key)
         while len(self._slots) > MAX_SLOTS or self._bytes > MAX_FILTER_BYTES:
             self._evict()
-        return slot
+        return number
+
+    def announced(self, filters: Iterable[Filter]) -> None:
+        """Let the next matching event tell the subscribers of these filters their slot, if they have one."""
+        if (number := self._numbers.get(frozenset(filters))) is not None:
+            self._slots[number].is_announced = True
 
     def _evict(self) -> None:
-        key = next(iter(self._slots))
-        for subscription in key:
+        filters = self._slots.pop(self.first_slot).filters
+        for subscription in filters:
             self._index.remove(subscription, self.first_slot)
             self._bytes -= len(subscription.key)
-        del self._slots[key], self._last_match[self.first_slot]
+        del self._numbers[filters]
         self.first_slot += 1
 
-    def stamp(self, event: wire.Event) -> wire.Event:
+    def stamp(self, event: wire.Event, now: float) -> wire.Event:
         """Return a new publication with the silence that it ends in each matching slot."""
-        if not self._slots:
+        silences = []
+        for number in sorted(cast("set[int]", self._index.match(event.attributes))):
+            slot = self._slots[number]
+            events = event.sequence - 1 - slot.sequence
+            if slot.is_announced:
+                silences.append([number, events, hash_filters(slot.filters), int(min(now - slot.time, FOREVER))])
+            elif events:
+                silences.append([number, events])
+            self._slots[number] = _Slot(slot.filters, event.sequence, now)
+        if not silences:
             return event
-        pairs = []
-        for slot in sorted(cast("set[int]", self._index.match(event.attributes))):
-            if silence := event.sequence - 1 - self._last_match[slot]:
-                pairs.append(_PAIR.pack(slot, min(silence, 0xFFFF)))
-            self._last_match[slot] = event.sequence
-        return event._replace(silences=b"".join(pairs[-MAX_PAIRS:])) if pairs else event
+        while len(encoded := cbor2.dumps(silences)) > MAX_FIELD_BYTES:
+            del silences[: len(silences) // 8]
+        return event._replace(silences=encoded)
 
     def silences(self, sequence: int) -> bytes:
         """Return one byte per slot for a heartbeat. `sequence` is the number of the publisher's last event."""
-        return bytes(min(sequence - last, 0xFF) for last in self._last_match.values())
+        return bytes(min(sequence - slot.sequence, 0xFF) for slot in self._slots.values())
+
+
+def hash_filters(filters: Iterable[Filter]) -> int:
+    """Return 32 bits that identify a set of filters."""
+    return int.from_bytes(blake2s(b"".join(sorted(one.hash for one in filters)), digest_size=4).digest())
+
+
+def silences_of(event: wire.Event) -> list[Silence]:
+    """Return an event's silences. A malformed field has none."""
+    try:
+        rows = canonical.loads(event.silences, 2) if event.silences else []
+        if isinstance(rows, list) and all(type(item) is int and 0 <= item <= FOREVER for row in rows for item in row):
+            return [Silence(*row) for row in rows]
+    except (canonical.NotCbor, canonical.NotCanonical, TypeError):
+        pass
+    return []
 
 
 def match_before(event: wire.Event, slot: int | None) -> int:
     """Return the number of the last earlier event that may match the slot."""
-    pairs = () if len(event.silences) % _PAIR.size else _PAIR.iter_unpack(event.silences)
-    silence: int = dict(pairs).get(slot, 0)
-    return event.sequence - 1 - silence
+    return event.sequence - 1 - next((silence.events for silence in silences_of(event) if silence.slot == slot), 0)
 
 
 def last_match(heartbeat: wire.Heartbeat, slot: int | None) -> int:

@@ -12,10 +12,10 @@ from roamcast.node import schema, wire
 from roamcast.node.durable.cursor import Cursor, Position, Registration
 from roamcast.node.durable.entry import GAPS, Entry, Kind
 from roamcast.node.durable.gap import Gap
-from roamcast.node.durable.silence import last_match, match_before
+from roamcast.node.durable.silence import hash_filters, last_match, match_before, silences_of
 from roamcast.node.environment import Runtime, Timer
 from roamcast.node.filters import Filter
-from roamcast.node.types import Epoch, EventId, NodeId
+from roamcast.node.types import AGE_ERROR, Epoch, EventId, NodeId
 from roamcast.node.wire.events import decode_event, size_of
 
 MAX_WAIT = 60.0  # Seconds without progress after which the held events are delivered despite a hole.
@@ -103,11 +103,28 @@ class Stream:
         self._held[position] = arrival
         insort(self._held_numbers.setdefault(position.epoch, []), position.sequence)
         self._sink.room -= size_of(arrival.event)
+        if self._slot(position.epoch) is None and self._sink.is_ready():
+            self._adopt_slot(arrival)
         self._release()
         if self._sink.room < 0 and position in self._held:
             self._take(position)
             self._must_fetch = True
         self._fetch_if_behind(position.epoch)
+
+    def _adopt_slot(self, arrival: Arrival) -> None:
+        """Register without a request, if an event names the slot, and its silence leaves nothing to fetch."""
+        cursor = self.cursor
+        event = arrival.event
+        wanted = hash_filters(self._sink.filters)
+        silence = next((one for one in silences_of(event) if one.filters == wanted), None)
+        if silence is None or cursor.has_hole():
+            return
+        previous = max(event.sequence - 1 - silence.events, 0)
+        if cursor.position is None and arrival.published_at + AGE_ERROR - silence.seconds < self._sink.first_start():
+            cursor.advance(Position(event.epoch, previous))
+        if self._is_next(previous, Position(event.epoch, event.sequence)):
+            cursor.registration = Registration(self._sink.digest, event.epoch, silence.slot)
+            self._must_fetch = False
 
     def heartbeat_received(self, heartbeat: wire.Heartbeat) -> None:
         """Skip the hidden events, or fetch the missing ones."""
@@ -118,7 +135,8 @@ class Stream:
         self._heartbeat = heartbeat
         self._is_silent = False
         self._release()
-        self._fetch_if_behind(heartbeat.epoch)
+        if self._held or self._slot(heartbeat.epoch) is not None:  # otherwise the scheduler probes when it can
+            self._fetch_if_behind(heartbeat.epoch)
 
     def resume(self) -> None:
         """Continue after the subscriber has become ready."""

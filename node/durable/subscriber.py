@@ -53,6 +53,7 @@ class Context:
     scheduler: FetchScheduler
     locator: Locator
     signatures: Signatures | None
+    on_filters_changed: Callable[[], None]
 
 
 class _Value(NamedTuple):
@@ -134,6 +135,7 @@ class Subscriber:
         # With the times, so that a subscription that was withdrawn and made again does not count as continued.
         keys = sorted(one.hash + repr(start).encode() for one, start in self._starts.items())
         self.digest = blake2s(b"".join(keys), digest_size=6).hexdigest()
+        self._ctx.on_filters_changed()
 
     def _resume_soon(self) -> None:
         for stream in self._streams.values():

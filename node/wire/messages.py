@@ -437,7 +437,7 @@ class Event(Message):
         self.payload: Final = payload  # opaque application data
         self.signature: Final = signature  # with node.signatures: the number of a group key, the first byte of the source's public key, and its Ed25519 signature
         self.options: Final = options  # a CBOR array: the lifetime in s or null, the key of a retained value or false, whether to clear that value, and its revision
-        self.silences: Final = silences  # for each matching slot of durable subscribers: its number in 4 bytes, and in 2 the number of events before this one that did not match
+        self.silences: Final = silences  # a CBOR array for durable subscribers: how many events before this one did not match their filters (durable/silence.py)
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:
@@ -2748,18 +2748,19 @@ class Nrep(Message):
 class Heartbeat(Message):
     """The end of a node's log. Flooded inside the beacons, and only in a network with durable subscriptions."""
 
-    __slots__ = ("source", "epoch", "nonce", "has_subscribers", "sequence", "first_slot", "silences", "route")
-    _fields: ClassVar = ("source", "epoch", "nonce", "has_subscribers", "sequence", "first_slot", "silences", "route")
+    __slots__ = ("source", "epoch", "nonce", "has_subscribers", "filters", "sequence", "first_slot", "silences", "route")
+    _fields: ClassVar = ("source", "epoch", "nonce", "has_subscribers", "filters", "sequence", "first_slot", "silences", "route")
     code: ClassVar = 230
     name: ClassVar = "HEARTBEAT"
     family: ClassVar = "recovery"
     scope: ClassVar = "hop"
 
-    def __init__(self, source: NodeId, epoch: Epoch, nonce: int, has_subscribers: bool, sequence: int | None, first_slot: int, silences: bytes, route: tuple[NodeId, ...]) -> None:
+    def __init__(self, source: NodeId, epoch: Epoch, nonce: int, has_subscribers: bool, filters: tuple[Filter, ...], sequence: int | None, first_slot: int, silences: bytes, route: tuple[NodeId, ...]) -> None:
         self.source: Final = source  # a broker or device
         self.epoch: Final = epoch  # its boot epoch
         self.nonce: Final = nonce  # random; identifies this heartbeat
         self.has_subscribers: Final = has_subscribers  # the source has durable subscribers, and so needs the heartbeats of others
+        self.filters: Final = filters  # announces the filters of one of those subscribers, if a publisher may lack them
         self.sequence: Final = sequence  # number of the epoch's last event; null if the source has never published
         self.first_slot: Final = first_slot  # the slot to which the first silence belongs
         self.silences: Final = silences  # one byte per slot: the number of the latest events that did not match
@@ -2767,7 +2768,7 @@ class Heartbeat(Message):
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:
-        return (self.source, self.epoch, self.nonce, self.has_subscribers, self.sequence, self.first_slot, self.silences, self.route)
+        return (self.source, self.epoch, self.nonce, self.has_subscribers, self.filters, self.sequence, self.first_slot, self.silences, self.route)
 
 
 @final
