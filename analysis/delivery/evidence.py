@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pandas as pd
@@ -14,6 +14,7 @@ from roamcast.analysis.network import roaming, uptime
 from roamcast.analysis.network.forest import Forest, Hop, TreeStates
 from roamcast.analysis.network.intervals import Intervals, Tables, iter_rows
 from roamcast.analysis.network.modes import BroadcastTimes, mode_intervals
+from roamcast.node.schema.record_values import RESUMING_CLIENT_PREFIX
 from roamcast.topologies.validation.stabilization import floods
 
 if TYPE_CHECKING:
@@ -26,9 +27,11 @@ LinkEnd = tuple[int, str]  # host and link
 class EventTrace:
     """How far one event travelled. Times are in s. Where records repeat, the earliest counts."""
 
-    def __init__(self, event: Event) -> None:
+    def __init__(self, event: Event, fetched_by: Collection[int] = ()) -> None:
+        """`fetched_by` holds the hosts that may have fetched the event from the publisher's log."""
         # The delivery of a recovered or carried event does not show progress through the tree.
         recovered = {host for kind in ("event_recovered", "event_carried") for (host,) in event.records(kind)}
+        recovered.update(fetched_by)
         sightings = [
             record[:2]
             for kind in (
@@ -104,6 +107,11 @@ class Evidence(NamedTuple):
     rejections: Mapping[tuple[int, int], Rejections]  # by (receiver, sender)
     progress: Mapping[LinkEnd, LinkProgress]  # by incoming link
     onward_progress: Mapping[tuple[int, str, str], LinkProgress]  # by (host, incoming link, outgoing link)
+    catches_up: bool = False  # whether the workload's subscriptions are durable
+
+    def is_durable(self, client: str) -> bool:
+        """Return whether the client of this name has durable subscriptions."""
+        return self.catches_up or client.startswith(RESUMING_CLIENT_PREFIX)
 
 
 def collect_evidence(
@@ -137,6 +145,7 @@ def collect_evidence(
         },
         progress=_progress(records.sums["last_forwarded"], ["node", "from"]),
         onward_progress=_progress(records.sums["last_forwarded"], ["node", "from", "to"]),
+        catches_up=run.scenario.get("workload", {}).get("catch_up", False),
     )
 
 

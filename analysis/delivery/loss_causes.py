@@ -52,6 +52,7 @@ SLOW_CLIENT = "overflow", "the client read too slowly, and its node had no room 
 CLIENT_MOVED = "handoff", "the client moved before the deadline"
 BROKER_KEPT = "handoff", "its broker did not deliver it"
 NOT_DELIVERED = "unknown", "it reached the subscriber's host, and no record says why it was not delivered"
+HELD = "unknown", "the durable subscriber's node may have held it, waiting for an earlier event"
 NEXT_HOST_DOWN = "node_down", "the next host on its way was down"
 HOLDER_DOWN = "node_down", "a host went down with it"
 LINK_CLOSED = "link_broke", "a link broke before the event reached it"
@@ -81,7 +82,12 @@ class LossClassifier:
         self._evidence = evidence
         self._event = event
         self._filters = filters
-        self._trace = EventTrace(event)
+        fetched_by = {
+            host
+            for _, host, name, _, recovered, _ in event.records("delivered")
+            if recovered and evidence.is_durable(name)
+        }
+        self._trace = EventTrace(event, fetched_by)
         self._deadline = min(due + state.config.deadline, event.expires)
         self._for_late_subscriber = due > event.published
         self._was_up = state.uptime.was_up
@@ -109,6 +115,7 @@ class LossClassifier:
         elif cause is None:
             cause = self._tree_split(host) if path is None else self._on_path(host, remaining)
             cause = self._moved(host, remaining, cause) or cause
+        cause = self._held(client, remaining, cause) or cause
         cause = self._corrupted(client, remaining, cause) or cause
         reason, detail = self._congested(host, bound, remaining[:1] or path or [], cause) or cause
         return (reason, detail, remaining[0].near, remaining[0].far) if remaining else (reason, detail, None, None)
@@ -201,6 +208,11 @@ class LossClassifier:
         if needs_tree and self._state.radio.needs_one_way_link(source, host, published):
             return "no_end_to_end_path", "hosts connected only over a one-way link, which a tree cannot use"
         return None
+
+    def _held(self, client: Client, remaining: list[Hop], cause: Cause) -> Cause | None:
+        """A held event leaves no record, so at a leaf of the tree it looks like a loss on the last link."""
+        may_have_arrived = cause == NOT_DELIVERED or (cause[0] == "radio" and len(remaining) == 1)
+        return HELD if may_have_arrived and self._evidence.is_durable(client[1]) else None
 
     def _corrupted(self, client: Client, remaining: list[Hop], cause: Cause) -> Cause | None:
         """A host without a route records nothing, so the tables of the whole remaining path are searched."""

@@ -63,8 +63,8 @@ class SafetyLog:
     ) -> int:
         """Check (a). Return the number of repeats that followed a restart of the subscriber's host.
 
-        A `retained` value is meant to reach each incarnation. A program that catches up asks again for the events
-        that its previous connection left unread, although the node has recorded them as delivered.
+        A `retained` value is meant to reach each incarnation. A durable subscriber asks again for the events
+        that its previous connection left unconfirmed, although the node has recorded them as delivered.
         """
         after_restart = 0
         for client, deliveries in event.deliveries.items():

@@ -37,6 +37,7 @@ KEPT = {
     "subscribed": ["client", "filter", "hash", "constraints"],
     "unsubscribed": ["client", "hash"],
     "retained": ["event", "key", "clear"],
+    "gap": ["client", "publisher", "after", "before", "reason"],
     "mode_changed": ["mode"],
     "tree_state": ["leader", "repairing", "parent"],
     "repair_started": ["cause"],
@@ -68,6 +69,7 @@ COUNTED = {
     "interface": (["state"], [], []),
     "records_lost": ([], ["records"], []),
     "records_thinned": ([], ["records"], ["t"]),
+    "storage_failed": (["error"], [], []),
     "slow_sync": ([], [], ["seconds"]),
 }
 AGGREGATES = (*COUNTED, "dropped", "sequences", "last_forwarded")

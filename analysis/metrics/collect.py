@@ -87,6 +87,7 @@ def _delivery(measured: Measurements) -> Iterator[object]:
     radio_known = measured.config.radio_known
     yield aggregate.delivery_facts(aggregate.class_totals(measured.classes, "counted"), radio_known)
     yield aggregate.all_pairs(measured.classes, radio_known)
+    yield facts.Gaps(len(measured.records["gap"]))
     yield measured.flows
     yield facts.Safety(**{violation.name: violation.deliveries for violation in measured.violations})
 

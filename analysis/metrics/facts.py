@@ -1,7 +1,7 @@
 """Groups of facts about a run, from which registry.py computes the metrics.
 
 A group is absent if the run has no data for it, for example without roaming clients or recorded radio links.
-The facts cover the measurement window, except for the checks: Safety, Ordered, Healing and unrecorded publications.
+The facts cover the measurement window, except for Gaps, Safety, Ordered, Healing and unrecorded publications.
 """
 
 from __future__ import annotations
@@ -54,6 +54,12 @@ class AllPairs(NamedTuple):
     pairs: int
     delivered: int  # in time
     reachable: float  # within the physical bound; NaN if the radio links are unknown
+
+
+class Gaps(NamedTuple):
+    """The gap notices that durable subscribers received."""
+
+    notices: int
 
 
 class Churn(NamedTuple):

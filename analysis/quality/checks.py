@@ -41,7 +41,7 @@ def check_run(result: RunResult) -> list[Diagnostic]:
         *_check_outsiders(result),
         *_check_versions(result),
         *_check_counts(
-            _count(result, "expected"),
+            int(result.numbers["expected_all"]),
             _count(result, "impossible") if run.radio_known and not run.links_observed else 0,
             result.totals["published_twice"],
         ),
@@ -77,7 +77,7 @@ def check_measurement(
         diagnostics.append(Diagnostic("not-measured", "node.order", f"{scenario.node.order} is not checked here", hint))
     if corrupted:
         diagnostics.append(Diagnostic("not-measured", "", "the healing of corrupted tables is not checked here", hint))
-    diagnostics += _check_counts(int(metrics["expected"]), int(metrics["beyond_bound"]), republished)
+    diagnostics += _check_counts(int(metrics["expected_all"]), int(metrics["beyond_bound"]), republished)
     diagnostics += check_incidents(incidents, dict(enumerate(scenario.names)))
     return [diagnostic for diagnostic in diagnostics if diagnostic.code not in (scenario.run.ignore_warnings or ())]
 

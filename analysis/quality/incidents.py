@@ -126,6 +126,12 @@ def _check_network(counts: Tables, names: Names) -> Iterator[Diagnostic]:
 
 
 def _check_storage(counts: Tables, names: Names) -> Iterator[Diagnostic]:
+    if len(rows := counts["storage_failed"]):
+        message = (
+            f"publishing was unavailable at {list_hosts(rows['node'], names)}, because the event log could not be "
+            f"written: {list_counts(rows.groupby('error')['n'].sum())}"
+        )
+        yield Diagnostic("storage-failed", "", message, "check the disk and its free space")
     if len(rows := counts["records_lost"]):
         message = (
             f"{rows['records'].sum():,} records could not be written at {list_hosts(rows['node'], names)}: the disk "

@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from roamcast.analysis.io.run import Run
     from roamcast.analysis.result import RunResult
 
+MAX_GAP_ROWS = 200  # The report lists this many gap notices.
 _OUTCOMES = {
     "complete": "The run completed.",
     "interrupted": "The run was interrupted; the analysis covers what it had recorded by then.",
@@ -61,6 +62,8 @@ def render(result: RunResult) -> str:
         channel_width=channel_width,
         bin_width=breakdown.bin_width,
         losses=losses.assign(share=losses["expected"] / losses["expected"].sum()).to_dict("records"),
+        gaps=_gap_rows(result.ingest.tables["gap"]),
+        gap_counts=result.ingest.tables["gap"].groupby("reason").size().to_dict(),
         event_kinds=_delivery_rows(run, breakdown.kinds, "kind", {}),
         subscribers=_delivery_rows(run, breakdown.nodes, "node", run.hosts),
         publishers=_delivery_rows(run, breakdown.sources, "source", run.hosts),
@@ -132,6 +135,11 @@ def _outcome(run: Run) -> dict[str, str]:
     if reason := run.manifest.get("reason"):
         text += f" ({reason})"
     return {"style": "good" if outcome == "complete" and not run.invalid_because else "bad", "text": text}
+
+
+def _gap_rows(gaps: pd.DataFrame) -> list[dict[str, Any]]:
+    earliest = gaps.sort_values(["t", "node", "line"]).head(MAX_GAP_ROWS)
+    return list(earliest.fillna({"after": ""}).to_dict("records"))
 
 
 def _overhead_rows(result: RunResult, sent: pd.DataFrame) -> list[dict[str, Any]]:

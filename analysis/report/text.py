@@ -22,7 +22,7 @@ SAFETY = [metric.key for metric in METRICS if metric.section == "Correctness"]
 UNSAFE = "safety (nothing twice, unpublished, unsubscribed) is VIOLATED"
 # The rows of the brief table, where a run has them. Losses, violations and the metrics of plug-ins are added.
 HEADLINE = {
-    *("expected", "delivered", "ratio", "bound", "ratio_to_bound"),
+    *("expected", "delivered", "ratio", "bound", "ratio_to_bound", "gap_notices"),
     *("latency_mean", "latency_p95", "airtime_per_delivery", "bytes_per_delivery"),
     *("roam_moves", "heal_tables", "heal_bound", "heal_late", "heal_never"),
 }
@@ -91,7 +91,13 @@ class Summary(Mapping[str, float]):
     @property
     def has_churn(self) -> bool:
         """Whether hosts went down, so that the delivery ratio alone would flatter the run."""
-        return self.get("host_churn", 0) > 0 or self.get("ratio_all", 1) < self.get("ratio", 0)
+        is_flattered = self.get("ratio_all", 1) < self.get("ratio", 0)
+        return self.get("host_churn", 0) > 0 or is_flattered or self.no_subscriber_stayed_up
+
+    @property
+    def no_subscriber_stayed_up(self) -> bool:
+        """Whether every pair's host was down, so that only the metrics over all subscribers have a value."""
+        return self.get("expected") == 0 and self.get("expected_all", 0) > 0
 
     @property
     def warnings(self) -> list[str]:
@@ -110,6 +116,8 @@ class Summary(Mapping[str, float]):
         if self.has_churn:
             headline = HEADLINE - {"delivered"} | set(CHURN_HEADLINE)
             known.sort(key=lambda m: CHURN_HEADLINE.index(m.key) if m.key in CHURN_HEADLINE else len(CHURN_HEADLINE))
+        if self.no_subscriber_stayed_up:
+            headline = headline - {"expected"} | {"expected_all", "ratio_all_to_bound"}
         if self.get("broadcast_share", 0) > 0:
             headline = headline | {"broadcast_share"}
         rows = [

@@ -12,7 +12,7 @@ class Kind(IntEnum):
     EVENT = 0  # an encoded event, or its last part
     PART = 1  # any other part of an encoded event
     HELD = 2  # an event that the subscriber has already
-    # A gap from the previous entry up to this one. The names are those of `gap.REASONS`.
+    # A gap from the previous entry up to this one. The names are those of `GAP_REASONS`.
     OVERFLOW = 3
     EXPIRED = 4
     LOG_LOST = 5

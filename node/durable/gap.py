@@ -4,13 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-REASONS = {
-    "timeout": "the publisher is out of reach, and they may still arrive",
-    "overflow": "its log was full",
-    "expired": "their lifetime is over",
-    "log_lost": "its log was damaged or deleted",
-    "replaced": "a newer retained value has arrived first",
-}
+from roamcast.node.schema.record_values import GAP_REASONS
 
 
 class Gap(NamedTuple):
@@ -19,8 +13,8 @@ class Gap(NamedTuple):
     publisher: int
     after: str | None  # an event id, or None for the start of the subscription
     before: str  # an event id
-    reason: str  # a key of REASONS
+    reason: str  # a key of GAP_REASONS
 
     def __str__(self) -> str:
         span = f"before {self.before}" if self.after is None else f"between {self.after} and {self.before}"
-        return f"events of node {self.publisher} {span} may be missing: {REASONS[self.reason]}"
+        return f"events of node {self.publisher} {span} may be missing: {GAP_REASONS[self.reason]}"

@@ -28,6 +28,7 @@ HOST_FIELDS = frozenset(
         "host",
         "neighbor",
         "peer",
+        "publisher",
         "leader",
         "parent",
         "received_from",
@@ -64,6 +65,14 @@ def number_range(name: str, whole: bool) -> tuple[float, float]:
     return RANGES.get(name) or (COUNT if whole else NUMBER)
 
 
+# Each text completes "A publisher's events may be missing: ...".
+GAP_REASONS = {
+    "timeout": "the publisher is out of reach, and they may still arrive",
+    "overflow": "its log was full",
+    "expired": "their lifetime is over",
+    "log_lost": "its log was damaged or deleted",
+    "replaced": "a newer retained value has arrived first",
+}
 LINK_LOST = {
     "silent": "the neighbor was silent for hello_losses intervals",
     "idle": "on a fixed network, the tree no longer uses the neighbor",
@@ -187,6 +196,7 @@ def enumerations() -> dict[str, dict[str, frozenset[str]]]:
     allowed: dict[str, dict[str, str | Collection[str]]] = {
         "event_dropped": {"reason": "link_lost overflow congestion hops"},
         "event_rejected": {"reason": REJECTIONS},
+        "gap": {"reason": GAP_REASONS},
         "neighbor_down": {"reason": _NEIGHBOR},
         "mode_changed": {"mode": "tree dual broadcast", "cause": "breaks stalls neighbor stable load"},
         "link_lost": {"reason": LINK_LOST},

@@ -79,6 +79,7 @@ ANALYSIS_CODES: dict[str, str] = {
     "safety-violation": "An event was delivered twice, unpublished, or without a subscription.",
     "schema-mismatch": "Records have kinds that this version does not know.",
     "settings-mismatch": "Nodes ran different versions, or with incompatible settings.",
+    "storage-failed": "A node could not write its event log, and refused publications meanwhile.",
     "slow-disk": "A node's disk was slow to sync, so a power cut may have lost records.",
     "truncated-records": "A record file ends early, as after a power cut.",
     "unaligned-clocks": "The clocks of field nodes could not be aligned.",

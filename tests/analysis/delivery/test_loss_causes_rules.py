@@ -48,6 +48,19 @@ def test_a_late_delivery_says_how_it_came():
     assert "after the deadline (" in cause(delivered=[delivery(16)], middleware="mqtt")
 
 
+def test_a_durable_subscribers_node_may_have_held_an_event_that_was_sent_to_it():
+    assert "radio" in cause(**ON_B)
+    assert "may have held it" in cause(**ON_B, catches_up=True)
+    assert "may have held it" in cause(**ARRIVED, catches_up=True)
+    assert "radio" in cause(**ON_A, retransmits=False, catches_up=True)
+
+
+def test_a_relay_that_fetched_an_event_from_the_log_is_not_blamed_for_keeping_it():
+    assert "(0, 1)" in cause(delivered=[delivery(11, host=1, recovered=True)], catches_up=True)
+    assert "(0, 1)" in cause(delivered=[(11, 1, "resuming-a", 1, True, 10.0)])
+    assert "(1, 2)" in cause(delivered=[delivery(11, host=1)], catches_up=True)
+
+
 def test_other_middleware_gives_no_cause_on_the_path():
     assert "unknown: mqtt" in cause(middleware="mqtt")
 

@@ -41,6 +41,7 @@ def result(tmp_path_factory):
     log.add(0, 1.0, "interface", name="wlan0", state="up", address="10.77.0.1")
     log.add(2, 14.0, "interface", name="wlan0", state="gone", address=None)
     log.add(2, 15.0, "interface", name="wlan0", state="up", address="10.77.0.3")
+    log.add(3, 15.5, "storage_failed", error="disk is full")
     log.add(3, 16.0, "records_lost", records=1200)
     log.add(2, 16.4, "records_thinned", records=900)
     log.add(1, 17.0, "slow_sync", seconds=1.74)
@@ -61,6 +62,7 @@ WARNINGS = [
     ("settings-mismatch", "host h3 had neighbors with a different node.lease"),
     ("limit-reached", "host h3 saw paths of up to 3 hops"),
     ("interface-changed", "changed: gone once at host h2 ["),
+    ("storage-failed", "at host h3, because the event log could not be written: disk is full (1)"),
     ("dropped-records", "1,200 records could not be written at host h3"),
     ("dropped-records", "host h2 removed 900 low-priority records from before 16 s"),
     ("slow-disk", "1.7 s to sync at host h1"),

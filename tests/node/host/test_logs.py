@@ -91,6 +91,8 @@ def test_compaction_precedes_deletion(tmp_path, monkeypatch):
     records = FieldRecordLog(path, 3, BUDGET, None)
     records.append(0.0, "node_started", {"epoch": 7, "version": "1"})
     records.append(0.0, "neighbor_up", {"neighbor": 4, "epoch": 1})
+    records.append(0.0, "gap", {"client": "a", "publisher": 4, "after": None, "before": "4.1.9", "reason": "overflow"})
+    records.append(0.0, "storage_failed", {"error": "disk is full"})
     for k in range(150):
         records.append(k, "published", {"client": "a", "event": f"3.7.{k}", "attributes": [], "bytes": 1})
         for other in range(4, 20):
@@ -101,7 +103,7 @@ def test_compaction_precedes_deletion(tmp_path, monkeypatch):
     found = [json.loads(line) for line in lines(path)]
     kinds = Counter(record["kind"] for record in found)
     assert kinds["published"] == 150 == sum(record.get("peer") == 4 for record in found)
-    assert kinds["node_started"] == 1
+    assert kinds["node_started"] == kinds["gap"] == kinds["storage_failed"] == 1
     assert not scan(path, 3).skipped
     thinned = sum(record["records"] for record in found if record["kind"] == "records_thinned")
     assert thinned > 1500
