@@ -150,7 +150,7 @@
               "p",
               data.losses.length
                 ? "Choose a mark on the timeline to see a lost event's route and where it ended."
-                : "No event was lost.",
+                : "No event was lost at a host that stayed up.",
               "hint",
             ),
           ]),
