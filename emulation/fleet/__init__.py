@@ -1,7 +1,7 @@
 """Runs a scenario on real devices, from one laptop, over SSH.
 
 input           config, wheelhouse
-sent to devices bundle, workload
+sent to devices bundle, units, workload
 commands        operations, start_plan, status, download
 transport       session, ssh; without cables, mesh and management/
 on the devices  device/

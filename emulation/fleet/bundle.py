@@ -10,69 +10,16 @@ from typing import Any
 
 import tomli_w
 
-from roamcast.emulation.fleet import FleetError, wheelhouse, workload
+from roamcast.emulation.fleet import FleetError, units, wheelhouse, workload
 from roamcast.emulation.fleet.config import Device, Fleet
 from roamcast.emulation.fleet.device import agent, player
 from roamcast.emulation.fleet.management.collection import poll_interval
 from roamcast.emulation.fleet.management.command import Setup
 from roamcast.node.auth import signing
 from roamcast.node.config import NodeConfig
-from roamcast.node.host import keyfile, roster, settings, systemd
+from roamcast.node.host import keyfile, roster, settings
 from roamcast.node.schema.config import preset_defaults
 
-_CLIENT_UNIT = """\
-[Unit]
-Description=Roamcast %j
-# The node stops first, so that its records show no deliberate unsubscription.
-Before=roamcast.service
-
-[Service]
-ExecStart={command}
-SyslogIdentifier=roamcast
-Restart=always
-RestartSec=5
-User=roamcast
-Group=netdev
-StateDirectory=roamcast
-ProtectSystem=strict
-ProtectHome=yes
-PrivateTmp=yes
-NoNewPrivileges=yes
-
-[Install]
-WantedBy=multi-user.target
-"""
-_RADIO_UNIT = f"""\
-[Unit]
-Description=Roamcast radio
-After=network.target NetworkManager.service
-
-[Service]
-ExecStart={agent.SOFTWARE}/bin/python -P -u -m roamcast.emulation.fleet.device.radio
-SyslogIdentifier=roamcast
-Restart=on-failure
-RestartSec=30
-
-[Install]
-WantedBy=multi-user.target
-"""
-_MANAGER_UNIT = """\
-[Unit]
-Description=Roamcast status and commands over the mesh
-
-[Service]
-ExecStart={command}
-SyslogIdentifier=roamcast
-Restart=always
-RestartSec=5
-ProtectSystem=yes
-ProtectHome=yes
-NoNewPrivileges=yes
-
-[Install]
-WantedBy=multi-user.target
-"""
-_WAIT_FOR_RADIO = f"ExecStartPre=/bin/sh -c 'until [ -e {agent.RADIO_STATE} ]; do sleep 1; done'"
 # Raspberry Pi OS keeps the journal in memory, and journald's own default syncs only every five minutes.
 _JOURNAL = b"[Journal]\nStorage=persistent\nSystemMaxUse=32M\nSyncIntervalSec=10\n"
 
@@ -134,7 +81,11 @@ def files(fleet: Fleet, device: Device, root: str = "") -> dict[Path, bytes]:
             for name, words in commands(device).items()
             if not root
         },
-        **({agent.UNITS / agent.RADIO_UNIT: _RADIO_UNIT.encode()} if device.radio and not root else {}),
+        **(
+            {agent.UNITS / agent.RADIO_UNIT: units.radio(_module_command("radio")).encode()}
+            if device.radio and not root
+            else {}
+        ),
         **({} if root else {agent.JOURNAL_CONFIG: _JOURNAL}),
     }
 
@@ -162,8 +113,9 @@ def setup(fleet: Fleet, device: Device) -> Setup:
 
 
 def manager(fleet: Fleet, device: Device, root: str = "") -> agent.ManagerConfig:
-    """Return the configuration of device/management_daemon.py, with its command line and unit. Raises FleetError."""
-    command = [f"{root}{agent.SOFTWARE}/bin/python", "-P", "-m", "roamcast.emulation.fleet.device.management_daemon"]
+    """Return the configuration of the manager and the executor, with their units. Raises FleetError."""
+    listener = _module_command("management_daemon", root)
+    executor = _module_command("executor", root)
     keys = settings.parse(fleet.path, device.node_file).keys
     return {
         "id": device.id,
@@ -172,8 +124,8 @@ def manager(fleet: Fleet, device: Device, root: str = "") -> agent.ManagerConfig
         "deployment": deployment_digest(fleet, device),
         "poll_interval": poll_interval(len(fleet.devices)),
         "services": commands(device, root),
-        "command": command,
-        "unit": _MANAGER_UNIT.format(command=" ".join(command)),
+        "commands": {agent.MANAGER_UNIT: listener, agent.EXECUTOR_UNIT: executor},
+        "units": {agent.MANAGER_UNIT: units.manager(listener), agent.EXECUTOR_UNIT: units.executor(executor)},
     }
 
 
@@ -200,7 +152,8 @@ def _node_table(fleet: Fleet) -> dict[str, Any]:
 
 
 def _unit(device: Device, name: str, command: list[str]) -> str:
-    if name == "roamcast.service":
-        return systemd.unit(agent.COMMAND, agent.NODE_FILE, [agent.RUNS], _WAIT_FOR_RADIO if device.radio else "")
-    line = " ".join(json.dumps(word, ensure_ascii=False) for word in command)
-    return _CLIENT_UNIT.format(command=line.replace("%", "%%").replace("$", "$$"))
+    return units.node(bool(device.radio)) if name == "roamcast.service" else units.client(command)
+
+
+def _module_command(module: str, root: str = "") -> list[str]:
+    return [f"{root}{agent.SOFTWARE}/bin/python", "-P", "-u", "-m", f"roamcast.emulation.fleet.device.{module}"]

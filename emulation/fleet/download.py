@@ -6,6 +6,7 @@ The copies are kept in FLEET.records/RUN/ID/. Devices are only read.
 from __future__ import annotations
 
 import base64
+import hashlib
 import json
 import shutil
 import tempfile
@@ -65,7 +66,7 @@ def _copy(connection: Connection, source: str, target: Path, size: int) -> int:
     """Fetch the missing end of a file, or all of a rotated or compacted one. Return the number of bytes fetched."""
     with target.open("ab") as file:
         kept = file.tell()
-        if kept and connection.call(agent.checksum, source, kept) != agent.checksum(str(target), kept):
+        if kept and connection.call(agent.checksum, source, kept) != _checksum(target):
             kept = file.truncate(0)
         offset = kept
         while offset < size and (
@@ -73,6 +74,11 @@ def _copy(connection: Connection, source: str, target: Path, size: int) -> int:
         ):
             offset += file.write(data)
     return offset - kept
+
+
+def _checksum(path: Path) -> str:
+    with path.open("rb") as file:
+        return hashlib.file_digest(file, "sha256").hexdigest()
 
 
 def management_traffic(fleet: Fleet, run: str) -> dict[int, Counter[str]]:

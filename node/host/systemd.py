@@ -16,6 +16,41 @@ RADIO_STEPS = """\
 # Only these steps run as root, and outside the restrictions below.
 ExecStartPre=+$roamcast radio up --config $config
 ExecStartPost=-+systemd-run --collect --unit=%N-watchdog --property=BindsTo=%n $roamcast radio watch --config $config"""
+# The settings of a service that runs as the node's user, and keeps its files in STATE.
+UNPRIVILEGED = """\
+User=roamcast
+# Programs of this group's users reach the node by its control socket; on a Pi the first user is in it.
+Group=netdev
+UMask=0027
+StateDirectory=roamcast
+WorkingDirectory=/var/lib/roamcast
+Environment=XDG_STATE_HOME=/var/lib
+CapabilityBoundingSet=
+PrivateDevices=yes
+ProtectKernelTunables=yes
+ProtectProc=invisible
+RemoveIPC=yes
+"""
+# The restrictions under which even a service that configures the radio can work.
+SANDBOX = """\
+ProtectSystem=strict
+NoNewPrivileges=yes
+ProtectClock=yes
+ProtectControlGroups=yes
+ProtectHostname=yes
+ProtectKernelLogs=yes
+ProtectKernelModules=yes
+LockPersonality=yes
+MemoryDenyWriteExecute=yes
+RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6 AF_NETLINK
+RestrictNamespaces=yes
+RestrictRealtime=yes
+RestrictSUIDSGID=yes
+SystemCallArchitectures=native
+SystemCallErrorNumber=EPERM
+SystemCallFilter=@system-service
+SystemCallFilter=~@privileged @resources
+"""
 
 
 def unit(command: Path, config: Path, writable: Iterable[Path], radio: str = RADIO_STEPS) -> str:
@@ -28,13 +63,15 @@ def unit(command: Path, config: Path, writable: Iterable[Path], radio: str = RAD
         roamcast=_quote(command),
         config=_quote(config).replace("$", "$$"),  # systemd expands variables only in arguments
         writable=" ".join(map(_quote, sorted(writable))),
+        sandbox=UNPRIVILEGED + SANDBOX,
     )
 
 
 def writable_folders(file: NodeFile) -> set[Path]:
     """Return the folders that the unit must let this node write to."""
     written = [STATE / str(file.keys[key]) for key in OUTPUT_PATHS if key in file.keys]
-    return {STATE, *(path.parent for path in written)} - {RUNTIME}
+    # systemd resolves these paths as root, and the node could put a link in place of a folder within its own.
+    return {STATE, *(path.parent for path in written if {STATE, RUNTIME}.isdisjoint(path.parents))}
 
 
 def _quote(path: Path) -> str:

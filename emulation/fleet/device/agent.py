@@ -2,6 +2,8 @@
 
 It runs before anything is installed, so it uses only the standard library, and syntax that an outdated Python accepts.
 Binary data travels as base64. The arguments are the device's id and SSH_CONNECTION.
+
+The node's user can plant links in STATE and in the folders of its sockets. Use those paths only within `as_node_user`.
 """
 
 from __future__ import annotations
@@ -9,11 +11,13 @@ from __future__ import annotations
 import base64
 import errno
 import fcntl
+import grp
 import hashlib
 import importlib.util
 import io
 import json
 import os
+import pwd
 import re
 import shutil
 import signal
@@ -23,7 +27,8 @@ import sys
 import sysconfig
 import time
 import zlib
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, TypedDict
 
@@ -52,12 +57,14 @@ NODE_FILE = CONFIG / "node.toml"
 RUN_FILE = CONFIG / "run.json"
 SCENARIO = CONFIG / "scenario.toml"
 SCHEDULE = CONFIG / "schedule.json"
-RUNS = ROOT / "var/lib/roamcast/runs"
-CURRENT_RUN = ROOT / "var/lib/roamcast/current"  # A link to the latest run.
+STATE = ROOT / "var/lib/roamcast"  # The folder in which the unprivileged services keep their files.
+RUNS = STATE / "runs"
+CURRENT_RUN = STATE / "current"  # A link to the latest run.
 CONTROL = ROOT / "run/roamcast/control.sock"
 RADIO_STATE = ROOT / "run/roamcast-radio/state.json"
 RADIO_UNIT = "roamcast-radio.service"  # This service also runs between runs.
 MANAGER_UNIT = "roamcast-manager.service"
+EXECUTOR_UNIT = "roamcast-executor.service"
 MANAGER_FILE = CONFIG / "manager.json"
 MANAGER_SOCKET = ROOT / "run/roamcast-manager/control.sock"
 SEQUENCE = CONFIG / "sequence"  # The file with the number of the latest command.
@@ -65,6 +72,7 @@ TRAFFIC = CURRENT_RUN / "management.json"
 UNITS = ROOT / "etc/systemd/system"
 ENABLED = UNITS / "multi-user.target.wants"
 JOURNAL_CONFIG = ROOT / "etc/systemd/journald.conf.d/roamcast.conf"
+BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 RUN_ID = re.compile(r"\d{8}-\d{6}")
 RUN_FILES = re.compile(r"\d+\.jsonl(\.\d+)?|scenario\.toml|(run|management)\.json")
 USER = "roamcast"
@@ -127,7 +135,7 @@ class DeviceState(TypedDict):
 
 
 class ManagerConfig(TypedDict):
-    """The configuration of management_daemon.py."""
+    """The configuration of management_daemon.py and executor.py."""
 
     id: int
     network: dict[str, Any]  # the keys of node.toml that select the interface and the port
@@ -135,8 +143,8 @@ class ManagerConfig(TypedDict):
     deployment: str  # the result of `bundle.deployment_digest`
     poll_interval: float  # seconds between polls of the other devices
     services: dict[str, list[str]]  # the command lines of a run, by unit
-    command: list[str]  # the manager's own command line
-    unit: str  # the text of the manager's systemd unit
+    commands: dict[str, list[str]]  # the command lines of the manager and the executor, by unit
+    units: dict[str, str]  # the texts of those two units
 
 
 class PolledReport(TypedDict):
@@ -155,6 +163,36 @@ class DoctorCheck(TypedDict):
     level: Literal["ok", "note", "problem"]
     found: str
     fix: str
+
+
+def node_user() -> tuple[int, int]:
+    """Return the ids of the node's user and group, or this process's own until `configure` has created the user."""
+    if not HAS_SYSTEMD:
+        return LOGIN_UID, LOGIN_GID
+    try:
+        return pwd.getpwnam(USER).pw_uid, grp.getgrnam(GROUP).gr_gid
+    except KeyError:
+        return os.getuid(), os.getgid()
+
+
+@contextmanager
+def as_node_user() -> Iterator[None]:
+    """Exchange root's rights for those of the node's user, in all threads. Other users keep their rights."""
+    user, group = node_user()
+    if os.geteuid() != 0 or user == 0:
+        yield
+        return
+    own_group = os.getegid()
+    own_groups = os.getgroups()
+    try:
+        os.setgroups([])
+        os.setegid(group)
+        os.seteuid(user)
+        yield
+    finally:
+        os.seteuid(0)
+        os.setegid(own_group)
+        os.setgroups(own_groups)
 
 
 def run_id(state: DeviceState) -> str | None:
@@ -199,18 +237,23 @@ def state() -> DeviceState:
         version=None,
         run=None,
         time=None,
-        free=_free(RUNS),
+        free=_free(STATE),
         radio=_radio_state(),
-        enabled="roamcast.service" in _enabled_units(),
+        enabled=is_enabled(),
     )
     for path in SOFTWARE.glob("lib/*/site-packages/roamcast/node/__init__.py"):
         result["release"] = SOFTWARE.resolve().name
         result["version"] = re.findall(r'__version__ = "(.*)"', path.read_text())[0]
     with suppress(FileNotFoundError):
         result["run"] = json.loads(RUN_FILE.read_text())
-    with suppress(FileNotFoundError, ValueError):
+    with as_node_user(), suppress(OSError, ValueError):
         result["time"] = json.loads((CURRENT_RUN / "progress.json").read_text())["time"]
     return result
+
+
+def is_enabled() -> bool:
+    """Return whether the node has been started, and not stopped since."""
+    return "roamcast.service" in _enabled_units()
 
 
 def install(release: str, wheels: list[str]) -> None:
@@ -249,7 +292,7 @@ def install(release: str, wheels: list[str]) -> None:
 
 def configure(files: dict[str, str]) -> bool:
     """Write the files that differ, and return whether any did. In that case, the node is stopped first."""
-    _require_space(RUNS, MIN_FREE)
+    _require_space(STATE, MIN_FREE)
     contents = {Path(path): base64.b64decode(data) for path, data in files.items()}
     changed = {path: data for path, data in contents.items() if not path.is_file() or path.read_bytes() != data}
     if not changed:
@@ -303,16 +346,24 @@ def start_radio() -> None:
         raise AgentError(radio["error"])
 
 
+@as_node_user()
+def check_run_folder(run: str) -> None:
+    """Raise AgentError if a link has taken the place of a run's folder."""
+    for folder in (RUNS, RUNS / run):
+        if folder.is_symlink():
+            raise AgentError(f"{folder} is a link; remove it, and rewrite the card unless you made the link yourself")
+
+
 def start_node(run: str, commands: dict[str, list[str]]) -> float:
     """Start the services, with systemd also at every boot. Return the monotonic time at which the node started."""
+    check_run_folder(run)
     stop()
     RUN_FILE.unlink(missing_ok=True)
     SCHEDULE.unlink(missing_ok=True)
-    for folder in (RUNS.parent, RUNS, RUNS / run, CONTROL.parent):
-        folder.mkdir(parents=True, exist_ok=True)
-        _chown(folder)
-    _write(RUNS / run / SCENARIO.name, SCENARIO.read_bytes())
-    _link(CURRENT_RUN, RUNS / run)
+    _create_node_folders(STATE, CONTROL.parent)
+    with as_node_user():
+        _write(RUNS / run / SCENARIO.name, SCENARIO.read_bytes())
+        _link(CURRENT_RUN, RUNS / run)
     start_radio()
     if HAS_SYSTEMD:
         _run("systemctl", "enable", *commands)
@@ -344,8 +395,9 @@ def set_start_time(run: RunStart, schedule: dict[str, Any] | None) -> None:
     if schedule:
         _write(SCHEDULE, json.dumps({"start": stored["start"], **schedule}).encode())
     _write(RUN_FILE, json.dumps(stored).encode())
-    if not (copy := CURRENT_RUN / RUN_FILE.name).exists():  # `fleet collect` needs the node's first start
-        _write(copy, RUN_FILE.read_bytes())
+    with as_node_user():
+        if not (copy := CURRENT_RUN / RUN_FILE.name).exists():  # `fleet collect` needs the node's first start
+            _write(copy, RUN_FILE.read_bytes())
 
 
 def stop() -> bool:
@@ -362,7 +414,7 @@ def stop() -> bool:
 
 
 def start_manager(config: ManagerConfig, now: int) -> bool:
-    """Run the manager with the configuration of `bundle.manager`, and return whether that is new.
+    """Run the manager and the executor with the configuration of `bundle.manager`, and return whether that is new.
 
     `now` is as in `advance_sequence`, so that a rewritten card accepts no earlier command.
     """
@@ -371,25 +423,31 @@ def start_manager(config: ManagerConfig, now: int) -> bool:
         stop_manager()
         advance_sequence(now)
         if HAS_SYSTEMD:
-            _write(UNITS / MANAGER_UNIT, config["unit"].encode())
-            _run("systemctl", "enable", MANAGER_UNIT)
+            for unit, content in config["units"].items():
+                _write(UNITS / unit, content.encode())
+            _run("systemctl", "enable", *config["units"])
             _sync(ENABLED)
         _write(MANAGER_FILE, text)
     if HAS_SYSTEMD:
-        _run("systemctl", "start", "--no-block", MANAGER_UNIT)
-    elif not (ROOT / f"{MANAGER_UNIT}.pid").exists() or not _running_pid(MANAGER_UNIT):
-        _spawn(MANAGER_UNIT, config["command"], as_root=True)
+        _run("systemctl", "start", "--no-block", *config["units"])
+    else:
+        _create_node_folders(STATE, MANAGER_SOCKET.parent)
+        MANAGER_SOCKET.parent.chmod(0o700)
+        for unit, command in config["commands"].items():
+            if not (ROOT / f"{unit}.pid").exists() or not _running_pid(unit):
+                _spawn(unit, command, as_root=unit == EXECUTOR_UNIT)
     return is_new
 
 
 def stop_manager() -> bool:
-    """Stop the manager, also for later boots. Return whether there was one."""
+    """Stop the manager and the executor, also for later boots. Return whether they were configured."""
     if not MANAGER_FILE.exists():
         return False
-    if HAS_SYSTEMD:
-        _run("systemctl", "disable", "--now", "--no-reload", MANAGER_UNIT)
-    elif (ROOT / f"{MANAGER_UNIT}.pid").exists():
-        _terminate(MANAGER_UNIT)
+    for unit in (MANAGER_UNIT, EXECUTOR_UNIT):
+        if (UNITS / unit).exists():
+            _run("systemctl", "disable", "--now", "--no-reload", unit)
+        elif (ROOT / f"{unit}.pid").exists():
+            _terminate(unit)
     MANAGER_FILE.unlink()
     return True
 
@@ -414,6 +472,7 @@ def poll_reports() -> list[PolledReport]:
     return [PolledReport(device=device, age=age, hops=hops, report=report) for device, age, hops, report in rows]
 
 
+@as_node_user()
 def _ask_manager(request: dict[str, Any], patience: float) -> Any:
     """Return the manager's reply, after waiting up to `patience` s for the manager to start."""
     deadline = time.monotonic() + patience
@@ -432,12 +491,24 @@ def _ask_manager(request: dict[str, Any], patience: float) -> Any:
 
 def advance_sequence(now: int) -> int:
     """Supersede all commands so far, and return the new sequence number. `now` is the laptop's Unix time in ms."""
+    raise_sequence(max(now, latest_sequence() + 1))
+    return latest_sequence()
+
+
+def latest_sequence() -> int:
+    """Return the number up to which all commands are finished or superseded."""
     with suppress(FileNotFoundError, ValueError):
-        now = max(now, int(SEQUENCE.read_text()) + 1)
-    _write(SEQUENCE, b"%d" % now)
-    return now
+        return int(SEQUENCE.read_text())
+    return 0
 
 
+def raise_sequence(sequence: int) -> None:
+    """Store a sequence number, unless the stored one is at least as high."""
+    if sequence > latest_sequence():
+        _write(SEQUENCE, b"%d" % sequence)
+
+
+@as_node_user()
 def node_status() -> dict[str, Any] | None:
     """Return the node's status (docs/reference/control-protocol.md), or None if the node does not answer."""
     with suppress(OSError, ValueError, KeyError), socket.socket(socket.AF_UNIX) as control:
@@ -459,19 +530,24 @@ def failed_service() -> str | None:
 
 def doctor() -> list[DoctorCheck]:
     """Return the checks of `roamcast doctor device`."""
-    return list(json.loads(_query(COMMAND, "doctor", "device", "--json", "--config", NODE_FILE) or "[]"))
+    user, group = node_user()
+    options = {"user": user, "group": group, "extra_groups": [] if user else None, "cwd": "/"}
+    return list(json.loads(_query(COMMAND, "doctor", "device", "--json", "--config", NODE_FILE, **options) or "[]"))
 
 
+@as_node_user()
 def list_runs() -> list[str]:
     """Return the ids of the runs that have records."""
     return sorted({path.parent.name for path in RUNS.glob("*/*.jsonl") if path.stat().st_size})
 
 
+@as_node_user()
 def list_files(run: str) -> dict[str, int]:
     """Return the size of each file that belongs to a run's records."""
     return {path.name: path.stat().st_size for path in (RUNS / run).glob("*") if RUN_FILES.fullmatch(path.name)}
 
 
+@as_node_user()
 def checksum(path: str, size: int) -> str:
     """Return the SHA-256 of a file's first `size` bytes."""
     digest = hashlib.sha256()
@@ -481,6 +557,7 @@ def checksum(path: str, size: int) -> str:
     return digest.hexdigest()
 
 
+@as_node_user()
 def read(path: str, offset: int) -> str:
     """Return a chunk of a file, compressed."""
     with open(path, "rb") as file:
@@ -490,7 +567,7 @@ def read(path: str, offset: int) -> str:
 
 def boot_id() -> str:
     """Return an id that changes whenever the monotonic clock starts again."""
-    return Path("/proc/sys/kernel/random/boot_id").read_text().strip()
+    return BOOT_ID.read_text().strip()
 
 
 def _has_radio_service() -> bool:
@@ -546,7 +623,7 @@ def _terminate(unit: str) -> None:
 
 def _enabled_units() -> list[str]:
     paths = ENABLED.glob("roamcast*.service") if HAS_SYSTEMD else ROOT.glob("*.pid")
-    names = {path.name.removesuffix(".pid") for path in paths} - {RADIO_UNIT, MANAGER_UNIT}
+    names = {path.name.removesuffix(".pid") for path in paths} - {RADIO_UNIT, MANAGER_UNIT, EXECUTOR_UNIT}
     return sorted(names, key=len)  # the node comes first
 
 
@@ -594,7 +671,7 @@ def _write(path: Path, data: bytes, mode: int = 0o644) -> None:
         with open(os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NOFOLLOW, mode), "wb") as file:
             file.write(data)
         if mode == 0o600:
-            _chown(temporary)
+            os.chown(temporary, *node_user())
         _sync(temporary)
         temporary.replace(path)
     finally:
@@ -602,8 +679,11 @@ def _write(path: Path, data: bytes, mode: int = 0o644) -> None:
     _sync(path.parent)
 
 
-def _chown(path: Path) -> None:
-    shutil.chown(path, USER if HAS_SYSTEMD else LOGIN_UID, GROUP if HAS_SYSTEMD else LOGIN_GID)
+def _create_node_folders(*folders: Path) -> None:
+    """Create folders for the node's user. Their parents must belong to root."""
+    for folder in folders:
+        folder.mkdir(parents=True, exist_ok=True)
+        os.chown(folder, *node_user())
 
 
 def _link(path: Path, target: Path) -> None:
@@ -628,10 +708,13 @@ def _run(*command: str | Path) -> None:
         raise AgentError(f"{Path(command[0]).name} failed: {reason}")
 
 
-def _query(*command: str | Path) -> str:
-    """Return the output of a command that may fail or be missing."""
+def _query(*command: str | Path, **options: Any) -> str:
+    """Return the output of a command that may fail or be missing. `options` are those of `subprocess.run`."""
     with suppress(FileNotFoundError):
-        return subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=60).stdout
+        result = subprocess.run(
+            command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=60, **options
+        )
+        return str(result.stdout)
     return ""
 
 

@@ -1,6 +1,7 @@
 """The service roamcast-manager: runs the management protocol, also while the node is stopped.
 
-The laptop's requests come from agent.py, as JSON on a socket that only root may open.
+The service runs as the node's user, and passes verified commands to executor.py. The laptop's requests come from
+agent.py, as JSON on a Unix socket.
 """
 
 from __future__ import annotations
@@ -13,16 +14,17 @@ from contextlib import suppress
 
 import trio
 
-from roamcast.emulation.fleet.device import agent, start_command
+from roamcast.emulation.fleet.device import agent, executor
 from roamcast.emulation.fleet.management import report
 from roamcast.emulation.fleet.management.endpoint import Endpoint
 from roamcast.emulation.fleet.management.protocol import ManagementProtocol
 from roamcast.emulation.fleet.management.store import CommandStore, Entry
 from roamcast.emulation.fleet.management.transport import Transport
-from roamcast.node.host import keyfile, print_status
+from roamcast.node.host import keyfile
 from roamcast.node.host.files import atomic_write
 
 SAVE_INTERVAL = 5.0  # Seconds between writes of the traffic counters.
+RETRY_DELAY = 1.0  # Seconds between attempts to reach the executor.
 
 
 class Manager:
@@ -30,9 +32,8 @@ class Manager:
 
     def __init__(self, nursery: trio.Nursery, config: agent.ManagerConfig) -> None:
         transport = Transport(config["network"])
-        self._config = config
         self._endpoint = Endpoint(config["id"], keyfile.read(agent.CONFIG / "group.keys"), transport.send)
-        self._store = CommandStore(agent.CONFIG, bytes.fromhex(config["public_key"]))
+        self._store = CommandStore(agent.STATE, agent.SEQUENCE, bytes.fromhex(config["public_key"]))
         self._new_command = trio.Event()
         self._protocol = ManagementProtocol(
             nursery, self._endpoint, self._store, self._sample, self._on_command, config["poll_interval"]
@@ -48,26 +49,12 @@ class Manager:
         while True:
             self._new_command = trio.Event()
             if (entry := self._store.current()) and not entry.is_done:
-                error = await trio.to_thread.run_sync(self._execute, entry)
-                with suppress(OSError):  # on a full card; executing a command again does no harm
-                    self._store.finish(entry, error)
+                try:
+                    self._store.finish(entry, await _execute(entry))
+                except (OSError, trio.BrokenResourceError, ValueError):  # the executor is starting
+                    await trio.sleep(RETRY_DELAY)
+                    continue
             await self._new_command.wait()
-
-    def _execute(self, entry: Entry) -> str | None:
-        """Execute a command if it names this device, and return the error, if any."""
-        sequence, run, devices = entry.command
-        if self._endpoint.device not in devices:
-            return None
-        try:
-            if run and (setup := devices[self._endpoint.device]):
-                start_command.start(run, setup, time.monotonic() - entry.clock.now(), self._config)
-            else:
-                agent.stop()
-        except Exception as error:  # the device must stay reachable for a corrected command
-            print_status(f"command {sequence} failed: {error}")
-            return f"the last command failed: {error}"
-        print_status(f"command {sequence}: {f'in run {run.id}' if run else 'stopped'}")
-        return None
 
     async def _sample(self) -> bytes:
         entry = self._store.current()
@@ -75,7 +62,6 @@ class Manager:
         return await trio.to_thread.run_sync(_report, sequence, entry.error if entry else None)
 
     async def _serve_laptop(self) -> None:
-        agent.MANAGER_SOCKET.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         agent.MANAGER_SOCKET.unlink(missing_ok=True)
         listener = trio.socket.socket(trio.socket.AF_UNIX)
         await listener.bind(str(agent.MANAGER_SOCKET))
@@ -105,17 +91,28 @@ class Manager:
                 await trio.to_thread.run_sync(_add_to_run, counters)
 
 
+async def _execute(entry: Entry) -> str | None:
+    """Pass a command to the executor, and return the command's error, if any."""
+    async with await trio.open_unix_socket(executor.SOCKET) as stream:
+        await stream.send_all(executor.HEADER.pack(time.monotonic() - entry.clock.now()) + entry.signed)
+        await stream.send_eof()
+        error: str | None = json.loads(b"".join([data async for data in stream]))
+    return error
+
+
 def _report(sequence: int | None, error: str | None) -> bytes:
     state = agent.state()
     node = agent.node_status()
     error = error or agent.radio_error(state)
     if sequence is not None and state["enabled"] and not node:
-        error = error or agent.failed_service() or "the node does not answer yet"
+        with suppress(FileNotFoundError):
+            error = error or executor.FAILURE_FILE.read_text("utf-8")
+        error = error or "the node does not answer yet"
     return report.encode(sequence, error, state, node)
 
 
 def _add_to_run(counters: Counter[str]) -> None:
-    if agent.state()["enabled"]:
+    if agent.is_enabled():
         path = agent.TRAFFIC.parent.resolve() / agent.TRAFFIC.name  # the next run may begin meanwhile
         with suppress(OSError, ValueError):
             counters.update(json.loads(path.read_text()))

@@ -29,7 +29,8 @@ REBOOT_CONTACT_TIMEOUT = 600.0  # Seconds in which a packet must arrive after a 
 SEARCH_INTERVAL = 60.0  # Seconds in the cell before each search for a home network.
 CONNECT_TIMEOUT = 45.0  # Seconds in which NetworkManager must connect to a home network.
 BLIND_SEARCH = 10  # One in this many searches goes ahead without a scan, because a scan misses hidden networks.
-CONTACT_FILE = agent.CONFIG / "contact"  # The file with the id of the last run in which a packet arrived.
+# The file with the id of the last run in which a packet arrived.
+CONTACT_FILE = agent.ROOT / "var/lib/roamcast-radio/contact"
 # This file carries the State over a restart of the service: empty for JOINING, the Setup for CELL, and else absent.
 TAKEN_FILE = agent.RADIO_STATE.with_name("taken")
 
@@ -69,7 +70,8 @@ class RunTracker:
 
     def __init__(self, run: agent.RunState, is_at_home: bool) -> None:
         self.run = run
-        self._clock = ScenarioClock(run, agent.CURRENT_RUN / "progress.json")
+        with agent.as_node_user():
+            self._clock = ScenarioClock(run, agent.CURRENT_RUN / "progress.json")
         self._since = time.monotonic()
         self._join_delay = run.get("join_delay", 0) if is_at_home else 0
         had_contact = CONTACT_FILE.exists() and CONTACT_FILE.read_text() == run["id"]
@@ -269,7 +271,6 @@ def _publish(state: agent.RadioState, modified: int) -> None:
 
 def main() -> None:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit())
-    agent.RADIO_STATE.parent.mkdir(exist_ok=True)
     release = agent.SOFTWARE.resolve()
     modified = agent.NODE_FILE.stat().st_mtime_ns
     if (setup := _read_setup()) is None:

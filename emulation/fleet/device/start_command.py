@@ -27,6 +27,7 @@ def start(run: Run, setup: Setup, zero: float, config: agent.ManagerConfig) -> N
     node_file = check(setup, config["deployment"], agent.NODE_FILE.read_text())
     if agent.run_id(agent.state()) == run.id and agent.node_status():
         return
+    agent.check_run_folder(run.id)
     files = {agent.NODE_FILE: node_file.encode(), agent.SCENARIO: setup.scenario, player.WORKLOAD: setup.workload}
     agent.configure({str(path): base64.b64encode(data).decode() for path, data in files.items()})
     agent.start_node(run.id, config["services"])

@@ -59,9 +59,6 @@ class Dissemination:
         except Rejected as error:
             self._endpoint.reject(f"{error.kind} command", source, str(error))
             return str(error)
-        except OSError as error:
-            self._endpoint.reject("command", source, reason := f"it cannot be stored ({error.strerror})")
-            return reason
         print_status(f"accepted command {self._store.sequence()} from {source}")
         self._advertise_soon()
         self._on_command()

@@ -1,4 +1,4 @@
-"""A device's latest command and its sequence number, which both survive a power cut."""
+"""A device's latest command, which survives a power cut."""
 
 from __future__ import annotations
 
@@ -31,11 +31,14 @@ class Entry:
 
 
 class CommandStore:
-    """Accepts each command at most once, and only in ascending order. Methods raise OSError."""
+    """Accepts each command at most once, and only in ascending order.
 
-    def __init__(self, folder: Path, public_key: bytes) -> None:
+    The command is kept in `folder`. `sequence_file` is `agent.SEQUENCE`, which only root writes.
+    """
+
+    def __init__(self, folder: Path, sequence_file: Path, public_key: bytes) -> None:
         self._path = folder / "command.cbor"
-        self._sequence_path = folder / agent.SEQUENCE.name
+        self._sequence_path = sequence_file
         self._public_key = public_key
         self._entry: Entry | None = None
         with suppress(FileNotFoundError, cbor2.CBORError, ValueError, TypeError, Rejected):  # or the key has changed
@@ -62,7 +65,6 @@ class CommandStore:
             "duration": command.run.duration if command.run else 0.0,
         }
         self._save(Entry(command, signed, anchor))
-        _write(self._sequence_path, b"%d" % command.sequence)
 
     def finish(self, entry: Entry, error: str | None) -> None:
         """Note the outcome of a command, so that it is not executed again after a reboot."""
@@ -72,11 +74,8 @@ class CommandStore:
             self._save(entry)
 
     def _save(self, entry: Entry) -> None:
-        _write(self._path, cbor2.dumps([entry.signed, entry.anchor, entry.is_done, entry.error]))
         self._entry = entry
-
-
-def _write(path: Path, data: bytes) -> None:
-    with atomic_write(path, 0o644) as file:
-        file.write(data)
-    sync_folder(path.parent)
+        with suppress(OSError):  # a device with a full card must still follow a stop
+            with atomic_write(self._path, 0o644) as file:
+                file.write(cbor2.dumps([entry.signed, entry.anchor, entry.is_done, entry.error]))
+            sync_folder(self._path.parent)

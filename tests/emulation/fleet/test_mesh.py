@@ -76,7 +76,7 @@ def on_card(device, path):
 
 
 def log(device) -> str:
-    return device.shell(f"journalctl --unit {agent.MANAGER_UNIT}")
+    return device.shell(f"journalctl --unit {agent.MANAGER_UNIT} --unit {agent.EXECUTOR_UNIT}")
 
 
 def airtime(frame: bytes) -> float:
@@ -151,12 +151,13 @@ def start_a_second_run_while_a_device_is_away(bed):
 def stop_and_attack_a_rebooted_device(bed):
     victim, attacker = bed.devices[6:]
     recorded = [frame for frame in bed.frames if frame[29] == 15]  # sent by device 5
-    genuine = cbor2.loads(on_card(victim, agent.CONFIG / "command.cbor").read_bytes())[0]
+    genuine = cbor2.loads(on_card(victim, agent.STATE / "command.cbor").read_bytes())[0]
     assert fleet(bed, "stop").stdout.count("stopped") == 8
     victim.power_off()
     victim.power_on()
     testbed.wait_for(lambda: f":{PORT:04X}" in victim.shell("cat /proc/net/udp"))
-    before = {path: path.read_bytes() for path in on_card(victim, agent.CONFIG).iterdir()}
+    files = [*on_card(victim, agent.CONFIG).iterdir(), on_card(victim, agent.STATE / "command.cbor")]
+    before = {path: path.read_bytes() for path in files}
     key = bundle.command_key(config.load(bed.folder / "fleet.toml"))
     assert not any(key.hex().encode() in data for data in before.values())
     attacks = {"replayed": genuine, "forged": bytes(64) + genuine[64:], "malformed": command.sign(["reboot"], key)}

@@ -223,6 +223,41 @@ def test_a_device_without_its_cable_starts_and_reports_over_the_mesh(bed):
     assert '"mpl"' in bed.devices[1].shell(f"cat {agent.NODE_FILE}")
 
 
+def test_the_listener_has_no_privileges_and_reports_a_failed_node(bed):
+    assert fleet(bed, "start").returncode == 0
+    device = bed.devices[1]
+    process = f"/proc/$(systemctl show --value --property=MainPID {agent.MANAGER_UNIT})"
+    assert device.shell(f"stat -c %U {process}") == "roamcast\n"
+    assert {"CapBnd:\t0000000000000000", "Seccomp:\t2"} <= set(device.shell(f"cat {process}/status").splitlines())
+    assert device.shell(f"cat {process}/root{agent.BOOT_ID}") == device.shell(f"cat {agent.BOOT_ID}")
+    device.shell("systemctl stop roamcast")
+    bed.cable(1, False)
+    try:
+        testbed.wait_for(lambda: f"{FAULTY}: roamcast.service is down" in fleet(bed, "status").stderr)
+    finally:
+        bed.cable(1, True)
+
+
+def test_root_follows_no_link_that_the_node_plants(bed):
+    assert fleet(bed, "start").returncode == 0
+    device = bed.devices[1]
+    as_node = "setpriv --reuid=roamcast --regid=netdev --clear-groups"
+    device.shell("mkdir /etc/empty; echo '{\"time\": 4711}' > /etc/secret; chmod 640 /etc/secret")
+    assert fleet(bed, "stop").returncode == 0
+    try:
+        device.shell(f"{as_node} ln -sf /etc/secret {agent.CURRENT_RUN}/progress.json")
+        assert json.loads(fleet(bed, "status", "--json").stdout.splitlines()[1])["time"] is None
+        device.shell(f"{as_node} ln -sf /etc/secret {agent.CURRENT_RUN}/1.jsonl.1")
+        assert "Permission denied" in fleet(bed, "collect", "--no-analysis", "--out", "links").stderr
+        coming = " ".join(time.strftime("%Y%m%d-%H%M%S", time.localtime(time.time() + t)) for t in range(1, 120))
+        device.shell(f"for run in {coming}; do {as_node} ln -s /etc/empty {agent.RUNS}/$run; done; sleep 1")
+        assert "is a link" in only_error(bed, "start")
+        assert device.shell("stat -c %U /etc/empty; ls -A /etc/empty") == "root\n"
+    finally:
+        device.shell(f"find {agent.RUNS} -type l -delete")
+        shutil.rmtree(bed.folder / "fleet.records", ignore_errors=True)
+
+
 def test_serve_shows_the_fleet(bed, monkeypatch):
     assert fleet(bed, "start").returncode == 0
     monkeypatch.setitem(ENVIRONMENT, "PATH", bed.environment["PATH"])

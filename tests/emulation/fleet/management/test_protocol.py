@@ -54,7 +54,8 @@ class Chain:
         def on_command() -> None:
             self.accepted.append((n, store.sequence()))
 
-        store = self.stores[n] = CommandStore(self.folder / str(n), signing.public_key(LAPTOP))
+        folder = self.folder / str(n)
+        store = self.stores[n] = CommandStore(folder, folder / "sequence", signing.public_key(LAPTOP))
         own = Endpoint(n, KEYS, partial(self._transmit, n))
         self.devices[n] = ManagementProtocol(self._nursery, own, store, sample, on_command, 4.0)
 
