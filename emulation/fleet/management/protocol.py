@@ -29,7 +29,8 @@ class ManagementProtocol:
         self._nursery = nursery
         self._endpoint = endpoint
         nursery.start_soon(self.collection.run)
-        nursery.start_soon(self.dissemination.run)
+        nursery.start_soon(self.dissemination.advertise)
+        nursery.start_soon(self.dissemination.download)
 
     def datagram_received(self, datagram: bytes, address: str) -> None:
         """Handle any bytes from the network."""
@@ -39,7 +40,7 @@ class ManagementProtocol:
             case Status():
                 self.collection.on_status(message)
             case Advertisement():
-                self._nursery.start_soon(self.dissemination.on_advertisement, message, address)
+                self.dissemination.on_advertisement(message, address)
             case BlockRequest():
                 self.dissemination.on_request(message, address)
             case Block():

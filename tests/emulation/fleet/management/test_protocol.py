@@ -3,15 +3,17 @@
 import os
 import random
 import time
+from collections.abc import Iterable
 from functools import partial, wraps
 from inspect import Signature, signature
+from itertools import count
 
 import cbor2
 import pytest
 import trio
 import trio.testing
 
-from roamcast.emulation.fleet.management import command, endpoint
+from roamcast.emulation.fleet.management import command, dissemination, endpoint
 from roamcast.emulation.fleet.management.command import Command, Run, Setup
 from roamcast.emulation.fleet.management.endpoint import Advertisement, Block, BlockRequest, Endpoint
 from roamcast.emulation.fleet.management.protocol import ManagementProtocol
@@ -25,8 +27,8 @@ LAPTOP = b"l" * 32
 RUN = Run("20260501-100000", 1e9, 60.0)
 
 
-def start(sequence: int, key: bytes = LAPTOP, run: Run = RUN) -> bytes:
-    return command.sign(Command(sequence, run, {1: Setup("", b"", b"", os.urandom(5000), b"")}), key)
+def start(sequence: int, key: bytes = LAPTOP, run: Run = RUN, size: int = 5000) -> bytes:
+    return command.sign(Command(sequence, run, {1: Setup("", b"", b"", os.urandom(size), b"")}), key)
 
 
 class Chain:
@@ -81,6 +83,24 @@ class Chain:
         self._attacker = answer
         member.send(Advertisement(2**60, len(signed)))
         await trio.sleep(5)
+
+    async def offer_slowly(self, sequences: Iterable[int]) -> None:
+        """Offer device 1 large commands, and send one byte every 2 s."""
+        requests = []
+        member = Endpoint(9, KEYS, lambda datagram, _: self.devices[1].datagram_received(datagram, "attacker"))
+        self._attacker = requests.append
+        for sequence in sequences:
+            member.send(Advertisement(sequence, command.MAX_BYTES))
+            await trio.sleep(2)
+            member.send(Block(member.decode(requests[-1], "1").nonce, 0.0, b"x"))
+
+    def blocks_drawn(self, requests: Iterable[tuple[int, str]]) -> int:
+        """Return the number of device 1's answers to requests, each given by its nonce and its source address."""
+        member = Endpoint(9, KEYS, self.devices[1].datagram_received)
+        self.air.clear()
+        for nonce, address in requests:
+            member.send(BlockRequest(nonce.to_bytes(8), 1, 0), address)
+        return len(self.air)
 
     def files(self) -> dict:
         return {path: path.read_bytes() for path in self.folder.glob("*/*")}
@@ -167,6 +187,40 @@ async def test_a_bad_command_changes_nothing_even_after_a_reboot(chain, capsys, 
     assert len(chain.accepted) == 4
     await chain.submit(start(6))
     assert chain.accepted[-1] == (3, 6)
+
+
+@on_a_chain
+async def test_copies_of_a_request_draw_one_block(chain):
+    await chain.submit(start(1))
+    assert chain.blocks_drawn([(0, "outsider")] * 200) == 1
+
+
+@on_a_chain
+async def test_requests_have_a_budget_per_address_and_in_total(chain):
+    await chain.submit(start(1))
+    assert chain.blocks_drawn((n, "outsider") for n in range(300)) == dissemination.NEIGHBOR_RATE.burst
+    assert chain.blocks_drawn([(300, "neighbor")]) == 1
+    await trio.sleep(10)
+    assert chain.blocks_drawn((n, f"forged {n}") for n in range(400, 700)) == dissemination.TOTAL_RATE.burst
+
+
+@pytest.mark.extended_after(1)
+@pytest.mark.parametrize(("step", "size"), [(0, 5000), (1, 5000), (1, 600_000)], ids=["one offer", "many", "large"])
+@on_a_chain
+async def test_a_slow_download_yields_to_another_offer(chain, step, size):
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(chain.offer_slowly, count(2**60, step))
+        await trio.sleep(10)
+        await chain.submit(start(1, size=size))
+        nursery.cancel_scope.cancel()
+    assert chain.accepted == [(n, 1) for n in range(4)]
+
+
+@on_a_chain
+async def test_a_device_that_cannot_store_a_command_still_follows_it(chain):
+    (chain.folder / "1/command.cbor").mkdir()
+    await chain.submit(start(1))
+    assert chain.accepted == [(n, 1) for n in range(4)]
 
 
 @on_a_chain
