@@ -1,6 +1,7 @@
 """Merge the logs of field nodes into a run directory of the world `field`.
 
 The clocks of all incarnations are aligned, and every time is rewritten as seconds since the first node started.
+The run of a fleet or a desk replay covers only its scenario, and counts from the scenario's time 0.
 The contacts that the nodes observed stand in for a world's radio links, and the run's scenario.toml replays them.
 """
 
@@ -25,6 +26,7 @@ from roamcast.emulation.field.clocks.bounds import IncarnationId
 from roamcast.emulation.field.clocks.suspend import MIN_JUMP, Jump, Suspensions
 from roamcast.emulation.field.history import History
 from roamcast.emulation.field.logs import MAX_NODE_ID, NodeLog, Record
+from roamcast.emulation.field.span import ScenarioTimes, Span, of_scenario
 from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.rundir import COMPLETE, RunDirectory
 from roamcast.errors import RoamcastError
@@ -80,7 +82,7 @@ def collect(
     names: Mapping[NodeId, str] = {},
     tracks: Sequence[Path] = (),
     start: float | None = None,
-    first_starts: Mapping[NodeId, float] = {},
+    times: ScenarioTimes | None = None,
     notes: Sequence[str] = (),
 ) -> CollectResult:
     """Create the run directory `out` from log files or folders of them.
@@ -94,7 +96,7 @@ def collect(
         names: The names of the nodes; by default their ids.
         tracks: GPX files, or folders of them, each named after its node.
         start: The true Unix time of the first node's start; by default that of GPS fixes or the wall clocks.
-        first_starts: The true Unix time at which each node's log begins. It dates only the walk that began then.
+        times: The times of a fleet's scenario, to which the run is limited.
         notes: Further warnings for the manifest.
     """
     if config is None and scenario is not None:
@@ -106,12 +108,22 @@ def collect(
     with stage("scan the records"):
         node_logs = _scan(sources)
         timing = _Timing(node_logs)
-    aligned, clocks, desk_run = _align(sources, node_logs, timing, walk)
+    aligned, clocks, desk_run = _align(sources, node_logs, timing, walk, times)
+    span = desk_run.span if desk_run else None
+    if times and not span:
+        span = of_scenario(times, clocks, timing.observations)
+    if span:
+        clocks = span.clocks
+        start = start and start + span.offset
+    elif times:
+        notes = [*notes, "the scenario did not run during these records, so the results cover all of them"]
+    has_scenario_time = span is not None and not span.is_resumed
     excluded = aligned.excluded
     ends = {name: clock.run_time(timing.observations[name].last) for name, clock in clocks.items()}
-    duration = desk_run.duration if desk_run else round(max(ends.values()), 6)
+    duration = span.duration if span else round(max(ends.values()), 6)
+    ends = {name: min(end, duration) for name, end in ends.items()}
     nodes = sorted({node for node, _ in clocks})
-    run = _run_table(out.name, duration, scenario, is_desk=desk_run is not None)
+    run = _run_table(out.name, duration, scenario, has_scenario_time)
     notes = [
         *notes,
         *lint.check_selection(aligned, excluded),
@@ -127,14 +139,14 @@ def collect(
     directory = RunDirectory(out, tomli_w.dumps(tables), world="field", now=lambda: duration)
     try:
         with stage("write the records in the run's time"):
-            histories = _write_logs(out, [log for log in node_logs if log.node in nodes], timing, clocks, desk_run)
+            histories = _write_logs(out, [log for log in node_logs if log.node in nodes], timing, clocks, span)
         observed = contacts.observe(histories, settings, duration)
         names = _host_names([*nodes, *(observed.unrecorded if observed else ())], names)
         if scenario is not None:
             tables["radio"] = {"standard": scenario.radio.standard}
         replayable = observed is not None and _write_replay(out, tables, histories, observed, names, notes)
-        start = start or _measured_start(first_starts, timing, clocks) or positions.gps_start(histories)
-        if start is None and first_starts and tracks:
+        start = start or (times.begins if times and has_scenario_time else None) or positions.gps_start(histories)
+        if start is None and times and tracks:
             notes.append(
                 "the devices were switched off before this walk, so their clocks may lag and shift the GPX tracks; "
                 "give the time at which the first was switched on again with --start"
@@ -171,9 +183,13 @@ def collect(
 
 
 def _align(
-    sources: Sequence[Path], node_logs: Sequence[NodeLog], timing: _Timing, walk: int | None
+    sources: Sequence[Path],
+    node_logs: Sequence[NodeLog],
+    timing: _Timing,
+    walk: int | None,
+    times: ScenarioTimes | None,
 ) -> tuple[alignment.Alignment, dict[IncarnationId, Clock], desk.DeskRun | None]:
-    """Return the selected walk, the clocks that give its run time, and the desk replay if the walk was one."""
+    """Return the selected walk, its clocks, and the desk replay if the walk was one."""
     excluded = {name: reason for log in node_logs for name, reason in log.excluded.items()}
     if not timing.observations:
         reason = next(iter(excluded.values()), "no node_started record")
@@ -181,6 +197,8 @@ def _align(
     try:
         with stage("align the clocks"):
             aligned = alignment.align(timing.observations, walk)
+            if times and walk is None:
+                aligned = _walk_of_scenario(aligned, timing.observations, times)
         clocks = timing.suspensions.widen_errors(aligned.clocks)
         desk_run = desk.evaluate(timing.schedules, clocks, timing.observations)
     except alignment.NoSuchWalk as error:
@@ -188,7 +206,24 @@ def _align(
     except desk.DeskError as error:
         raise CollectError(f"{lint.abbreviate(sources)}: {error}") from None
     aligned = aligned._replace(excluded=dict(sorted((aligned.excluded | excluded).items())))
-    return aligned, desk_run.clocks if desk_run else clocks, desk_run
+    return aligned, clocks, desk_run
+
+
+def _walk_of_scenario(
+    default: alignment.Alignment, network: alignment.Network, times: ScenarioTimes
+) -> alignment.Alignment:
+    """Return the walk that holds most of a scenario, in node seconds. Devices may idle for longer in another one."""
+
+    def coverage(aligned: alignment.Alignment) -> float:
+        span = of_scenario(times, aligned.clocks, network)
+        return span.duration * len({node for node, _ in span.clocks}) if span else 0.0
+
+    others = [
+        alignment.align(network, walk.number)
+        for walk in default.walks
+        if default.clocks.keys().isdisjoint(walk.members)
+    ]
+    return max([default, *others], key=coverage)
 
 
 def _scan(sources: Sequence[Path]) -> list[NodeLog]:
@@ -292,7 +327,7 @@ def _write_logs(
     node_logs: Sequence[NodeLog],
     timing: _Timing,
     clocks: dict[IncarnationId, Clock],
-    desk_run: desk.DeskRun | None,
+    span: Span | None,
 ) -> list[History]:
     """Write the nodes' records in run time, and return the history of each incarnation."""
     histories: dict[IncarnationId, History] = {}
@@ -300,7 +335,7 @@ def _write_logs(
         file = AppendOnlyFile(out / "nodes" / f"{log.node}.jsonl")
         selected = ((name, record) for name, record in log.records(keep_starts=True) if name in clocks)
         records = _in_run_time(selected, timing, clocks)
-        for name, record in desk_run.trim(records) if desk_run else records:
+        for name, record in span.trim(records) if span else records:
             if name not in histories:
                 histories[name] = History(log.node, record["t"], record["t"])
             histories[name].add(record)
@@ -338,13 +373,13 @@ def _has_publication_time(record: Record) -> bool:
     return kind is not None and "published" in kind.fields and record.get("published") is not None
 
 
-def _run_table(name: str, duration: float, scenario: Scenario | None, is_desk: bool) -> Tables:
-    """Return [run]. Only a desk replay shares the scenario's time, and so its window."""
+def _run_table(name: str, duration: float, scenario: Scenario | None, has_scenario_time: bool) -> Tables:
+    """Return [run]. Only a run that shares the scenario's time has the scenario's window."""
     run = {
         key: getattr(scenario.run, key) if scenario else Run.model_fields[key].default
         for key in ("seed", "warm_up", "deadline", "grace")
     }
-    window = scenario.run.window if scenario and is_desk else (run["warm_up"], math.inf)
+    window = scenario.run.window if scenario and has_scenario_time else (run["warm_up"], math.inf)
     run["window"] = [min(t, max(duration - run["deadline"], 0.0)) for t in window]
     return {"name": name[:64], "world": "field", "duration": duration, **run}
 
@@ -395,19 +430,6 @@ def _write_movement(directory: RunDirectory, located: positions.Positions, hosts
         mobility.write(located.movement(hosts, duration), directory.path / MOVEMENTS)
     if located.origin is not None:
         directory.manifest["origin"] = located.origin._asdict()
-
-
-def _measured_start(
-    first_starts: Mapping[NodeId, float], timing: _Timing, clocks: dict[IncarnationId, Clock]
-) -> float | None:
-    """Return the Unix time of run time 0 according to the nodes whose first incarnation belongs to this walk."""
-    first = {name[0]: name for name in reversed(timing.observations)}  # which are in the order of the logs
-    origins = [
-        first_starts[node] - clocks[name].run_time(timing.observations[name].first)
-        for node, name in first.items()
-        if node in first_starts and name in clocks
-    ]
-    return min(origins, default=None)
 
 
 def _wall_clock_start(timing: _Timing, clocks: dict[IncarnationId, Clock]) -> float | None:

@@ -6,17 +6,18 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from statistics import median
 from typing import NamedTuple
 
 import numpy as np
 
-from roamcast.emulation.field.clocks.alignment import Clock, Clocks, Network
+from roamcast.emulation.field.clocks.alignment import Clocks, Network
 from roamcast.emulation.field.clocks.bounds import IncarnationId
 from roamcast.emulation.field.lint import format_nodes
 from roamcast.emulation.field.logs import Record
+from roamcast.emulation.field.span import Span, between
 from roamcast.emulation.radio.neighborhood import Neighborhood
 from roamcast.emulation.radio.propagation import UnitDisk
 from roamcast.emulation.scheduler import Clock as VirtualClock
@@ -81,8 +82,7 @@ def _unsupported(scenario: Scenario, devices: int) -> Iterator[str]:
 class DeskRun(NamedTuple):
     """A collected desk replay. Its run time is the scenario's time."""
 
-    clocks: dict[IncarnationId, Clock]  # of the incarnations that ran during the scenario
-    duration: float  # s
+    span: Span
     hosts: dict[NodeId, int]  # the scenario's host that each node played
     skew: float  # s: the largest difference between two nodes' positions in the schedule
     uncertainty: float  # s, of the skew
@@ -94,17 +94,6 @@ class DeskRun(NamedTuple):
         desk = {name: round(1000 * seconds, 1) for name, seconds in times.items()}
         return {"desk": desk, "valid": not self.invalid_because, "invalid_because": self.invalid_because}
 
-    def trim(self, records: Iterable[tuple[IncarnationId, Record]]) -> Iterator[tuple[IncarnationId, Record]]:
-        """Drop the traffic before the scenario's start, and stop every node at its end."""
-        stopped = set()
-        for name, record in records:
-            if name in stopped or (record["t"] <= 0 and record["kind"] == "traffic"):
-                continue
-            if record["t"] > self.duration:
-                stopped.add(name)
-                record = {"t": self.duration, "node": name[0], "kind": "node_stopped", "epoch": name[1]}
-            yield name, record
-
 
 def evaluate(loaded: Mapping[IncarnationId, Record], clocks: Clocks, network: Network) -> DeskRun | None:
     """Return the desk replay, given the `schedule_loaded` records and the aligned clocks, or None for a real walk."""
@@ -112,16 +101,14 @@ def evaluate(loaded: Mapping[IncarnationId, Record], clocks: Clocks, network: Ne
     if not loaded:
         return None
     zero = median(clocks[name].run_time(record["start"]) for name, record in loaded.items())
-    shifted = {name: clock._replace(offsets=tuple(o - zero for o in clock.offsets)) for name, clock in clocks.items()}
-    spans = {name: (c.run_time(network[name].first), c.run_time(network[name].last)) for name, c in shifted.items()}
-    duration = min(max(record["duration"] for record in loaded.values()), max(end for _, end in spans.values()))
-    running = {name: shifted[name] for name, (first, last) in spans.items() if first < duration and last > 0}
+    span = between(zero, zero + max(record["duration"] for record in loaded.values()), clocks, network)
+    running = span.clocks if span else {}
     loaded = {name: record for name, record in loaded.items() if name in running}
-    if not loaded:
+    if span is None or not loaded:
         raise DeskError("the nodes did not run during their contact schedule; check its start, and run them again")
 
     aligned = [name for name in loaded if math.isfinite(clocks[name].error)]
-    times = np.linspace(0.0, duration, SKEW_SAMPLES)
+    times = np.linspace(0.0, span.duration, SKEW_SAMPLES)
     lags = {name: np.array([running[name].run_time(loaded[name]["start"] + t) - t for t in times]) for name in aligned}
     skew, behind, ahead = max(
         ((float((lags[a] - lags[b]).max()), a[0], b[0]) for a in lags for b in lags), default=(0, 0, 0)
@@ -138,4 +125,4 @@ def evaluate(loaded: Mapping[IncarnationId, Record], clocks: Clocks, network: Ne
     if unfiltered := {node for node, _ in running.keys() - loaded.keys()}:
         problems.append(f"{format_nodes(unfiltered)} ran without a contact schedule")
     hosts = {node: record["scenario_host"] for (node, _), record in loaded.items()}
-    return DeskRun(running, round(duration, 6), hosts, skew, uncertainty, problems)
+    return DeskRun(span, hosts, skew, uncertainty, problems)

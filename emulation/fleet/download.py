@@ -20,6 +20,7 @@ from pathlib import Path
 
 from roamcast import topologies
 from roamcast.emulation.field.collect import CollectResult, collect
+from roamcast.emulation.field.span import ScenarioStart, ScenarioTimes
 from roamcast.emulation.fleet import FleetError
 from roamcast.emulation.fleet.config import Device, Fleet
 from roamcast.emulation.fleet.device import agent
@@ -90,6 +91,20 @@ def management_traffic(fleet: Fleet, run: str) -> dict[int, Counter[str]]:
     return traffic
 
 
+def _scenario_times(copies: Path) -> ScenarioTimes | None:
+    """Return the times in the local copies of a run, or None if no device was told when the scenario begins."""
+    starts = {}
+    for path in copies.glob(f"*/{agent.SCENARIO_STARTS.name}"):
+        with suppress(ValueError):  # an interrupted download
+            for epoch, start in json.loads(path.read_text()).items():
+                starts[int(path.parent.name), int(epoch)] = ScenarioStart(**start)
+    for path in copies.glob(f"*/{agent.RUN_FILE.name}"):
+        with suppress(ValueError):
+            run = json.loads(path.read_text())
+            return ScenarioTimes(run["begins"], run["duration"], starts)
+    return None
+
+
 def merge(
     session: Session, run: str, out: Path, tracks: Sequence[Path], walk: int | None, start: float | None
 ) -> CollectResult:
@@ -110,9 +125,6 @@ def merge(
     except topologies.ScenarioError as error:
         scenario = fleet.scenario
         notes.append(f"the current scenario is used, because that of the run does not load: {error.problems[0]}")
-    texts = {int(path.parent.name): path.read_text() for path in copies.glob("*/run.json")}
-    runs = {node: json.loads(text) for node, text in texts.items() if text}
-    starts = {node: times["node_started"] for node, times in runs.items() if "node_started" in times}  # needs SSH
     out.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(prefix=".", dir=out.parent) as scratch:
         names = dict(enumerate(scenario.names))
@@ -125,7 +137,7 @@ def merge(
             names=names,
             tracks=tracks,
             start=start,
-            first_starts=starts,
+            times=_scenario_times(copies),
             notes=notes,
         )
         (new / MARKER).write_text(run)

@@ -92,10 +92,10 @@ def _execute(session: Session, plan: start_plan.StartPlan) -> Started:
         session.each(lambda connection: connection.call(agent.stop))
         mesh.confirm(session, mesh.send(session, None, dict.fromkeys(plan.over_mesh)), plan.over_mesh)
 
-    def start_node(connection: Connection) -> float:
-        return connection.call(agent.start_node, plan.run_id, bundle.commands(connection.device, connection.root))
+    def start_node(connection: Connection) -> None:
+        connection.call(agent.start_node, plan.run_id, bundle.commands(connection.device, connection.root))
 
-    node_starts = _staggered(session, start_node, plan.over_ssh)
+    _staggered(session, start_node, plan.over_ssh)
     states = session.each(lambda connection: connection.call(agent.state), plan.over_ssh)
     checks = session.each(lambda connection: connection.call(agent.doctor), plan.over_ssh)
     offsets = session.each(Connection.clock_offset, plan.over_ssh)
@@ -114,7 +114,6 @@ def _execute(session: Session, plan: start_plan.StartPlan) -> Started:
             begins=run.begins,
             duration=run.duration,
             monotonic=run.begins + offset,
-            node_started=node_starts[device] - offset,
             join_delay=start_plan.join_delay(device, at_home),
         )
         schedule = fleet.schedules[device.id]._asdict() if fleet.desk else None

@@ -51,7 +51,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         type=int,
         metavar="NUMBER",
         help="walk to use if all nodes were off in between; walks are numbered by start time and listed at the end "
-        "(default: the walk with the most nodes, or the longest of those)",
+        "(default: the walk with most of a fleet's scenario; for copies, the longest with the most nodes)",
     )
     parser.add_argument(
         "--gpx",

@@ -69,12 +69,13 @@ MANAGER_FILE = CONFIG / "manager.json"
 MANAGER_SOCKET = ROOT / "run/roamcast-manager/control.sock"
 SEQUENCE = CONFIG / "sequence"  # The file with the number of the latest command.
 TRAFFIC = CURRENT_RUN / "management.json"
+SCENARIO_STARTS = CURRENT_RUN / "starts.json"  # The scenario's time 0, by the node's epoch.
 UNITS = ROOT / "etc/systemd/system"
 ENABLED = UNITS / "multi-user.target.wants"
 JOURNAL_CONFIG = ROOT / "etc/systemd/journald.conf.d/roamcast.conf"
 BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 RUN_ID = re.compile(r"\d{8}-\d{6}")
-RUN_FILES = re.compile(r"\d+\.jsonl(\.\d+)?|scenario\.toml|(run|management)\.json")
+RUN_FILES = re.compile(r"\d+\.jsonl(\.\d+)?|scenario\.toml|(run|starts|management)\.json")
 USER = "roamcast"
 GROUP = "netdev"
 # The user and the group that run the services on a device without systemd.
@@ -104,7 +105,6 @@ class RunStart(TypedDict):
     begins: float  # Unix time of the scenario's time 0, by the laptop's clock
     duration: float  # seconds of the scenario
     monotonic: float  # the scenario's time 0 on the device's monotonic clock
-    node_started: NotRequired[float]  # Unix time by the laptop's clock; unknown after a start over the mesh
     join_delay: NotRequired[float]  # seconds until the radio leaves its home network
 
 
@@ -354,8 +354,8 @@ def check_run_folder(run: str) -> None:
             raise AgentError(f"{folder} is a link; remove it, and rewrite the card unless you made the link yourself")
 
 
-def start_node(run: str, commands: dict[str, list[str]]) -> float:
-    """Start the services, with systemd also at every boot. Return the monotonic time at which the node started."""
+def start_node(run: str, commands: dict[str, list[str]]) -> None:
+    """Start the services, with systemd also at every boot, and wait until the node answers."""
     check_run_folder(run)
     stop()
     RUN_FILE.unlink(missing_ok=True)
@@ -374,7 +374,7 @@ def start_node(run: str, commands: dict[str, list[str]]) -> float:
         for unit, command in commands.items():
             _spawn(unit, command)
     deadline = time.monotonic() + START_TIMEOUT
-    while (status := node_status()) is None:
+    while node_status() is None:
         has_failed = _has_failed("roamcast.service")
         if has_failed or time.monotonic() > deadline:
             reason = _last_message("roamcast.service")
@@ -386,7 +386,6 @@ def start_node(run: str, commands: dict[str, list[str]]) -> float:
                 "load and power supply, and repeat this command"
             )
         time.sleep(0.5)
-    return time.monotonic() - float(status["uptime"])
 
 
 def set_start_time(run: RunStart, schedule: dict[str, Any] | None) -> None:
@@ -396,8 +395,7 @@ def set_start_time(run: RunStart, schedule: dict[str, Any] | None) -> None:
         _write(SCHEDULE, json.dumps({"start": stored["start"], **schedule}).encode())
     _write(RUN_FILE, json.dumps(stored).encode())
     with as_node_user():
-        if not (copy := CURRENT_RUN / RUN_FILE.name).exists():  # `fleet collect` needs the node's first start
-            _write(copy, RUN_FILE.read_bytes())
+        _write(CURRENT_RUN / RUN_FILE.name, RUN_FILE.read_bytes())
 
 
 def stop() -> bool:

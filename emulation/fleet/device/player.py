@@ -19,6 +19,7 @@ from roamcast.emulation.fleet.device import agent
 from roamcast.node.client import Client, ClientError
 from roamcast.node.client.errors import CheckpointError
 from roamcast.node.host import print_status
+from roamcast.node.host.files import atomic_write
 
 WORKLOAD = agent.CONFIG / "workload.cbor"
 SAVE_INTERVAL = 2.0  # Seconds between writes of the scenario's progress.
@@ -52,7 +53,8 @@ class ScenarioClock:
         progress = saved["time"] or 0.0
         by_wall = time.time() - run["start"]
         resumed = by_wall if progress <= by_wall < run["duration"] else progress
-        if run["boot"] == self._boot:
+        self._is_resumed = run["boot"] != self._boot
+        if not self._is_resumed:
             self._zero = run["monotonic"]
         elif saved["boot"] == self._boot:
             self._zero = saved["monotonic"]
@@ -61,6 +63,15 @@ class ScenarioClock:
 
     def now(self) -> float:
         return time.monotonic() - self._zero
+
+    def record_start(self, epoch: int) -> None:
+        """Store the scenario's time 0 for an epoch of the node, so that `fleet collect` can place its records."""
+        starts = {}
+        with suppress(OSError, ValueError):
+            starts = json.loads(agent.SCENARIO_STARTS.read_text())
+        starts[str(epoch)] = {"monotonic": self._zero, "is_resumed": self._is_resumed}
+        with suppress(OSError), atomic_write(agent.SCENARIO_STARTS) as file:  # the workload continues on a full card
+            file.write(json.dumps(starts).encode())
 
     def save(self) -> None:
         """Store the progress, at most once per SAVE_INTERVAL."""
@@ -96,6 +107,7 @@ def resume(calls: Iterator[Call], now: float) -> Iterable[Call]:
 
 def _play(client: Client, clock: ScenarioClock) -> None:
     """Make the remaining calls, and stay subscribed. Raises ClientError when the node goes away."""
+    clock.record_start(client.epoch)
     for due, method, arguments in chain(resume(read_calls(WORKLOAD), clock.now()), [(math.inf, "", {})]):
         while (remaining := due - clock.now()) > 0:
             clock.save()

@@ -386,14 +386,3 @@ def test_kinds_and_fields_of_other_versions_are_kept(tmp_path):
     log = node_records(0, None)
     log[-1:] = [record(70, 0, "new_kind"), log[-1] | {"new_field": 1}]
     assert written(collect([write(tmp_path / "in", n0=log)], tmp_path / "run").path)[0] == log
-
-
-@pytest.mark.parametrize(("walk", "start"), [(1, WALK + 500), (None, WALK + 86400)])
-def test_the_time_of_the_fleets_start_dates_only_the_walk_that_began_then(tmp_path, walk, start):
-    zero, one = (
-        node_records(node, 1 - node, until=30) + node_records(node, 1 - node, epoch=7, wall=WALK + 86400.0, until=60)
-        for node in range(2)
-    )
-    cards = write(tmp_path / "in", n0=zero, n1=one)
-    collect([cards], tmp_path / "run", walk=walk, first_starts={0: WALK + 500, 1: WALK + 500})
-    assert json.loads((tmp_path / "run/manifest.json").read_text())["epoch"] == pytest.approx(start, abs=0.1)

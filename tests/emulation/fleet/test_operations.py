@@ -10,9 +10,10 @@ from urllib.request import ProxyHandler, build_opener
 import pytest
 
 from roamcast.emulation.fleet import config, ssh, status
-from roamcast.emulation.fleet.device import agent
+from roamcast.emulation.fleet.device import agent, player
 from tests.support import testbed
 from tests.support.command import ENVIRONMENT, here, start
+from tests.support.field_logs import written
 from tests.support.real_time import safety
 
 pytestmark = [pytest.mark.extended, pytest.mark.needs(*testbed.PROGRAMS)]
@@ -221,6 +222,27 @@ def test_a_device_without_its_cable_starts_and_reports_over_the_mesh(bed):
     assert (second["run"], second["hops"], second["node"]["node"]) == (first["run"], 1, 1)
     assert second["node"]["interfaces"] == first["node"]["interfaces"]
     assert '"mpl"' in bed.devices[1].shell(f"cat {agent.NODE_FILE}")
+
+
+@pytest.mark.real_time
+def test_the_results_of_a_run_over_the_mesh_cover_only_the_scenario(bed):
+    assert fleet(bed, "deploy").returncode == 0
+    bed.cable(1, False)
+    try:
+        with edited(bed.folder / "walk.toml", "1800\nwarm_up = 10", "12\nwarm_up = 2\ngrace = 1\ndeadline = 1"):
+            assert f"{FAULTY}: started, over the mesh" in fleet(bed, "start").stdout
+    finally:
+        bed.cable(1, True)
+    begins = json.loads(bed.devices[0].shell(f"cat {agent.RUN_FILE}"))["begins"]
+    time.sleep(max(begins + 20 - time.time(), 0))
+    assert fleet(bed, "stop").returncode == 0
+    assert "(0, 1), 12.0 s" in fleet(bed, "collect", "--no-analysis", "--out", "late").stdout
+    shutil.rmtree(bed.folder / "fleet.records")
+    for node, records in written(bed.folder / "late").items():
+        calls = player.read_calls(bed.devices[node].root / player.WORKLOAD.relative_to("/"))
+        planned = [due for due, method, _ in calls if method == "publish"]
+        assert [item["t"] for item in records if item["kind"] == "published"] == pytest.approx(planned, abs=0.2)
+        assert max(item["t"] for item in records) == 12
 
 
 def test_the_listener_has_no_privileges_and_reports_a_failed_node(bed):

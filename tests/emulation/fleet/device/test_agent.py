@@ -3,7 +3,6 @@
 import hashlib
 import importlib.util
 import json
-import time
 
 import pytest
 
@@ -26,14 +25,6 @@ def test_the_same_configuration_is_no_change(agent):
     changes = [agent.configure({str(agent.NODE_FILE): data}) for data in ("YQ==", "YQ==", "Yg==")]
     assert changes == [True, False, True]
     assert agent.NODE_FILE.read_text() == "b"
-
-
-def test_the_records_keep_the_first_start_of_a_node_that_rejoins(agent):
-    run = {"id": "20270115-080000", "begins": 5.0, "duration": 60.0, "monotonic": time.monotonic()}
-    agent.set_start_time(run | {"node_started": 1.0}, None)
-    agent.set_start_time(run | {"node_started": 30.0}, None)
-    assert agent.state()["run"]["node_started"] == 30.0
-    assert json.loads((agent.CURRENT_RUN / "run.json").read_text())["node_started"] == 1.0
 
 
 @pytest.mark.parametrize(("lag", "error"), [(0, "busy"), (1, None)])
