@@ -47,6 +47,11 @@ def down(name: str, *, dry_run: bool) -> None:
         )
 
 
+def leave_cell(name: str) -> None:
+    """Leave the ad hoc cell, if any. The interface stays up, and can scan. Raises WirelessError if the driver hangs."""
+    _run_command("iw", "dev", name, "ibss", "leave")
+
+
 def scan(name: str, megahertz: int | None = None) -> list[nl80211.Bss]:
     """Return the networks in range, or nothing if the scan fails. A scan of a single frequency only listens."""
     options = ("freq", str(megahertz), "flush", "passive") if megahertz else ("flush",)

@@ -22,6 +22,12 @@ from tests.support.radio_testbed import RadioBed
 
 OTHER_CELL = "02:00:00:00:00:01"
 BROKEN_IW = '#!/bin/sh\ncase "$*" in *"ibss join"*) echo "failed (-95)"; exit 1;; esac\nexec /usr/sbin/iw "$@"\n'
+# Like the Raspberry Pi's driver, this iw ignores a requested BSSID.
+IW_WITHOUT_BSSID = """\
+#!/bin/sh
+for word; do shift; case "$word" in ??:??:??:??:??:??) ;; *) set -- "$@" "$word";; esac; done
+exec /usr/sbin/iw "$@"
+"""
 
 
 class Tester:
@@ -61,21 +67,27 @@ class Tester:
     def at_home(self, *numbers: int) -> bool:
         return all("SSID: home" in self.bed.iw(number, "link") for number in numbers)
 
+    def replace_iw(self, number: int, script: str) -> None:
+        iw = self.bed.devices[number].root / "local/bin/iw"
+        iw.with_name("new").write_text(script)
+        iw.with_name("new").chmod(0o755)
+        iw.with_name("new").replace(iw)
+
     def start_with_a_broken_radio(self) -> None:
+        for number in range(3):
+            self.replace_iw(number, IW_WITHOUT_BSSID)
         self.wait("booted", lambda: self.at_home(1, 2))
         time.sleep(3)
         self.fleet("deploy")
         self.note("at home after deploy", self.at_home(1, 2))
-        iw = self.bed.devices[2].root / "local/bin/iw"
-        iw.write_text(BROKEN_IW)
-        iw.chmod(0o755)
+        self.replace_iw(2, BROKEN_IW)
         self.fleet("start")
         # A device can also lose the access point briefly, when another container's wpa_supplicant exits.
         self.wait("left home", lambda: "type IBSS" in self.bed.iw(2, "info"))
         self.wait("gave up", lambda: self.at_home(2) and self.in_one_cell(1))
         time.sleep(3)
         self.fleet("status", "status after giving up")
-        iw.unlink()
+        self.replace_iw(2, IW_WITHOUT_BSSID)
         self.fleet("start", "second attempt")
         self.wait("joined late", lambda: self.in_one_cell(1, 2))
         time.sleep(3)
