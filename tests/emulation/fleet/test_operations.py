@@ -9,7 +9,7 @@ from urllib.request import ProxyHandler, build_opener
 
 import pytest
 
-from roamcast.emulation.fleet import config, ssh, status
+from roamcast.emulation.fleet import config, ssh, status, units
 from roamcast.emulation.fleet.device import agent, player
 from tests.support import testbed
 from tests.support.command import ENVIRONMENT, here, start
@@ -258,6 +258,25 @@ def test_the_listener_has_no_privileges_and_reports_a_failed_node(bed):
         testbed.wait_for(lambda: f"{FAULTY}: roamcast.service is down" in fleet(bed, "status").stderr)
     finally:
         bed.cable(1, True)
+
+
+def test_the_sandbox_of_the_radio_service_allows_its_work(bed):
+    """The guest, which runs the service itself, cannot filter system calls."""
+    program = (
+        "from roamcast.emulation.fleet.device import agent, radio; agent.list_runs(); "
+        "radio.CONTACT_FILE.touch(); radio.TAKEN_FILE.touch(); assert radio.interface_state('wlan0', 'ipv4').address"
+    )
+    script = (
+        f'{agent.SOFTWARE}/bin/python -c "{program}"; ip link set wlan0 up; '
+        "systemctl mask --runtime --now wpa_supplicant; systemctl unmask --runtime wpa_supplicant"
+    )
+    device = bed.devices[0]
+    unit = units.radio(["/bin/sh", "-ec", script]).replace("Restart=on-failure", "Type=oneshot")
+    (device.root / "etc/systemd/system/trial.service").write_text(unit)
+    try:
+        device.shell("systemctl start trial || { journalctl --unit trial; false; }")
+    finally:
+        device.shell(f"rm -rf {agent.RADIO_STATE.parent}")
 
 
 def test_root_follows_no_link_that_the_node_plants(bed):
