@@ -529,7 +529,7 @@ def failed_service() -> str | None:
 def doctor() -> list[DoctorCheck]:
     """Return the checks of `roamcast doctor device`."""
     user, group = node_user()
-    options = {"user": user, "group": group, "extra_groups": [] if user else None, "cwd": "/"}
+    options: dict[str, Any] = {"user": user, "group": group, "extra_groups": [] if user else None, "cwd": "/"}
     return list(json.loads(_query(COMMAND, "doctor", "device", "--json", "--config", NODE_FILE, **options) or "[]"))
 
 
