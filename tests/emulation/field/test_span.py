@@ -68,6 +68,7 @@ def test_a_given_start_is_that_of_the_first_node(tmp_path):
     assert date(result) == pytest.approx(NEXT_DAY + 25, abs=0.1)
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize(
     ("switched_off", "walk", "duration", "start"),
     [(20, None, 40, NEXT_DAY), (20, 1, 20, BEGINS), (55, None, 55, BEGINS), (70, None, 60, BEGINS)],
