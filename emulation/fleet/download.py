@@ -6,6 +6,7 @@ The copies are kept in FLEET.records/RUN/ID/. Devices are only read.
 from __future__ import annotations
 
 import base64
+import hashlib
 import json
 import shutil
 import tempfile
@@ -19,6 +20,7 @@ from pathlib import Path
 
 from roamcast import topologies
 from roamcast.emulation.field.collect import CollectResult, collect
+from roamcast.emulation.field.span import ScenarioStart, ScenarioTimes
 from roamcast.emulation.fleet import FleetError
 from roamcast.emulation.fleet.config import Device, Fleet
 from roamcast.emulation.fleet.device import agent
@@ -65,7 +67,7 @@ def _copy(connection: Connection, source: str, target: Path, size: int) -> int:
     """Fetch the missing end of a file, or all of a rotated or compacted one. Return the number of bytes fetched."""
     with target.open("ab") as file:
         kept = file.tell()
-        if kept and connection.call(agent.checksum, source, kept) != agent.checksum(str(target), kept):
+        if kept and connection.call(agent.checksum, source, kept) != _checksum(target):
             kept = file.truncate(0)
         offset = kept
         while offset < size and (
@@ -75,6 +77,11 @@ def _copy(connection: Connection, source: str, target: Path, size: int) -> int:
     return offset - kept
 
 
+def _checksum(path: Path) -> str:
+    with path.open("rb") as file:
+        return hashlib.file_digest(file, "sha256").hexdigest()
+
+
 def management_traffic(fleet: Fleet, run: str) -> dict[int, Counter[str]]:
     """Return the management protocol's counters in the local copies of a run, by device id."""
     traffic: dict[int, Counter[str]] = {}
@@ -82,6 +89,20 @@ def management_traffic(fleet: Fleet, run: str) -> dict[int, Counter[str]]:
         with suppress(ValueError):  # an interrupted download
             traffic[int(path.parent.name)] = Counter(json.loads(path.read_text()))
     return traffic
+
+
+def _scenario_times(copies: Path) -> ScenarioTimes | None:
+    """Return the times in the local copies of a run, or None if no device was told when the scenario begins."""
+    starts = {}
+    for path in copies.glob(f"*/{agent.SCENARIO_STARTS.name}"):
+        with suppress(ValueError):  # an interrupted download
+            for epoch, start in json.loads(path.read_text()).items():
+                starts[int(path.parent.name), int(epoch)] = ScenarioStart(**start)
+    for path in copies.glob(f"*/{agent.RUN_FILE.name}"):
+        with suppress(ValueError):
+            run = json.loads(path.read_text())
+            return ScenarioTimes(run["begins"], run["duration"], starts)
+    return None
 
 
 def merge(
@@ -104,9 +125,6 @@ def merge(
     except topologies.ScenarioError as error:
         scenario = fleet.scenario
         notes.append(f"the current scenario is used, because that of the run does not load: {error.problems[0]}")
-    texts = {int(path.parent.name): path.read_text() for path in copies.glob("*/run.json")}
-    runs = {node: json.loads(text) for node, text in texts.items() if text}
-    starts = {node: times["node_started"] for node, times in runs.items() if "node_started" in times}  # needs SSH
     out.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(prefix=".", dir=out.parent) as scratch:
         names = dict(enumerate(scenario.names))
@@ -119,7 +137,7 @@ def merge(
             names=names,
             tracks=tracks,
             start=start,
-            first_starts=starts,
+            times=_scenario_times(copies),
             notes=notes,
         )
         (new / MARKER).write_text(run)

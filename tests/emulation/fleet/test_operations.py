@@ -9,10 +9,11 @@ from urllib.request import ProxyHandler, build_opener
 
 import pytest
 
-from roamcast.emulation.fleet import config, ssh, status
-from roamcast.emulation.fleet.device import agent
+from roamcast.emulation.fleet import config, ssh, status, units
+from roamcast.emulation.fleet.device import agent, player
 from tests.support import testbed
 from tests.support.command import ENVIRONMENT, here, start
+from tests.support.field_logs import written
 from tests.support.real_time import safety
 
 pytestmark = [pytest.mark.extended, pytest.mark.needs(*testbed.PROGRAMS)]
@@ -221,6 +222,81 @@ def test_a_device_without_its_cable_starts_and_reports_over_the_mesh(bed):
     assert (second["run"], second["hops"], second["node"]["node"]) == (first["run"], 1, 1)
     assert second["node"]["interfaces"] == first["node"]["interfaces"]
     assert '"mpl"' in bed.devices[1].shell(f"cat {agent.NODE_FILE}")
+
+
+@pytest.mark.real_time
+def test_the_results_of_a_run_over_the_mesh_cover_only_the_scenario(bed):
+    assert fleet(bed, "deploy").returncode == 0
+    bed.cable(1, False)
+    try:
+        with edited(bed.folder / "walk.toml", "1800\nwarm_up = 10", "12\nwarm_up = 2\ngrace = 1\ndeadline = 1"):
+            assert f"{FAULTY}: started, over the mesh" in fleet(bed, "start").stdout
+    finally:
+        bed.cable(1, True)
+    begins = json.loads(bed.devices[0].shell(f"cat {agent.RUN_FILE}"))["begins"]
+    time.sleep(max(begins + 20 - time.time(), 0))
+    assert fleet(bed, "stop").returncode == 0
+    assert "(0, 1), 12.0 s" in fleet(bed, "collect", "--no-analysis", "--out", "late").stdout
+    shutil.rmtree(bed.folder / "fleet.records")
+    for node, records in written(bed.folder / "late").items():
+        calls = player.read_calls(bed.devices[node].root / player.WORKLOAD.relative_to("/"))
+        planned = [due for due, method, _ in calls if method == "publish"]
+        assert [item["t"] for item in records if item["kind"] == "published"] == pytest.approx(planned, abs=0.2)
+        assert max(item["t"] for item in records) == 12
+
+
+def test_the_listener_has_no_privileges_and_reports_a_failed_node(bed):
+    assert fleet(bed, "start").returncode == 0
+    device = bed.devices[1]
+    process = f"/proc/$(systemctl show --value --property=MainPID {agent.MANAGER_UNIT})"
+    assert device.shell(f"stat -c %U {process}") == "roamcast\n"
+    assert {"CapBnd:\t0000000000000000", "Seccomp:\t2"} <= set(device.shell(f"cat {process}/status").splitlines())
+    assert device.shell(f"cat {process}/root{agent.BOOT_ID}") == device.shell(f"cat {agent.BOOT_ID}")
+    device.shell("systemctl stop roamcast")
+    bed.cable(1, False)
+    try:
+        testbed.wait_for(lambda: f"{FAULTY}: roamcast.service is down" in fleet(bed, "status").stderr)
+    finally:
+        bed.cable(1, True)
+
+
+def test_the_sandbox_of_the_radio_service_allows_its_work(bed):
+    """The guest, which runs the service itself, cannot filter system calls."""
+    program = (
+        "from roamcast.emulation.fleet.device import agent, radio; agent.list_runs(); "
+        "radio.CONTACT_FILE.touch(); radio.TAKEN_FILE.touch(); assert radio.interface_state('wlan0', 'ipv4').address"
+    )
+    script = (
+        f'{agent.SOFTWARE}/bin/python -c "{program}"; ip link set wlan0 up; '
+        "systemctl mask --runtime --now wpa_supplicant; systemctl unmask --runtime wpa_supplicant"
+    )
+    device = bed.devices[0]
+    unit = units.radio(["/bin/sh", "-ec", script]).replace("Restart=on-failure", "Type=oneshot")
+    (device.root / "etc/systemd/system/trial.service").write_text(unit)
+    try:
+        device.shell("systemctl start trial || { journalctl --unit trial; false; }")
+    finally:
+        device.shell(f"rm -rf {agent.RADIO_STATE.parent}")
+
+
+def test_root_follows_no_link_that_the_node_plants(bed):
+    assert fleet(bed, "start").returncode == 0
+    device = bed.devices[1]
+    as_node = "setpriv --reuid=roamcast --regid=netdev --clear-groups"
+    device.shell("mkdir /etc/empty; echo '{\"time\": 4711}' > /etc/secret; chmod 640 /etc/secret")
+    assert fleet(bed, "stop").returncode == 0
+    try:
+        device.shell(f"{as_node} ln -sf /etc/secret {agent.CURRENT_RUN}/progress.json")
+        assert json.loads(fleet(bed, "status", "--json").stdout.splitlines()[1])["time"] is None
+        device.shell(f"{as_node} ln -sf /etc/secret {agent.CURRENT_RUN}/1.jsonl.1")
+        assert "Permission denied" in fleet(bed, "collect", "--no-analysis", "--out", "links").stderr
+        coming = " ".join(time.strftime("%Y%m%d-%H%M%S", time.localtime(time.time() + t)) for t in range(1, 120))
+        device.shell(f"for run in {coming}; do {as_node} ln -s /etc/empty {agent.RUNS}/$run; done; sleep 1")
+        assert "is a link" in only_error(bed, "start")
+        assert device.shell("stat -c %U /etc/empty; ls -A /etc/empty") == "root\n"
+    finally:
+        device.shell(f"find {agent.RUNS} -type l -delete")
+        shutil.rmtree(bed.folder / "fleet.records", ignore_errors=True)
 
 
 def test_serve_shows_the_fleet(bed, monkeypatch):
