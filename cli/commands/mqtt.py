@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import os
 from pathlib import Path
 from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
@@ -63,7 +64,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--catch-up",
         type=_checkpoint,
         metavar="FILE",
-        help="keep the progress in FILE, and fetch the messages missed while the bridge or its node was down",
+        help="keep the bridge's progress in FILE (default: a file per node and broker in ~/.local/state/roamcast)",
     )
     parser.epilog = (
         "The bridge waits for a broker or node that is not running. Exit codes: 0 ended by Ctrl-C or SIGTERM; 2 the "
@@ -82,8 +83,29 @@ def run(args: Arguments) -> int:
     host, port, secure = args.broker
     tls = _tls_context(args) if secure or args.cafile or args.cert or args.key else None
     address = BrokerAddress(host, port or (TLS_PORT if tls else DEFAULT_PORT), args.username, _read_password(args), tls)
-    trio.run(bridge.run, control_of(args), address, both + args.outbound, both + args.inbound, info, args.catch_up)
+    given = args.catch_up and args.catch_up.absolute()  # `control_of` may change the working directory
+    control = control_of(args)
+    checkpoint = given or _default_checkpoint(control, str(address), is_in_run=args.live is not None)
+    trio.run(bridge.run, bridge.Bridge(control, checkpoint, address, both + args.outbound, both + args.inbound, info))
     return 0
+
+
+def _default_checkpoint(control: Path, broker: str, is_in_run: bool) -> Path:
+    """Return the file for one pair of a node and a broker, and create its folder. Raises UserError."""
+    from hashlib import blake2s
+
+    from roamcast.node.host import xdg_directory
+
+    if is_in_run or "ROAMCAST_RUN_DIR" in os.environ:  # the next emulation numbers its events from the start again
+        folder = control.parent
+    else:
+        folder = xdg_directory("XDG_STATE_HOME", ".local/state") / "roamcast"
+    try:
+        folder.mkdir(parents=True, exist_ok=True)
+    except OSError as error:
+        raise UserError(f"{folder}: {error.strerror}; name a writable file with --catch-up") from None
+    digest = blake2s(os.fsencode(f"{control.resolve()} {broker}"), digest_size=8).hexdigest()
+    return folder / f"mqtt-{digest}.db"
 
 
 def _tls_context(args: Arguments) -> ssl.SSLContext:

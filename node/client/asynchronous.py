@@ -103,6 +103,10 @@ class AsyncClient(BaseClient):
         )
         return str((await self._request(request))["event"])
 
+    async def sync(self) -> None:
+        """Wait until the events that were published since the node's start are on its disk."""
+        await self._request({"do": "sync"})
+
     async def set_position(self, x: float, y: float) -> None:
         """Tell the node where it is (m). The position holds for all its clients, until the next one is given."""
         await self._request({"do": "position", "x": x, "y": y})
@@ -120,7 +124,7 @@ class AsyncClient(BaseClient):
             self.confirm()
         deadline = math.inf if timeout is None else trio.current_time() + timeout
         await trio.lowlevel.checkpoint()
-        while (event := self._session.next_event()) is None:
+        while (event := self._session.next_event(confirm)) is None:
             if not self._advance():
                 if trio.current_time() >= deadline:
                     return None

@@ -139,6 +139,13 @@ class Client(BaseClient):
         )
         return str(self._request(request)["event"])
 
+    def sync(self) -> None:
+        """Wait until the events that were published since the node's start are on its disk.
+
+        After a NotStoredError, the node keeps trying to store them, so call this again instead of repeating them.
+        """
+        self._request({"do": "sync"})
+
     def set_position(self, x: float, y: float) -> None:
         """Tell the node where it is (m). The position holds for all its clients, until the next one is given."""
         self._request({"do": "position", "x": x, "y": y})
@@ -158,7 +165,7 @@ class Client(BaseClient):
         if confirm:
             self.confirm()
         deadline = math.inf if timeout is None else time.monotonic() + timeout
-        while (event := self._session.next_event()) is None:
+        while (event := self._session.next_event(confirm)) is None:
             if not self._transport.advance(now := time.monotonic()):
                 if now >= deadline:
                     return None

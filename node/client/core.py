@@ -136,9 +136,9 @@ class Session:
         problem = "went away and did not return" if self.greeting and not self.connected else "did not answer"
         return ClientError(f"{self.path}: the node {problem} within {timeout:g} s; try again later")
 
-    def next_event(self) -> Received | None:
+    def next_event(self, confirm_gaps: bool = True) -> Received | None:
         """Return the next event that has arrived, or None. A durable subscriber thereby asks for more."""
-        event = self.inbox.take()
+        event = self.inbox.take(confirm_gaps)
         if self._checkpoint is not None and self.connected and (credit := self.inbox.window.take_grant()):
             self._waiting.append(Request({"do": "grant", "credit": credit}, restores=True))
         return event

@@ -60,7 +60,7 @@ class Inbox:
         """Append an update of the durable subscriptions. The credit limits their number."""
         self._queue.append(_Item(content, (publisher, cursor), self.window))
 
-    def take(self) -> Received | None:
+    def take(self, confirm_gaps: bool = True) -> Received | None:
         """Return the next event, or None. Reports the gaps before that event."""
         while self._queue:
             item = self._queue.popleft()
@@ -76,7 +76,7 @@ class Inbox:
                 return content
             if content is not None:
                 self._on_gap(content)
-            if len(self._unconfirmed) == 1:
+            if len(self._unconfirmed) == 1 and (confirm_gaps or content is None):
                 self.confirm()
         return None
 

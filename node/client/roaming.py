@@ -214,7 +214,7 @@ class RoamingClient:
         if confirm:
             self.confirm()
         with self._changed:
-            while (event := self._take()) is None:
+            while (event := self._take(confirm)) is None:
                 if self._is_closed:
                     self._raise_if_failed()
                     raise ClientError("the client is closed")
@@ -223,8 +223,8 @@ class RoamingClient:
                 self._changed.wait(min(remaining, POLL_INTERVAL))  # in short waits, so that signal handlers run
         return event
 
-    def _take(self) -> Received | None:
-        event = self._inbox.take()
+    def _take(self, confirm_gaps: bool) -> Received | None:
+        event = self._inbox.take(confirm_gaps)
         if self._checkpoint is not None and (credit := self._inbox.window.take_grant()):
             with suppress(trio.RunFinishedError):
                 self._trio_token.run_sync_soon(self._grant, credit)

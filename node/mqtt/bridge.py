@@ -2,6 +2,9 @@
 
 Two marks prevent loops. A message that a bridge publishes has a user property, and no bridge forwards such a message.
 An event names the broker that it came from, and does not return there. Retained messages cross by their versions.
+
+Each side keeps a message until the other has it. The bridge sends PUBACK after the node's commit, and confirms an event
+of its durable subscriptions after the broker's PUBACK.
 """
 
 from __future__ import annotations
@@ -11,14 +14,18 @@ import math
 import signal
 import time
 import zlib
+from collections import deque
 from collections.abc import AsyncIterator, Callable, Sequence
 from pathlib import Path
 
 import trio
 
 from roamcast.node.client.asynchronous import AsyncClient
-from roamcast.node.client.errors import ClientError
+from roamcast.node.client.checkpoint_file import CheckpointFile
+from roamcast.node.client.errors import CheckpointError, ClientError, NotStoredError
 from roamcast.node.client.received import Received
+from roamcast.node.durable.gap import Gap
+from roamcast.node.filters import parse
 from roamcast.node.host import DaemonError
 from roamcast.node.mqtt import presence
 from roamcast.node.mqtt.connection import Acknowledge, BrokerAddress, Connection, Session, matches
@@ -32,35 +39,23 @@ from roamcast.node.wire.options import VERSION
 RETRY_DELAY = 0.25  # s
 TICK = 1.0  # s between periodic checks
 SYNC_TIME = 1.0  # s without a stored event, after which the node has delivered them all
-JOIN_TIME = 8.0  # s after its start by which a node has the retained events of its neighbors
 DRAIN_TIME = 10.0  # s for which a snapshot waits for the session's backlog
 BURST = 100  # messages per tick, at which the bridge may be falling behind
 BROKER_QUEUE = 500  # messages that a broker surely queues for a slow client; Mosquitto's default is 1,000
-MAX_IN_FLIGHT = 10  # messages on their way to the broker
+MAX_ATTEMPTS = 5  # Connections that must end during one message before that message counts as the cause.
+STOP_TIME = 3.0  # Seconds for which a stopping bridge waits for acknowledgements.
 WARNING_INTERVAL = 60.0  # s between equal warnings
 MAX_WARNINGS = 64  # distinct ones remembered
 
 
-async def run(
-    control: Path,
-    address: BrokerAddress,
-    outbound: Sequence[str],
-    inbound: Sequence[str],
-    log: Callable[[str], None],
-    catch_up: Path | None = None,
-) -> None:
-    """Run a `Bridge` until SIGTERM or SIGINT. Raises DaemonError if the broker or the node refuses it."""
-    warn = _throttled(log)
-
-    async def serve() -> None:
-        with contextlib.closing(await _wait_for_node(control, catch_up, warn)) as node:
-            await Bridge(node, address, outbound, inbound, log).serve()
-
+async def run(bridge: Bridge) -> None:
+    """Run a bridge until SIGTERM or SIGINT. Raises DaemonError if the broker or the node refuses it."""
     try:
         with trio.open_signal_receiver(signal.SIGTERM, signal.SIGINT) as signals:
             async with trio.open_nursery() as nursery:
-                nursery.start_soon(serve)
+                nursery.start_soon(bridge.serve)
                 await anext(signals)
+                await bridge.finish()
                 nursery.cancel_scope.cancel()
     except* (ClientError, DaemonError) as group:
         error = _first(group)
@@ -69,71 +64,65 @@ async def run(
     raise DaemonError(str(error))
 
 
-async def _wait_for_node(control: Path, catch_up: Path | None, warn: Callable[[str], None]) -> AsyncClient:
-    while True:
-        node = AsyncClient(
-            control,
-            timeout=math.inf,
-            on_lost=lambda _: warn("dropped events, because the MQTT broker was away or slow"),
-            catch_up=catch_up or False,
-        )
-        try:
-            await node.connect()
-            return node
-        except ClientError as error:
-            warn(f"waiting for the node: {error}")
-        await trio.sleep(RETRY_DELAY)
-
-
 class Bridge:
     """Bridges the patterns `outbound` into the mesh and `inbound` out of it. Implements `Sides`.
 
-    `node` is connected, and `log` takes lines for the operator.
+    `control` is the node's socket, `checkpoint` the file for the bridge's progress, and `log` takes lines for the
+    operator.
     """
 
     def __init__(
         self,
-        node: AsyncClient,
+        control: Path,
+        checkpoint: Path,
         address: BrokerAddress,
         outbound: Sequence[str],
         inbound: Sequence[str],
         log: Callable[[str], None],
         wall_clock: Callable[[], float] = time.time,
     ) -> None:
-        self._node = node
+        self._control = control
+        self._checkpoint = checkpoint
         self._address = address
         self._outbound = outbound
         self._inbound = inbound
         self._log = log
+        self._wall_clock = wall_clock
         self._warn = _throttled(log)
-        self._outbox = Outbox(node, str(address), self._warn)
-        self._retained = RetainedValues(node.node, self, trio.current_time, wall_clock)
+        self._outbox = Outbox(str(address), self._warn)
         self._presence = presence.Presence()
-        patterns = sorted({*outbound, *inbound})  # the latter for their retained values
-        # A session keeps its subscriptions, so other patterns need another one.
-        client_id = f"roamcast-{node.node}-{zlib.crc32(repr((str(address), patterns)).encode()):08x}"
-        self._session = Session(client_id, patterns, presence.state_message(node.node, up=False), self._on_message)
-        self._connection = Connection(address, self._warn, self._session)
+        self._gaps: deque[Gap] = deque()  # not yet published
+        self._forwarding = trio.Lock()  # held from an event's publication to its confirmation
+        self._connection = Connection(address, self._warn)
         self._ready = False  # connected, and not taking a snapshot
         self._was_connected = False
-        self._in_doubt: list[Message] = []  # sent to a broker that went away before it acknowledged them
         self._messages = 0  # received from the broker
         self._offer_at = math.inf  # s at which to send the node the retained values that it lacks
         self._heartbeat_at = 0.0  # s
 
     async def serve(self) -> None:
         """Run until cancelled. Raises ClientError or DaemonError, possibly in a group, if a side refuses the bridge."""
-        heartbeats = f"{presence.HEARTBEAT} exists"
-        for advertisement in (*_filters(self._outbound), heartbeats):
-            await self._node.advertise(advertisement)
-        # A new version must exceed those of the mesh, even for a topic that only goes out.
-        only_out = [pattern for pattern in self._outbound if pattern not in self._inbound]
-        versions = [f"{text} and {VERSION} exists" for text in _filters(only_out)]
-        for subscription in (*_filters(self._inbound), *versions, heartbeats):
-            await self._node.subscribe(subscription, cleared=True)
-        async with trio.open_nursery() as nursery:
-            for task in (self._stay_connected, self._outbox.run, self._receive_events, self._update_mesh):
-                nursery.start_soon(task)
+        with contextlib.closing(await self._wait_for_node(self._durable_client)) as subscriber:
+            for subscription in self._subscriptions():
+                await subscriber.subscribe(subscription, cleared=True)
+            self._node = node = subscriber.node
+            self._retained = RetainedValues(node, self, trio.current_time, self._wall_clock)
+            patterns = sorted({*self._outbound, *self._inbound})  # the latter for their retained values
+            # A session keeps its subscriptions, so other patterns need another one.
+            client_id = f"roamcast-{node}-{zlib.crc32(repr((str(self._address), patterns)).encode()):08x}"
+            self._session = Session(client_id, patterns, presence.state_message(node, up=False), self._on_message)
+            async with trio.open_nursery() as nursery:
+                nursery.start_soon(self._stay_connected)
+                nursery.start_soon(self._keep_publishing)
+                nursery.start_soon(self._receive_events, subscriber)
+
+    async def finish(self) -> None:
+        """Complete the messages under way and begin no others, so that the next bridge repeats none."""
+        with trio.move_on_after(STOP_TIME):
+            await self._outbox.lock.acquire()
+            if self._ready:
+                await self._forwarding.acquire()
+                await self._connection.barrier()
 
     # ---- Sides -----------------------------------------------------------------------------------------------------
     def is_outbound(self, topic: str) -> bool:
@@ -161,8 +150,6 @@ class Bridge:
             except* OSError as group:
                 error = _first(group)
                 self._warn(f"waiting for the MQTT broker at {self._address}: {getattr(error, 'strerror', '') or error}")
-            if self._ready:
-                self._in_doubt = [message for message in self._connection.in_flight.values() if not message.retain]
             self._ready = False
             await trio.sleep(RETRY_DELAY)
 
@@ -184,8 +171,6 @@ class Bridge:
             if self._was_connected and not connection.session_present:
                 self._warn("the MQTT broker has lost the bridge's session and its queue; turn on its persistence")
             connection.publish(Message(RECORDS, b"", retain=True))  # provokes a warning if the ACL forbids records
-            while self._in_doubt:  # only once, in case a message was the reason for the disconnection
-                connection.publish(self._in_doubt.pop(0))
             self._presence.connected((await reader.read([presence.STATES])).values(), trio.current_time())
             result = await self._synchronize(reader, not self._was_connected and not connection.session_present)
         self._was_connected = True
@@ -219,7 +204,7 @@ class Bridge:
             await self._connection.barrier()
             if was_idle and messages == self._messages:
                 return True
-            await trio.sleep(POLL_INTERVAL if self._node.connected else RETRY_DELAY)
+            await trio.sleep(POLL_INTERVAL if was_idle else RETRY_DELAY)
         return False
 
     async def _watch_broker(self, is_synchronized: bool) -> None:
@@ -248,42 +233,89 @@ class Bridge:
             else:
                 self._warn("dropping messages with QoS 0, because the node is away or congested; publish less")
         if acknowledge is not None:
-            self._outbox.call_when_published(acknowledge)
+            self._outbox.call_when_committed(acknowledge)
 
     # ---- the mesh --------------------------------------------------------------------------------------------------
-    async def _update_mesh(self) -> None:
+    async def _wait_for_node(self, create_client: Callable[[], AsyncClient]) -> AsyncClient:
+        while True:
+            client = create_client()
+            try:
+                await client.connect()
+                return client
+            except ClientError as error:
+                self._warn(f"waiting for the node: {error}")
+            await trio.sleep(RETRY_DELAY)
+
+    async def _keep_publishing(self) -> None:
+        """Run the outbox and the heartbeats on an ordinary client, to which an expired heartbeat is no gap."""
+        heartbeats = f"{presence.HEARTBEAT} exists"
+        while True:
+            client = await self._wait_for_node(lambda: AsyncClient(self._control, timeout=math.inf, reconnect=False))
+            try:
+                for advertisement in (*_filters(self._outbound), heartbeats):
+                    await client.advertise(advertisement)
+                await client.subscribe(heartbeats)
+                async with trio.open_nursery() as nursery:
+                    for task in (self._outbox.run, self._update_mesh, self._receive_heartbeats):
+                        nursery.start_soon(task, client)
+            except* ClientError:
+                if client.connected:
+                    raise
+                self._warn("the node went away; waiting for it to return")
+            finally:
+                client.close()
+
+    async def _update_mesh(self, client: AsyncClient) -> None:
         """Send heartbeats, and the retained values that the node lacks."""
         while True:
             await trio.sleep(TICK)
             if self._ready and trio.current_time() >= self._heartbeat_at:
                 self._heartbeat_at = trio.current_time() + presence.HEARTBEAT_INTERVAL
-                with contextlib.suppress(ClientError):  # the node went away
-                    await self._node.publish(
-                        {presence.HEARTBEAT: self._node.node}, lifetime=presence.HEARTBEAT_INTERVAL
-                    )
-            # The wait only saves airtime: the neighbors of a restarted node have most values.
-            is_due = self._ready and trio.current_time() >= self._offer_at
-            if is_due and (await self._node.status())["uptime"] >= JOIN_TIME:
+                heartbeat = {presence.HEARTBEAT: self._node}
+                with contextlib.suppress(NotStoredError):  # a bridge that cannot publish counts as down
+                    await client.publish(heartbeat, synced=False, lifetime=presence.HEARTBEAT_INTERVAL)
+            if self._ready and trio.current_time() >= self._offer_at:
                 self._offer_at = math.inf
                 self._retained.offer_missing()
 
-    async def _receive_events(self) -> None:
-        node = self._node
-        reconnects = 0
-        while True:
-            event = await node.receive(TICK)
-            if not node.connected:
-                self._warn("the node went away; waiting for it to return")
-            if node.reconnects > reconnects:
-                reconnects = node.reconnects
-                self._retained.node_restarted()
-                self._offer_at = trio.current_time() + SYNC_TIME
-            if event is None:
-                continue
-            if type(sender := event.attributes.get(presence.HEARTBEAT)) is not int:
-                await self._forward(event)
-            elif self._presence.heard(sender, trio.current_time()) and sender != node.node:
+    async def _receive_heartbeats(self, client: AsyncClient) -> None:
+        while event := await client.receive():
+            sender = event.attributes.get(presence.HEARTBEAT)
+            if type(sender) is int and self._presence.heard(sender, trio.current_time()) and sender != self._node:
                 self._heartbeat_at = 0.0  # the newcomer need not wait for this bridge's state
+
+    # ---- from the mesh to the broker -------------------------------------------------------------------------------
+    def _subscriptions(self) -> list[str]:
+        # A new version must exceed those of the mesh, even for a topic that only goes out.
+        only_out = [pattern for pattern in self._outbound if pattern not in self._inbound]
+        versions = [f"{text} and {VERSION} exists" for text in _filters(only_out)]
+        return [str(parse(text)) for text in (*_filters(self._inbound), *versions)]
+
+    def _durable_client(self) -> AsyncClient:
+        checkpoint = CheckpointFile(self._checkpoint)
+        checkpoint.keep_only(self._subscriptions())
+        return AsyncClient(self._control, timeout=math.inf, catch_up=checkpoint, on_gap=self._on_gap)
+
+    def _on_gap(self, gap: Gap) -> None:
+        self._gaps.append(gap)
+        if gap.reason != "replaced":  # the usual outcome of two writes to one retained topic
+            self._log(f"gap: {gap}")
+
+    async def _receive_events(self, subscriber: AsyncClient) -> None:
+        """Forward one event at a time, so that a crash repeats at most one. The others wait in the publishers' logs."""
+        while True:
+            try:
+                subscriber.confirm()  # repeats a confirmation that has failed
+                event = await subscriber.receive(TICK, confirm=False)
+                async with self._forwarding:
+                    while self._gaps:
+                        await self._deliver(presence.gap_message(self._gaps.popleft()))
+                    if event is not None:
+                        await self._forward(event)
+                    subscriber.confirm()
+            except CheckpointError as error:
+                self._warn(f"holding events back: {error}")
+                await trio.sleep(TICK)
 
     async def _forward(self, event: Received) -> None:
         topic = event.attributes.get(TOPIC)
@@ -292,18 +324,42 @@ class Bridge:
             return
         received_at = trio.current_time()
         message = message_of(event, received_at)
-        while not self._ready or len(self._connection.in_flight) >= MAX_IN_FLIGHT:  # meanwhile, events wait in the node
-            await trio.sleep(POLL_INTERVAL if self._ready else RETRY_DELAY)
-        now = trio.current_time()
-        if message.expires_at < now:
+        is_own = event.id.startswith(f"{self._node}.") and event.attributes.get(ORIGIN) == str(self._address)
+        if not message.retain:
+            if self.is_inbound(topic) and not is_own:
+                await self._deliver(message)
             return
-        is_own = event.id.startswith(f"{self._node.node}.") and event.attributes.get(ORIGIN) == str(self._address)
-        if message.retain:
-            self._retained.from_mesh(message, event.age + now - received_at, stored=event.recovered)
-            if event.recovered:
-                self._offer_at = max(self._offer_at, now + SYNC_TIME)
-        elif self.is_inbound(topic) and not is_own:
+        await self._wait_until_ready()
+        if (now := trio.current_time()) > message.expires_at:
+            return
+        self._retained.from_mesh(message, event.age + now - received_at, stored=event.recovered)
+        if event.recovered:
+            self._offer_at = max(self._offer_at, now + SYNC_TIME)
+        while await self._unacknowledged():  # the next connection restores the value by itself
+            await trio.sleep(RETRY_DELAY)
+            await self._wait_until_ready()
+
+    async def _deliver(self, message: Message) -> None:
+        """Publish a message that is not retained, until the broker acknowledges it or it expires."""
+        for _ in range(MAX_ATTEMPTS):
+            await self._wait_until_ready()
+            if trio.current_time() > message.expires_at:
+                return
             self.to_broker(message)
+            if message not in await self._unacknowledged():
+                return
+            await trio.sleep(RETRY_DELAY)
+        self._warn(f"{message.topic}: dropped a message at which the MQTT broker keeps disconnecting; see its log")
+
+    async def _unacknowledged(self) -> list[Message]:
+        """Wait for the broker's acknowledgements. If the connection ends first, return the messages that lack one."""
+        connection = self._connection
+        await connection.flush()
+        return list(connection.in_flight.values())
+
+    async def _wait_until_ready(self) -> None:
+        while not self._ready:
+            await trio.sleep(RETRY_DELAY)
 
 
 def _filters(patterns: Sequence[str]) -> list[str]:

@@ -68,6 +68,8 @@ class Connection:
         self._warn = warn
         self._session = session
         self._accepted = False
+        self._is_closed = False
+        self._flushing = trio.lowlevel.ParkingLot()
         self._max_packet = math.inf  # bytes
         self._received: deque[int] = deque()  # packet ids, which must be acknowledged in this order
         self._handled: set[int] = set()
@@ -101,6 +103,8 @@ class Connection:
             while True:
                 await self._step(stream)
         finally:
+            self._is_closed = True
+            self._flushing.unpark_all()
             with stream, contextlib.suppress(OSError):
                 client.disconnect(ReasonCode(PacketTypes.DISCONNECT, "Disconnect with will message"))
                 client.loop_write()
@@ -131,10 +135,17 @@ class Connection:
                 await trio.lowlevel.wait_readable(stream)
         if client.loop_read() or client.loop_write() or client.loop_misc() or client.socket() is None:
             raise self._closed_error()
+        # Mosquitto uses Nagle's algorithm, so a delayed TCP acknowledgement would hold up its PUBACK for 40 ms.
+        stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, 1)
 
     def _closed_error(self) -> OSError:
         advice = "" if self._accepted else "; check whether it needs TLS or a client certificate"
         return ConnectionError(f"it closed the connection{advice}")
+
+    async def flush(self) -> None:
+        """Wait until `in_flight` is empty, or the connection has ended."""
+        while self.in_flight and not self._is_closed:
+            await self._flushing.park()
 
     async def barrier(self) -> None:
         """Wait until the broker has handled all packets so far, and its answers have arrived."""
@@ -194,6 +205,7 @@ class Connection:
                 raise DaemonError(f"{self._address}: the MQTT broker refuses a subscription ({reason}); check its ACL")
 
     def _on_puback(self, client: object, data: object, mid: int, reason: ReasonCode, properties: object) -> None:
+        self._flushing.unpark_all()
         if (message := self.in_flight.pop(mid, None)) and reason.is_failure:
             self._warn(f"{message.topic}: the MQTT broker refuses messages ({reason}); check its ACL and limits")
 

@@ -111,10 +111,6 @@ class RetainedValues:
             else:
                 self._publish(message)
 
-    # ---- restarts of the node
-    def node_restarted(self) -> None:
-        self._in_mesh.clear()
-
     def offer_missing(self) -> None:
         """Send the mesh the values and deletions that the node lacks."""
         for topic, value in self._values.items():

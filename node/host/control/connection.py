@@ -176,6 +176,8 @@ class Connection:
             self._tick()
             if request["do"] == "publish":
                 self._commit(self._publish(request), request.get("synced", True))
+            elif request["do"] == "sync":
+                self._broker.database.when_committed(self._synced)
             elif request["do"] == "settle":
                 self._settle(monotonic() + request["within"], {})
             elif "filter" in request:
@@ -277,6 +279,9 @@ class Connection:
         else:
             problem = f"event {reply['event']} was sent, but cannot be stored ({error}); {STORAGE_ADVICE}"
             self._reply({"ok": False, "error": problem, "retry": True})
+
+    def _synced(self, error: StorageError | None) -> None:
+        self._reply({} if error is None else {"ok": False, "error": f"cannot store events ({error})", "retry": True})
 
     def _settle(self, deadline: float, targets: dict[LinkId, int]) -> None:
         """Reply once every tree neighbor has acknowledged the current subscriptions, or at the deadline."""

@@ -71,6 +71,7 @@ _REQUESTS = {
         _AREA,
         Key("radius", "any"),
     ),
+    "sync": _keys(),
     "settle": _keys(Key("within", "float", unit="s", range=(0.0, MAX_SETTLE_TIME), required=True)),
     "advertise": _keys(_FILTER),
     "unadvertise": _keys(_FILTER),

@@ -1,14 +1,17 @@
 """The bridge's rules in virtual time. test_mosquitto.py uses real brokers."""
 
+import json
 import signal
-from unittest.mock import AsyncMock
+from unittest.mock import Mock, patch
 
 import pytest
 import trio
 
-from roamcast.node.client.errors import OutcomeUnknownError
+from roamcast.node.client.errors import CheckpointError
 from roamcast.node.host.control.protocol import MAX_PAYLOAD
 from roamcast.node.mqtt import bridge, outbox, presence
+from roamcast.node.mqtt.connection import BrokerAddress
+from roamcast.node.storage import StorageError, memory
 from tests.node.support.mqtt_world import NodeClient, mesh
 from tests.support.trio_tests import trio_test
 
@@ -36,14 +39,14 @@ async def test_only_messages_of_local_clients_cross_and_only_in_their_direction(
 async def test_a_full_queue_drops_only_messages_with_qos_0_that_are_not_retained(monkeypatch):
     monkeypatch.setattr(outbox, "MAX_BYTES", 2)
     async with mesh() as (a, b):
-        a.client.congested = True
+        a.is_congested = True
         for text in "abc":
             a.write("t", text, qos=0, retain=False)
         a.write("t", "d", retain=False)
         a.write("t", "e", qos=0)
         await trio.sleep(2.7)
         assert b.seen() == ["a", "b"], "a congested node gets one message a second"
-        a.client.congested = False
+        a.is_congested = False
         await trio.sleep(3)
     assert b.seen() == list("abde")
     assert a.logged("dropping messages") == 1
@@ -63,12 +66,122 @@ async def test_the_broker_keeps_a_message_until_the_node_has_it():
 
 
 @virtual_time
-async def test_a_publication_that_the_node_never_answered_is_repeated():
+async def test_a_burst_shares_commits_and_is_acknowledged_only_after_them(monkeypatch):
     async with mesh(1) as [site]:
-        site.client.publish = AsyncMock(side_effect=[OutcomeUnknownError(), None])
-        site.write("t", "x", retain=False)
-        await trio.sleep(0.1)
-    assert [call.args[1] for call in site.client.publish.mock_calls] == [b"x", b"x"]
+        monkeypatch.setattr(memory, "COMMIT_TIME", 1.0)
+        for number in range(20):
+            site.write("t", str(number), retain=False)
+        await trio.sleep(0.9)
+        assert len(site.broker.queue) == 20
+        await trio.sleep(3)
+        assert not site.broker.queue
+
+
+@virtual_time
+async def test_messages_that_a_crashed_node_had_not_committed_are_repeated_in_order():
+    async with mesh() as (a, b):
+        a.leave()
+        a.radio.envs[0].storage.commit = Mock()
+        for text in "abc":
+            a.write("t", text, retain=False)
+        await trio.sleep(1)
+        a.stop_node()
+        a.write("t", "d", retain=False)
+        a.start_node()
+        a.come_back()
+        await trio.sleep(20)
+    assert b.seen() == list("abcd")
+
+
+@pytest.mark.parametrize("is_known", [False, True])
+@virtual_time
+async def test_messages_wait_while_the_nodes_disk_is_full(is_known):
+    async with mesh() as (a, b):
+        with patch.object(a.radio.envs[0].storage, "commit", lambda _, done: done(StorageError("full"))):
+            if is_known:
+                await NodeClient(a).publish({"kind": "other"})
+            for text in "ab":
+                a.write("t", text, retain=False)
+                await trio.sleep(4)
+            assert len(a.broker.queue) == 2
+        await trio.sleep(4)
+    assert b.seen() == ["a", "b"]
+    assert a.logged("holding messages back") == 1
+
+
+@virtual_time
+async def test_events_wait_while_the_checkpoint_cannot_be_written():
+    async with mesh() as (a, b):
+        with patch.object(b.checkpoint, "confirm", side_effect=CheckpointError("full")):
+            for text in "ab":
+                a.write("t", text, retain=False)
+            await trio.sleep(3)
+        await trio.sleep(2)
+    assert b.seen() == ["a", "b"]
+
+
+@virtual_time
+async def test_the_next_bridge_gets_an_event_that_the_broker_has_not_acknowledged():
+    async with mesh(1) as [site]:
+        await NodeClient(site).publish({"topic": "t"}, b"x")
+        await trio.sleep(0.001)
+        site.broker.crash()
+        await trio.sleep(2)
+        site.stop_bridge()
+        assert site.seen() == []
+        site.start()
+        await trio.sleep(3)
+    assert site.seen() == ["x"]
+
+
+@virtual_time
+async def test_a_message_at_which_the_broker_disconnects_holds_up_no_others():
+    async with mesh() as (a, b):
+        publish = b.broker.publish
+
+        def disconnect_or_publish(message, qos=1):
+            if message.payload == b"bad":
+                b.broker.connections.pop().scope.cancel()
+            else:
+                publish(message, qos)
+
+        b.broker.publish = disconnect_or_publish
+        for text in ("bad", "good"):
+            a.write("t", text, retain=False)
+        await trio.sleep(6)
+    assert b.seen() == ["good"]
+    assert b.logged("keeps disconnecting") == 1
+
+
+@virtual_time
+async def test_a_gap_notice_reaches_the_log_and_the_broker_even_across_a_restart():
+    async with mesh() as (a, b):
+        b.leave()
+        b.broker.crash()
+        await trio.sleep(12)
+        a.write("t", "expired", retain=False, expires_at=trio.current_time() + 1)
+        a.write("t", "next", retain=False)
+        await trio.sleep(3)
+        b.come_back()
+        await trio.sleep(20)
+        assert b.logged("gap: events of node 0 between") == 1
+        b.stop_bridge()
+        b.start()
+        await trio.sleep(5)
+    notice, message = b.broker.seen
+    gap = json.loads(notice.payload)
+    assert notice.topic == "roamcast/bridge/0/gap"
+    assert gap.pop("after").startswith("0.1.")
+    assert gap == {"publisher": 0, "before": message.mark, "reason": "expired"}
+
+
+@virtual_time
+async def test_a_bridge_with_other_topics_ends_its_earlier_subscriptions():
+    async with mesh(1) as [site]:
+        site.stop_bridge()
+        site.start_bridge([], ["t"])
+        await trio.sleep(1)
+    assert list(site.checkpoint.subscriptions) == ['topic = "t"']
 
 
 @virtual_time
@@ -156,7 +269,10 @@ async def test_the_bridge_waits_for_its_node_until_sigterm(tmp_path):
     log = []
     with trio.fail_after(5):
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(bridge.run, tmp_path / "absent", None, [], [], log.append)
+            waiting = bridge.Bridge(
+                tmp_path / "absent", tmp_path / "db", BrokerAddress("broker", 1), [], [], log.append
+            )
+            nursery.start_soon(bridge.run, waiting)
             await trio.sleep(1)
             signal.raise_signal(signal.SIGTERM)
     assert [line.partition(":")[0] for line in log] == ["waiting for the node"]

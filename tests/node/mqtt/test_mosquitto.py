@@ -16,6 +16,7 @@ import pytest
 from paho.mqtt import client as paho
 
 from roamcast import Client
+from roamcast.node.schema.record_values import RESUMING_CLIENT_PREFIX
 from tests.node.support.field_hosts import own_port, serves
 from tests.node.support.loopback_node import node, nodes
 from tests.support import netns, runs
@@ -70,8 +71,9 @@ class Site:
     def start(self, name: str, *command: object) -> subprocess.Popen:
         with (self.folder / name).open("w") as log:
             words = list(map(str, (*self.prefix, *command)))
+            environment = ENVIRONMENT | {"XDG_STATE_HOME": str(self.folder.parent)}
             self.programs[name] = subprocess.Popen(
-                words, env=ENVIRONMENT, stdin=subprocess.PIPE, stdout=log, stderr=log, bufsize=0
+                words, env=environment, stdin=subprocess.PIPE, stdout=log, stderr=log, bufsize=0
             )
         return self.programs[name]
 
@@ -268,6 +270,24 @@ def test_a_restarted_bridge_catches_up(node, sites):
     assert site.received() == ["meter 1", "meter 2"]
 
 
+def test_stopping_the_bridges_during_a_burst_neither_loses_nor_repeats_a_message(sites):
+    a, b = sites
+    for site in sites:
+        site.start_broker("allow_anonymous true\nmax_queued_messages 0")
+        site.start_bridge()
+    b.subscribe()
+    with a.client() as client:
+        for number in range(3000):
+            client.publish("meter", number, qos=1)
+    until(b.received)
+    for site in (b, a):
+        assert site.stop("bridge") == 0
+    for site in sites:
+        site.start_bridge()
+    until(lambda: "meter 2999" in b.received())
+    assert b.received() == [f"meter {number}" for number in range(3000)]
+
+
 def test_mqtt_5_properties_cross(sites):
     a, b = sites
     for site in sites:
@@ -454,7 +474,9 @@ def test_messages_cross_three_hops_exactly_once_even_during_a_repair(tmp_path):
             assert Counter(a.received()) <= Counter(expected)
             assert Counter(b.received()) <= Counter(expected)
         assert sorted(a.received()) == sorted(b.received()) == sorted(expected)
-    bridged = [record for record in runs.of_kind(run, "delivered") if record["client"].startswith("local-")]
+    bridged = [
+        record for record in runs.of_kind(run, "delivered") if record["client"].startswith(RESUMING_CLIENT_PREFIX)
+    ]
     arrivals = [record for record in bridged if not record["event"].startswith(f"{record['node']}.")]
     assert {record["hops"] for record in arrivals} == {3}
     assert any(record["recovered"] for record in arrivals), "no message was under way during the repair"

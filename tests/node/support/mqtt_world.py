@@ -10,12 +10,16 @@ from unittest.mock import patch
 
 import trio
 
-from roamcast.node.client.errors import ClientError
+from roamcast.node.client.checkpoint import Checkpoint
+from roamcast.node.client.errors import ClientError, NotStoredError
+from roamcast.node.client.inbox import Inbox
 from roamcast.node.client.received import Received
 from roamcast.node.filters.nested import flatten, unflatten
+from roamcast.node.local_clients import StorageUnavailableError
 from roamcast.node.mqtt import bridge
 from roamcast.node.mqtt.connection import BrokerAddress, matches
 from roamcast.node.mqtt.message import Message
+from roamcast.node.storage.memory import COMMIT_TIME
 from roamcast.node.wire.events import id_text
 from roamcast.node.wire.options import EventOptions, options_of
 from tests.node.support.radio_world import RadioWorld
@@ -39,7 +43,7 @@ class ModelBroker:
         self.max_answer = None  # retained messages per pattern
 
     def publish(self, message, qos=1):
-        if "roamcast/" not in message.topic:
+        if "roamcast/" not in message.topic or message.topic.endswith("/gap"):
             self.seen.append(message)
         if message.retain and message.payload:
             self.stored[message.topic] = message
@@ -113,6 +117,10 @@ class ModelConnection:
             self.in_flight[number := next(_numbers)] = message
             self._send(partial(self._send, partial(self.in_flight.pop, number)))
 
+    async def flush(self):
+        while self.in_flight and self in self.broker.connections:
+            await trio.sleep(LATENCY)
+
     async def barrier(self):
         self._send(partial(self._send, (replied := trio.Event()).set))
         await replied.wait()
@@ -129,74 +137,119 @@ class ModelConnection:
 class NodeClient:
     """An `AsyncClient` for a node of a `RadioWorld`."""
 
-    congested = False
-
-    def __init__(self, site):
+    def __init__(self, site, timeout=None, reconnect=True, catch_up=None, on_gap=None):
         self.node = site.number
-        self.reconnects = -1
         self._site = site
+        self._reconnect = reconnect
+        self._checkpoint = catch_up
         self._name = str(next(_numbers))
         self._broker = None
         self._filters = []
-        self._sender, self._events = trio.open_memory_channel(math.inf)
+        self._inbox = Inbox(catch_up, on_gap)
+        self._arrival = trio.lowlevel.ParkingLot()
+        self.confirm = self._inbox.confirm
+
+    @property
+    def congested(self):
+        return self._site.is_congested
 
     @property
     def connected(self):
         self._site.radio.run_until(trio.current_time())
         broker = self._site.radio.brokers.get(self.node)
-        if broker not in (None, self._broker) and not self._events.statistics().current_buffer_used:
-            self._broker = broker
-            self.reconnects += 1
-            broker.attach(self._name, self._deliver, partial(self._deliver, recovered=True))
-            for request in self._filters:
-                self._subscribe(*request)
+        if broker not in (None, self._broker) and (self._reconnect or self._broker is None):
+            self._attach(broker)
         return broker is not None and broker is self._broker
+
+    def _attach(self, broker):
+        self._broker = broker
+        broker.attach(self._name, self._deliver, partial(self._deliver, recovered=True))
+        if self._checkpoint:
+            broker.resume(self._name, self._on_update)
+            for cursor in self._inbox.resume():
+                broker.seek(self._name, cursor)
+            for text, start in self._checkpoint.subscriptions.items():
+                broker.subscribe(self._name, text, start)
+        for request in self._filters:
+            self._subscribe(*request)
 
     def close(self):
         if self.connected:
             self._broker.detach(self._name)
 
-    def _deliver(self, event, recovered=False):
+    def _received(self, event, recovered):
         options = options_of(event)
         value = options.key and self._broker.carrier.retained.get(options.key)
         age = self._broker.env.now() - value.entry.published_at if value else 0
         content = id_text(event), unflatten(event.attributes), event.payload, event.hop_count, event.published
-        self._sender.send_nowait(Received(*content, recovered, options.key, options.clear, age=age))
+        return Received(*content, recovered, options.key, options.clear, age=age)
+
+    def _deliver(self, event, recovered=False):
+        self._inbox.put(self._received(event, recovered))
+        self._arrival.unpark()
+
+    def _on_update(self, update):
+        event = update.event and self._received(update.event, update.recovered)._replace(age=update.age)
+        self._inbox.put_update(event or update.gap, update.publisher, update.cursor)
+        self._arrival.unpark()
 
     def _subscribe(self, text, cleared):
         subscription = self._broker.subscribe(self._name, text)
+        if self._checkpoint:
+            self._checkpoint.subscribed(text, self._broker.durable.subscriber(self._name).start_of(subscription))
         if cleared:
             self._broker.clients.watch_tombstones(self._name, partial(self._deliver, recovered=True))
         if cleared and self._broker.carrier:
             for entry in self._broker.carrier.retained.matching([subscription], tombstones=True):
                 self._deliver(entry.event, recovered=True)
 
-    async def _wait(self):
+    async def connect(self):
         while not self.connected:
+            if not self._reconnect:
+                raise ClientError("the node went away")
             await trio.sleep(STEP)
 
     async def subscribe(self, text, cleared=False):
-        await self._wait()
+        await self.connect()
         self._filters.append((text, cleared))
         self._subscribe(text, cleared)
 
     async def advertise(self, text):
-        await self._wait()
+        await self.connect()
 
     async def status(self):
-        await self._wait()
-        return {"uptime": trio.current_time() - self._site.booted_at, "congested": self.congested}
+        await self.connect()
+        return {"congested": self.congested}
 
-    async def publish(self, attributes, payload=b"", **options):
-        await self._wait()
+    async def publish(self, attributes, payload=b"", synced=False, **options):
+        await self.connect()
         try:
             self._broker.publish(self._name, flatten(attributes), payload, EventOptions(**options))
+        except StorageUnavailableError as error:
+            raise NotStoredError(str(error)) from None
         except ValueError as error:
             raise ClientError(str(error)) from None
 
-    async def receive(self, timeout):
+    async def sync(self):
+        errors = []
+        await self.connect()
+        self._broker.database.when_committed(errors.append)
+        while not errors:
+            await trio.sleep(COMMIT_TIME)
+            await self.connect()
+        if errors[0]:
+            raise NotStoredError(str(errors[0]))
+
+    async def receive(self, timeout=math.inf, confirm=True):
         with trio.move_on_after(timeout):
-            return await self._events.receive()
+            while True:
+                await self.connect()
+                if self._checkpoint and (credit := self._inbox.window.take_grant()):
+                    self._broker.grant(self._name, credit)
+                if event := self._inbox.take(confirm):
+                    return event
+                with trio.move_on_after(STEP):
+                    await self._arrival.park()
 
 
 class Site:
@@ -207,21 +260,23 @@ class Site:
         self.radio = radio
         self.broker = ModelBroker()
         self.skew = 0
-        self.booted_at = 0
+        self.is_congested = False
+        self.checkpoint = Checkpoint()
         self.log = []
         self.bridge = None  # its cancel scope
         self._nursery = nursery
 
     def start_bridge(self, outbound=("#",), inbound=("#",)):
-        async def serve(scope, client):
+        async def serve(scope):
             address = BrokerAddress("broker", self.number)
-            with scope, contextlib.closing(client):
-                await bridge.Bridge(client, address, outbound, inbound, self.log.append, self._wall_clock).serve()
+            with scope:
+                await bridge.Bridge(
+                    self, self.checkpoint, address, outbound, inbound, self.log.append, self._wall_clock
+                ).serve()
 
         if self.bridge is None:
             self.bridge = trio.CancelScope()
-            self.client = NodeClient(self)
-            self._nursery.start_soon(serve, self.bridge, self.client)
+            self._nursery.start_soon(serve, self.bridge)
 
     def _wall_clock(self):
         return 1.8e9 + self.skew + trio.current_time()
@@ -234,7 +289,6 @@ class Site:
     def start_node(self):
         if self.number not in self.radio.brokers:
             self.radio.boot(self.number)
-            self.booted_at = trio.current_time()
 
     def stop_node(self):
         if self.number in self.radio.brokers:
@@ -289,7 +343,9 @@ async def mesh(hosts=2, bridged=True, **config):
     def connect(address, warn, session=None):
         return ModelConnection(sites[address.port].broker, session)
 
-    with patch.object(bridge, "Connection", connect):
+    with patch.multiple(
+        bridge, Connection=connect, AsyncClient=NodeClient, CheckpointFile=lambda checkpoint: checkpoint
+    ):
         async with trio.open_nursery() as nursery:
             nursery.start_soon(run_nodes)
             sites = [Site(number, radio, nursery) for number in range(hosts)]
