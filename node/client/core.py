@@ -282,7 +282,8 @@ class Session:
 
     def _on_update(self, line: dict[str, Any]) -> None:
         gap = Gap(**line["gap"]) if "gap" in line else None
-        self.inbox.put_update(self._parse_event(line) if "event" in line else gap, line["publisher"], line["cursor"])
+        content = self._parse_event(line) if "event" in line else gap
+        self.inbox.put_update(content, line["publisher"], line["cursor"], line.get("sent"))
 
     @staticmethod
     def _parse_event(line: dict[str, Any]) -> Received:

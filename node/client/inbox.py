@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from collections import deque
 from collections.abc import Callable
+from time import monotonic
 from typing import NamedTuple
 
 from roamcast.node.client.checkpoint import Checkpoint
@@ -23,6 +24,7 @@ class _Item(NamedTuple):
     content: Received | Gap | None
     progress: tuple[int, str] | None = None  # the publisher and its cursor
     window: CreditWindow | None = None  # of the connection that brought the item
+    sent_at: float | None = None  # s
 
 
 def _log_gap(gap: Gap) -> None:
@@ -56,22 +58,29 @@ class Inbox:
         self._queue.append(_Item(event))
         return True
 
-    def put_update(self, content: Received | Gap | None, publisher: int, cursor: str) -> None:
-        """Append an update of the durable subscriptions. The credit limits their number."""
-        self._queue.append(_Item(content, (publisher, cursor), self.window))
+    def put_update(
+        self, content: Received | Gap | None, publisher: int, cursor: str, sent_at: float | None = None
+    ) -> None:
+        """Append an update of the durable subscriptions. The credit limits their number.
+
+        An event keeps aging from `sent_at` (s of the monotonic clock), by default from now, until it is taken.
+        """
+        self._queue.append(_Item(content, (publisher, cursor), self.window, sent_at or monotonic()))
 
     def take(self, confirm_gaps: bool = True) -> Received | None:
         """Return the next event, or None. Reports the gaps before that event."""
         while self._queue:
             item = self._queue.popleft()
             content = item.content
+            if isinstance(content, Received) and item.sent_at is not None:
+                content = content._replace(age=round(content.age + max(monotonic() - item.sent_at, 0.0), 3))
             size = len(content.payload) if isinstance(content, Received) else 0
             if item.window is None:
                 self._bytes -= size
             else:
                 item.window.consume(size)
             if self._checkpoint is not None:
-                self._unconfirmed.append(item)
+                self._unconfirmed.append(item._replace(content=content))
             if isinstance(content, Received):
                 return content
             if content is not None:

@@ -39,6 +39,7 @@ from roamcast.node.wire.options import VERSION
 RETRY_DELAY = 0.25  # s
 TICK = 1.0  # s between periodic checks
 SYNC_TIME = 1.0  # s without a stored event, after which the node has delivered them all
+JOIN_TIME = 8.0  # s after its start by which a node has the retained events of its neighbors
 DRAIN_TIME = 10.0  # s for which a snapshot waits for the session's backlog
 BURST = 100  # messages per tick, at which the bridge may be falling behind
 BROKER_QUEUE = 500  # messages that a broker surely queues for a slow client; Mosquitto's default is 1,000
@@ -274,7 +275,9 @@ class Bridge:
                 heartbeat = {presence.HEARTBEAT: self._node}
                 with contextlib.suppress(NotStoredError):  # a bridge that cannot publish counts as down
                     await client.publish(heartbeat, synced=False, lifetime=presence.HEARTBEAT_INTERVAL)
-            if self._ready and trio.current_time() >= self._offer_at:
+            # The wait only saves airtime: the neighbors of a new node have most values.
+            is_due = self._ready and trio.current_time() >= self._offer_at
+            if is_due and (await client.status())["uptime"] >= JOIN_TIME:
                 self._offer_at = math.inf
                 self._retained.offer_missing()
 
@@ -297,8 +300,8 @@ class Bridge:
         return AsyncClient(self._control, timeout=math.inf, catch_up=checkpoint, on_gap=self._on_gap)
 
     def _on_gap(self, gap: Gap) -> None:
-        self._gaps.append(gap)
         if gap.reason != "replaced":  # the usual outcome of two writes to one retained topic
+            self._gaps.append(gap)
             self._log(f"gap: {gap}")
 
     async def _receive_events(self, subscriber: AsyncClient) -> None:

@@ -337,7 +337,7 @@ class Connection:
             line["gap"] = update.gap._asdict()
         if update.event is not None:
             line |= self._event_fields(update.event, update.recovered)
-            line.update(late=update.late, age=round(update.age, 3))
+            line.update(late=update.late, age=round(update.age, 3), sent=round(monotonic(), 3))
         self._enqueue(encode(line))
 
     def _event_fields(self, event: wire.Event, recovered: bool) -> dict[str, object]:

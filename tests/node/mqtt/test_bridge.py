@@ -73,7 +73,7 @@ async def test_a_burst_shares_commits_and_is_acknowledged_only_after_them(monkey
             site.write("t", str(number), retain=False)
         await trio.sleep(0.9)
         assert len(site.broker.queue) == 20
-        await trio.sleep(3)
+        await trio.sleep(4)  # each of two batches may wait for a commit in progress, and then for its own
         assert not site.broker.queue
 
 

@@ -206,7 +206,7 @@ class NodeClient:
     async def connect(self):
         while not self.connected:
             if not self._reconnect:
-                raise ClientError("the node went away")
+                raise ClientError("no node")
             await trio.sleep(STEP)
 
     async def subscribe(self, text, cleared=False):
@@ -219,7 +219,7 @@ class NodeClient:
 
     async def status(self):
         await self.connect()
-        return {"congested": self.congested}
+        return {"uptime": trio.current_time() - self._site.booted_at, "congested": self.congested}
 
     async def publish(self, attributes, payload=b"", synced=False, **options):
         await self.connect()
@@ -260,6 +260,7 @@ class Site:
         self.radio = radio
         self.broker = ModelBroker()
         self.skew = 0
+        self.booted_at = 0
         self.is_congested = False
         self.checkpoint = Checkpoint()
         self.log = []
@@ -289,6 +290,7 @@ class Site:
     def start_node(self):
         if self.number not in self.radio.brokers:
             self.radio.boot(self.number)
+            self.booted_at = trio.current_time()
 
     def stop_node(self):
         if self.number in self.radio.brokers:
@@ -343,8 +345,11 @@ async def mesh(hosts=2, bridged=True, **config):
     def connect(address, warn, session=None):
         return ModelConnection(sites[address.port].broker, session)
 
-    with patch.multiple(
-        bridge, Connection=connect, AsyncClient=NodeClient, CheckpointFile=lambda checkpoint: checkpoint
+    with (
+        patch("roamcast.node.client.inbox.monotonic", trio.current_time),
+        patch.multiple(
+            bridge, Connection=connect, AsyncClient=NodeClient, CheckpointFile=lambda checkpoint: checkpoint
+        ),
     ):
         async with trio.open_nursery() as nursery:
             nursery.start_soon(run_nodes)
