@@ -126,7 +126,7 @@ class Database:
             return
         if self.is_open:
             self.error = None
-        if self._timer is None and (self._pending or not self.is_open):
+        if self._is_urgent or (self._timer is None and (self._pending or not self.is_open)):
             self._schedule(0.0)
         waiters, self._current_waiters = self._current_waiters, []
         for done in waiters:

@@ -78,6 +78,17 @@ async def test_a_burst_shares_commits_and_is_acknowledged_only_after_them(monkey
 
 
 @virtual_time
+async def test_messages_that_arrive_during_a_commit_wait_only_for_the_next():
+    async with mesh(1) as [site]:
+        for _ in range(3):
+            await NodeClient(site).publish({"kind": "other"})
+            await trio.sleep(0.001)
+        site.write("t", "x", retain=False)
+        await trio.sleep(0.1)
+        assert not site.broker.queue
+
+
+@virtual_time
 async def test_messages_that_a_crashed_node_had_not_committed_are_repeated_in_order():
     async with mesh() as (a, b):
         a.leave()

@@ -311,6 +311,7 @@ class Site:
             self.radio.unlink(self.number, other)
 
     def come_back(self):
+        self.radio.run_until(trio.current_time())  # or the links would exist since the last step
         for other in self.radio.hears.keys() - {self.number}:
             self.radio.link(self.number, other)
 
