@@ -18,6 +18,7 @@ MAX_BYTES = 8 << 20
 MAX_CONGESTION_WAIT = 1.0  # s per message
 POLL_INTERVAL = 0.01  # s
 MAX_BATCH = 64  # Messages that share one wait for the disk. A crash of the node can repeat as many.
+MAX_BATCH_TIME = 0.5  # Seconds after which a batch takes no further message.
 STORAGE_RETRY_DELAY = 1.0  # Seconds between two attempts while the node cannot write its log.
 
 
@@ -66,20 +67,19 @@ class Outbox:
         while True:
             if not self._queue:
                 await self._arrival.park()
-            with trio.move_on_after(MAX_CONGESTION_WAIT):
-                while node.congested and (await node.status())["congested"]:
-                    await trio.sleep(POLL_INTERVAL)
             async with self.lock:
                 await self._publish_batch(node)
 
     async def _publish_batch(self, node: AsyncClient) -> None:
         count = 0
-        while count < min(self.length, MAX_BATCH):
+        deadline = trio.current_time() + MAX_BATCH_TIME
+        while count < min(self.length, MAX_BATCH) and trio.current_time() < deadline:
+            with trio.move_on_after(MAX_CONGESTION_WAIT):
+                while node.congested and (await node.status())["congested"]:
+                    await trio.sleep(POLL_INTERVAL)
             message, _ = self._queue[count]
             await self._retry_until_stored(partial(self._publish, node, message))
             count += 1
-            if node.congested:
-                break
         await self._retry_until_stored(node.sync)
         for _ in range(count):
             message, callbacks = self._queue.popleft()
