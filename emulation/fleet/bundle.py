@@ -119,6 +119,7 @@ def files(fleet: Fleet, device: Device, root: str = "") -> dict[Path, bytes]:
         "id": device.id,
         "control": root + str(agent.CONTROL),
         "records": root + str(agent.CURRENT_RUN / f"{device.id}.jsonl"),
+        "state": root + str(agent.CURRENT_RUN / "node.json"),  # so that each run starts with an empty database
         **{key: root + str(agent.CONFIG / name) for key, (name, _) in keys.items()},
         **({"schedule": root + str(agent.SCHEDULE)} if fleet.desk else {}),
         **device.node_file,

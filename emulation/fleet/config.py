@@ -160,6 +160,9 @@ def _load_scenario(path: Path, file: _FleetFile) -> Scenario:
         if "hosts" not in given:
             values["hosts.count"] = max(len(file.devices), 1 + max(device.id for device in file.devices))
     scenario = loader.extend(path, layers, values)
+    if scenario.node.preset != "published" and "catch_up" not in given.get("workload", {}):
+        values["workload.catch_up"] = True
+        scenario = loader.extend(path, layers, values)
     if not scenario.node.flood_beacons and "flood_beacons" not in given.get("node", {}):
         scenario = loader.extend(path, layers, values | {"node.flood_beacons": True})  # beacons reveal the contacts
     if scenario.workload.roam:

@@ -100,8 +100,10 @@ def _play(client: Client, clock: ScenarioClock) -> None:
         while (remaining := due - clock.now()) > 0:
             clock.save()
             client.receive(min(remaining, SAVE_INTERVAL))
+            client.confirm()
         if method == "publish":
             arguments["payload"] = os.urandom(arguments["payload"])
+            arguments["synced"] = False  # the node commits at once anyway, and a slow card must not delay the plan
         try:
             getattr(client, method)(**arguments)
         except ClientError as error:

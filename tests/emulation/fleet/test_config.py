@@ -27,6 +27,25 @@ def test_a_device_gets_the_preset_and_the_keys_that_override_it(tmp_path):
     assert "multicast" not in file.given
 
 
+@pytest.mark.parametrize(
+    ("settings", "is_durable"),
+    [
+        ("", True),
+        ("workload.catch_up = false", False),
+        ('node.preset = "published"', False),
+        ('node.preset = "published"\nworkload.catch_up = true', True),
+    ],
+)
+def test_the_workload_is_durable_by_default_and_each_run_has_its_own_database(tmp_path, settings, is_durable):
+    path = load(tmp_path).path
+    (tmp_path / "walk.toml").write_text(f"run.duration = 60\n{settings}\n")
+    fleet = config.load(path)
+    bundle.prepare_keys(fleet, create=True)
+    files = bundle.files(fleet, fleet.devices[0])
+    assert tomllib.loads(files[agent.SCENARIO].decode())["workload"]["catch_up"] == is_durable
+    assert tomllib.loads(files[agent.NODE_FILE].decode())["state"].startswith(f"{agent.CURRENT_RUN}/")
+
+
 def test_a_device_overrides_shared_keys_and_encrypts_by_default(tmp_path):
     fleet = load(tmp_path, "id = 3,", 'id = 3, user = "ann", gpsd = "phone", radio.addresses = ["10.0.0.3/24"],')
     assert bundle.prepare_keys(fleet, create=True)

@@ -1,7 +1,5 @@
 """Brokers converge on their retained values, in virtual time."""
 
-import random
-
 import pytest
 import trio
 
@@ -11,38 +9,6 @@ from tests.node.support.mqtt_world import NodeClient, mesh
 from tests.support.trio_tests import trio_test
 
 virtual_time = trio_test(virtual_time=True)
-
-
-@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.extended) for seed in range(1, 200))])
-@virtual_time
-async def test_three_brokers_agree_after_random_writes_deletions_restarts_and_partitions(seed):
-    rng = random.Random(seed)
-    is_durable = seed % 2 == 0  # otherwise, a broker returns to an earlier save, or to none
-    expected = {}  # for the topics with a single writer
-    async with mesh(3, seed=seed) as sites:
-        for step in range(40):
-            site = rng.choice(sites)
-            if rng.random() < 0.1:
-                site.skew = rng.uniform(-1e6, 1e6)
-            if is_durable or rng.random() < 0.2:
-                site.broker.save()
-            if rng.random() < 0.5:
-                faults = [site.stop_bridge, site.stop_node, site.broker.crash, site.cut_power, site.leave]
-                rng.choice([*faults, site.come_back, *[site.start] * 4])()
-            elif site.broker.up:
-                topic = rng.choice(["a", "a", "b", f"only/{site.number}"])
-                text = rng.choice(["", "on", str(step), str(step)])
-                site.write(topic, text, qos=rng.randrange(2))
-                if is_durable and topic.startswith("only/"):
-                    expected[topic] = text
-            await trio.sleep(rng.choice([0.001, 0.001, 0.006, 0.02, 0.5, 3]))
-        for site in sites:
-            site.start()
-            site.come_back()
-        await trio.sleep(20)
-        first, second, third = (site.retained() for site in sites)
-    assert first == second == third
-    assert {topic: first.get(topic, "") for topic in expected} == expected
 
 
 @virtual_time

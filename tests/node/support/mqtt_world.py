@@ -179,7 +179,7 @@ class NodeClient:
 
     def _received(self, event, recovered):
         options = options_of(event)
-        value = options.key and self._broker.carrier.retained.get(options.key)
+        value = options.key and self._broker.carrier and self._broker.carrier.retained.get(options.key)
         age = self._broker.env.now() - value.entry.published_at if value else 0
         content = id_text(event), unflatten(event.attributes), event.payload, event.hop_count, event.published
         return Received(*content, recovered, options.key, options.clear, age=age)
