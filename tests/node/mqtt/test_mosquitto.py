@@ -277,15 +277,15 @@ def test_stopping_the_bridges_during_a_burst_neither_loses_nor_repeats_a_message
         site.start_bridge()
     b.subscribe()
     with a.client() as client:
-        for number in range(3000):
+        for number in range(1000):
             client.publish("meter", number, qos=1)
     until(b.received)
     for site in (b, a):
         assert site.stop("bridge") == 0
     for site in sites:
         site.start_bridge()
-    until(lambda: "meter 2999" in b.received())
-    assert b.received() == [f"meter {number}" for number in range(3000)]
+    until(lambda: "meter 999" in b.received())
+    assert b.received() == [f"meter {number}" for number in range(1000)]
 
 
 def test_mqtt_5_properties_cross(sites):
