@@ -19,7 +19,9 @@ from roamcast.node.config import NodeConfig, implementations
 from roamcast.node.core import OPTIMIZERS, RoutingCore
 from roamcast.node.delivery import EventDelivery
 from roamcast.node.environment import Environment
+from roamcast.node.exchange.link_handover import LinkHandover, hands_over_links
 from roamcast.node.exchange.make_before_break import MakeBeforeBreak
+from roamcast.node.exchange.spare_search import SpareSearch
 from roamcast.node.faults import Injection, Injector
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import (
@@ -45,8 +47,10 @@ from roamcast.node.optimize.radio_costs import RadioCosts
 from roamcast.node.optimize.tap import Tap
 from roamcast.node.overlay.maodv.tree import Maodv
 from roamcast.node.overlay.tree import Tree, TreeClass
+from roamcast.node.planned_stop import PlannedStop
 from roamcast.node.recovery.catch_up import CatchUp
 from roamcast.node.recovery.overhearing import Overhearing
+from roamcast.node.roaming.session_handover import SessionHandover
 from roamcast.node.roaming.sessions import Sessions
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.settings_check import SettingsCheck
@@ -113,6 +117,7 @@ class Broker:
             source_router=self.source_router,
             delivery=self,
             create_tree=self._create_tree,
+            link_handover=hands_over_links(config),
             seen=SeenEvents(env.now, config.signatures, endpoint.limiter),
             neighbors=self.neighbors,
             transport=OneHopTransport(endpoint, self.neighbors, self.source_router, self),
@@ -124,7 +129,11 @@ class Broker:
         self.store = core.store
         self.settings_check = SettingsCheck(endpoint, self.links, self.tree, check_diameter="renewals" in core.features)
         self.optimizer = self._create_optimizer()
-        self.make_before_break = self._create_make_before_break()
+        self.spare_search: SpareSearch | None = None
+        self.make_before_break: MakeBeforeBreak | None = None
+        self._link_handover: LinkHandover | None = None
+        if config.make_before_break == "on" or hands_over_links(config):
+            self._create_spare_search()
 
         # Clients
         router: SessionRouter = self.routing if self.optimizer is None else Tap(self.routing, self.optimizer)
@@ -139,6 +148,11 @@ class Broker:
             self.links.on_overheard = overhearing.overheard
         self.catch_up = CatchUp(endpoint, self.links, self.routing, self._subscriptions)
         self.sessions.on_catch_up = self._catch_up
+
+        self._session_handover = SessionHandover(
+            endpoint, self.neighbors, self.links, self.source_router, core.tree_links, self.sessions, self.signatures
+        )
+        core.add(self.spare_search, self._link_handover, self._session_handover)
 
         self._injector: Injector | None = None
         core.add(self.settings_check, self.sessions, self.catch_up, self.optimizer, self.make_before_break)
@@ -181,14 +195,18 @@ class Broker:
         costs = RadioCosts(self.endpoint, self.neighbors, self.qualities)
         return OPTIMIZERS[self.config.optimize](self.core.optimizer_context(costs))
 
-    def _create_make_before_break(self) -> MakeBeforeBreak | None:
-        if self.config.make_before_break == "off":
-            return None
+    def _create_spare_search(self) -> None:
+        """Create the search for spare links, and the components that use it."""
         tree = self.tree
         exchange = self.core.exchange
         assert isinstance(tree, Maodv), "required by config.toml"
         assert exchange is not None, "required by config.toml"
-        return MakeBeforeBreak(self.endpoint, self.neighbors, self.source_router, tree, self.qualities, exchange)
+        search = SpareSearch(self.endpoint, self.neighbors, self.source_router, tree, self.qualities, exchange)
+        self.spare_search = search
+        if self.config.make_before_break == "on":
+            self.make_before_break = MakeBeforeBreak(self.endpoint, self.source_router, tree, self.qualities, search)
+        if hands_over_links(self.config):
+            self._link_handover = LinkHandover(self.endpoint, self.links, self.relay, tree, search, exchange)
 
     def _register_handlers(self) -> None:
         """Merge the handlers of the messages that radio neighbors send outside the channels."""
@@ -242,6 +260,18 @@ class Broker:
     def _renew_leases(self) -> None:
         self.clients.advertising.refresh()
         self.routing.refresh(self._subscriptions())
+
+    def hand_over(self, done: Callable[[], object]) -> None:
+        """Prepare a planned stop (planned_stop.py). Call this once, after the clients' last request.
+
+        `done` is called within `planned_stop.DEADLINE` seconds, possibly at once, and may call `stop`.
+        """
+        if self.config.is_active("planned_stop"):
+            PlannedStop(
+                self.env, self.neighbors, self.links, self.routing, self._session_handover, self._link_handover, done
+            ).start()
+        else:
+            done()
 
     def stop(self) -> None:
         """Shut down and reset all links, so that neighbors repair at once. The world must run no timer afterwards."""

@@ -73,6 +73,7 @@ class RoutingCore:
         table, seen: Replace the subscription table and the duplicate filter.
         strategy, reconciler: Replace the classes that the settings select, for variants of an algorithm.
         exchanges: Support planned exchanges even if no setting needs them, because the caller requests its own.
+        link_handover: Support the exchanges of a planned stop. Unless `order` applies, they keep FIFO order.
 
     The other arguments are passed to the strategy; see `routing.strategy.Context`.
     """
@@ -90,6 +91,7 @@ class RoutingCore:
         strategy: StrategyFactory | None = None,
         reconciler: ReconcilerFactory | None = None,
         exchanges: bool = False,
+        link_handover: bool = False,
         record_events: bool = True,
         neighbors: Neighborhood | None = None,
         transport: OneHopTransport | None = None,
@@ -110,7 +112,9 @@ class RoutingCore:
         self.tree = create_tree(self)
         self.recovery = self._create_recovery()
 
-        interceptor = Interceptor(channels) if exchanges or "exchanges" in self.features else None
+        uses_order = exchanges or "exchanges" in self.features
+        order = "fifo" if config.order == "none" and not uses_order else config.order
+        interceptor = Interceptor(channels) if uses_order or link_handover else None
         ctx = Context(
             endpoint=endpoint,
             channels=interceptor or channels,
@@ -132,7 +136,7 @@ class RoutingCore:
         self.routing = (strategy or self._selected_strategy())(ctx)
         # Without a tree, this is a null object that never gets a link.
         self.tree_routing = self.routing if isinstance(self.routing, TreeStrategy) else TreeStrategy(ctx)
-        self.exchange = None if interceptor is None else self._create_exchange(interceptor)
+        self.exchange = None if interceptor is None else self._create_exchange(interceptor, order)
         self.reconciler = self._create_reconciler(reconciler)
 
         self.components: list[Component] = []
@@ -169,7 +173,7 @@ class RoutingCore:
             return LocationForwarding
         return STRATEGIES[config.strategy]
 
-    def _create_exchange(self, interceptor: Interceptor) -> Exchange:
+    def _create_exchange(self, interceptor: Interceptor, order: str) -> Exchange:
         assert isinstance(self.routing, SubscriptionForwarding), "required by config.toml"
         ctx = exchange.Context(
             endpoint=self._endpoint,
@@ -179,6 +183,7 @@ class RoutingCore:
             routing=self.routing,
             table=self.routing.table,
             listener=self,
+            order=order,
         )
         return Exchange(ctx)
 

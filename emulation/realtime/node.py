@@ -108,7 +108,14 @@ class Node:
         self.thaw()
         self._input(self._start)
 
+    def hand_over(self) -> None:
+        """Disconnect the programs, and stop the node after its handover."""
+        self._env.callbacks.resume()
+        self._control.callbacks.close()
+        self._input(partial(self._broker.hand_over, self.stop))
+
     def stop(self) -> None:
+        """Stop the node at once."""
         self.thaw()
         self._input(partial(daemon.shut_down, self._env, self._broker, self._control))
         self._close()

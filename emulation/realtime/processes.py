@@ -27,6 +27,7 @@ from roamcast.emulation.realtime.fidelity import LAST_HEARTBEAT, THAWED, truncat
 from roamcast.emulation.realtime.ipc import Channel, close_all_but
 from roamcast.emulation.realtime.node import COUNTER_INTERVAL
 from roamcast.emulation.realtime.plan import Plan
+from roamcast.node import planned_stop
 
 REPLY_TIMEOUT = 60.0  # s for any answer before the run
 MAX_REPORTED = 20  # disturbances
@@ -123,6 +124,11 @@ class Host:
     def pids(self) -> list[int]:
         return [pid for pid in (self.node, self.stopping, self.command) if pid is not None]
 
+    def end_handover(self) -> None:
+        """Have a stopping node exit at once."""
+        if self.worker is not None and self.stopping is not None:
+            self.worker.send({"host": self.number, "signal": signal.SIGINT})
+
     def send(self, number: int) -> None:
         """Send a signal to all its programs."""
         if self.group is not None:
@@ -214,6 +220,7 @@ class Hosts:
         host = self.all[number]
         if host.stopping is not None:
             host.deferred = [self.start]
+            host.end_handover()
         elif not host.up:
             host.up = True
             host.since = self._now()
@@ -238,6 +245,11 @@ class Hosts:
         host.ended_frozen |= host.frozen
         host.up = host.frozen = False
         host.stop_time = self._now()
+
+    def leave(self, number: int) -> None:
+        """Shut down a host that leaves the movement, and so has nobody in range for a handover."""
+        self.stop(number)
+        self.all[number].end_handover()
 
     def crash(self, number: int) -> None:
         """Kill a host's programs and switch its radio off."""
@@ -334,7 +346,8 @@ class Hosts:
         now = self._now()
         max_stall = self._plan.scenario.run.fidelity.stall
         for host in self.all:
-            if host.stopping is not None and now - host.stop_time > max_stall:
+            handover = 0.0 if host.worker is None else planned_stop.DEADLINE
+            if host.stopping is not None and now - host.stop_time > handover + max_stall:
                 self.disturbances.append(
                     f"host {host.number}'s node was asked to stop at {host.stop_time:.1f} s and still ran at the end"
                 )

@@ -135,8 +135,10 @@ class Supervisor:
         hosts.begin(self._began)
         self._write_live()
         self._caller.send({"began": self._began, "epoch": epoch, "up": round(self._began - launch_time, 3)})
+        presence = {(change.at, change.host) for change in plan.churn.presence}
         for change in plan.churn.host_changes():
-            self._call_at(change.at, partial(getattr(hosts, change.action), change.host))
+            leaves = change.action == "stop" and (change.at, change.host) in presence
+            self._call_at(change.at, partial(hosts.leave if leaves else getattr(hosts, change.action), change.host))
         self._call_at(TICK, self._tick)
 
     def _write_live(self) -> None:

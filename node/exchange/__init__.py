@@ -6,7 +6,9 @@ Source: jaeger-self-managing-thesis, section 4.4.2 (advanced coordinated reconfi
     participant        one broker's state machine, from LOCK to UNLOCK or the fallback
     colors             decides which link an event may cross, and queues events to keep their order
     interceptor        passes the routing's outgoing messages to the participant
+    spare_search       finds a radio link that can replace the link to the parent
     make_before_break  requests exchanges for fading radio links
+    link_handover      requests exchanges until a stopping broker is a leaf
 """
 
 from __future__ import annotations
@@ -59,3 +61,4 @@ class Context:
     routing: Routing
     table: SubscriptionTable
     listener: ExchangeListener
+    order: str  # a choice of the setting `order`

@@ -34,6 +34,7 @@ class Colors:
     def __init__(self, ctx: Context, links: CycleLinks) -> None:
         self._env = ctx.endpoint.env
         self._config = ctx.endpoint.config
+        self._order = ctx.order
         self._channels = ctx.channels
         self._routing = ctx.routing
         self._links = links
@@ -95,11 +96,11 @@ class Colors:
     def _must_queue(self) -> bool:
         if self._order_abandoned:
             return False
-        if self._config.order == "none":
+        if self._order == "none":
             # Not in the thesis. A subscription may have crossed the old link and not reached this broker yet. Its
             # subscriber would receive black events and then lose gray ones. The first SEPARATOR follows it.
             return not self.gray
-        if self._config.order == "fifo":
+        if self._order == "fifo":
             return not self.other_side_drained  # rule 6
         return not self.drained  # rule 7
 
@@ -117,7 +118,7 @@ class Colors:
 
     def abandon_order(self, reason: str) -> None:
         """Route the queued events now and queue no more, since reordering is better than loss."""
-        if self._config.order != "none" and not self._order_abandoned:
+        if self._order != "none" and not self._order_abandoned:
             self._env.record(
                 "ordering_abandoned", new_link=str(self._links.new), reason=reason, events=len(self._queue)
             )

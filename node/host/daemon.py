@@ -164,6 +164,10 @@ async def serve(
                 started()
                 await anext(signals)
                 programs.cancel_scope.cancel()  # programs leave before the node does
+            with trio.CancelScope() as handover:
+                env.tick()
+                broker.hand_over(handover.cancel)
+                await anext(signals)  # a second signal stops the node at once
             shut_down(env, broker, control)
 
 

@@ -154,6 +154,10 @@ class JournaledBroker(Broker):
         self._input("start")
         super().start()
 
+    def hand_over(self, done: Callable[[], object]) -> None:
+        self._input("hand_over")
+        super().hand_over(done)
+
     def stop(self) -> None:
         self._input("stop")
         super().stop()

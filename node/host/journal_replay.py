@@ -228,6 +228,8 @@ class _Incarnation:
         match kind := line["in"]:
             case "start" | "stop" | "flush":
                 return {"start": broker.start, "stop": broker.stop, "flush": broker.flush_records}[kind]
+            case "hand_over":
+                return lambda: broker.hand_over(lambda: None)  # the stop is an input of its own
             case "timer":
                 if (number := line["number"]) not in self._env.timers:
                     raise JournalError(f"timer {number} fired, but is not set; use the version that wrote the journal")

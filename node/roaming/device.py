@@ -152,6 +152,7 @@ class Device:
         self._link_handlers: dict[type[wire.Message], Callable[[Attachment, Any], None]] = {
             wire.Ready: self._on_ready,
             wire.Settled: self._on_settled,
+            wire.MoveOn: self._on_move_on,
             wire.Denied: lambda attachment, message: self.denied(message.filters),
             wire.HandOut: self._on_hand_out,
         }
@@ -162,6 +163,10 @@ class Device:
         self.endpoint.start()
         self.endpoint.traffic.start()
         self.env.call_later(self.config.hello_interval * self.env.random.uniform(0.25, 0.5), self._poll)
+
+    def hand_over(self, done: Callable[[], object]) -> None:
+        """Call `done` at once, because a device holds nothing for other hosts."""
+        done()
 
     def stop(self) -> None:
         """Shut down, and notify the broker that the device will not return."""
@@ -409,6 +414,12 @@ class Device:
             self.env.record("duplicate", **record_fields(buffered.event), link=str(attachment.link))
 
     # ---- leaving
+    def _on_move_on(self, attachment: Attachment, message: wire.MoveOn) -> None:
+        broker = attachment.broker.node
+        if message.session == attachment.remote.session and self._selector.best(exclude=broker) is not None:
+            self._selector.back_off(broker)
+            self._announce_move(attachment, "broker_stopping")
+
     def _leave(self, attachment: Attachment, phase: Phase, reason: str, announced: bool = False) -> None:
         """Close the channel, and record the move."""
         attachment.enter(phase)

@@ -35,6 +35,8 @@ from roamcast.node.wire.events import unwrap_event
 BATCH_BYTES = 16384  # of events in one HANDED
 BATCH_EVENTS = 64  # a larger event goes alone
 MAX_ROUTE = schema.bound("STOP", "route")
+MAX_PREVIOUS = schema.bound("STOP", "previous_brokers")
+ADOPTER_SEARCHES = (0.0, 1.0, 3.0)  # Times of the STOPs that look for an adopted session, in units of `handoff_wait`.
 MAX_SEEN_STOPS = 1024  # for duplicate detection
 MIN_BUFFERS = 64  # in transit to this broker, and from it; `max_devices` if that is more
 MAX_RETRY_DELAY = 16.0  # s between two STOPs of one handoff, at most
@@ -76,6 +78,7 @@ class Handoff:
         self.transfers = {node: Transfer(node, session_id) for node, session_id, _ in session.previous_brokers}
         self.requests: list[int] = []  # ids of the STOPs sent
         self.flooded = False
+        self.seeks_adopter = False
         self.retry_delay = retry_delay  # s
 
     @property
@@ -86,6 +89,19 @@ class Handoff:
 def last_serial(message: wire.Attach | wire.Stop, broker: NodeId, session_id: int) -> int:
     """Return the serial of the last event that the device received from a session, or 0."""
     return next((entry[2] for entry in message.previous_brokers if entry[:2] == (broker, session_id)), 0)
+
+
+def event_batch(entries: Sequence[Entry], start: int, now: float) -> tuple[wire.Event | wire.Late, ...]:
+    """Return the events from index `start` on that fit into one message."""
+    events: list[wire.Event | wire.Late] = []
+    size = 0
+    for entry in entries[start : start + BATCH_EVENTS]:
+        event = entry.buffered.to_message(now)
+        size += len(wire.encode_message(event))
+        if events and size > BATCH_BYTES:
+            break
+        events.append(event)
+    return tuple(events)
 
 
 class SessionTable(Protocol):
@@ -143,6 +159,8 @@ class Handoffs:
         config = self._config
         handoff = self._active[session.device] = Handoff(session, self._env.now(), config.handoff_wait / 2)
         self._request(handoff)
+        if session.is_replacement:
+            self._seek_adopter(handoff)
         if not handoff.transfers:
             self._sessions.serve(session, False)
         else:
@@ -224,12 +242,42 @@ class Handoffs:
         if message.status == "astray":
             if not handoff.flooded and handoff.pending:
                 self._send_stop(handoff)
+        elif message.status == "adopted":
+            self._redirect(handoff, message.serial, message.route[0])
         elif transfer is None or transfer.outcome:
             self._endpoint.dropped("unsolicited")
         elif message.status == "unknown":
             self._settle(handoff, transfer, "unknown")
+            self._seek_adopter(handoff)
         else:
             self._accept_batch(handoff, transfer, message)
+
+    def _seek_adopter(self, handoff: Handoff) -> None:
+        """Flood STOP a few times, because a restarted broker may have left the session with a neighbor."""
+
+        def flood() -> None:
+            if handoff.seeks_adopter and self._active.get(handoff.session.device) is handoff:
+                self._send_stop(handoff)
+
+        if not handoff.seeks_adopter and self._config.is_active("planned_stop"):
+            handoff.seeks_adopter = True
+            for delay in ADOPTER_SEARCHES:
+                self._env.call_later(delay * self._config.handoff_wait, flood)
+
+    def _redirect(self, handoff: Handoff, origin: NodeId, adopter: NodeId) -> None:
+        """Fetch from the broker that has adopted the session of `origin` (session_handover.py)."""
+        others = [entry for entry in handoff.stop.previous_brokers if entry[0] != origin]
+        if adopter in handoff.transfers or len(others) >= MAX_PREVIOUS:
+            return
+        is_retrying = bool(handoff.pending)
+        replaced = handoff.transfers.pop(origin, Transfer(origin, 0))
+        handoff.transfers[adopter] = Transfer(origin, replaced.session)
+        handoff.stop = handoff.stop._replace(previous_brokers=(*others, (adopter, 0, 0)))
+        handoff.seeks_adopter = False
+        if is_retrying:
+            self._send_stop(handoff)
+        else:
+            self._request(handoff)
 
     def _accept_batch(self, handoff: Handoff, transfer: Transfer, message: wire.Handed) -> None:
         """Store a batch, and send the FETCH that confirms it and requests the next."""
@@ -349,6 +397,8 @@ class Handoffs:
         stopped = self._stopped.get(message.device)
         listed = any(node == self._local for node, _, _ in message.previous_brokers)
         known = session or stopped
+        if session is not None and session.is_transferred:
+            return
         if known is None or known.token != message.token:
             if session is not None and session.link is not None:
                 self._endpoint.limiter.limit_reached("devices_per_id", 1, f"device {message.device}")
@@ -356,6 +406,8 @@ class Handoffs:
                 self._send_status(message, "unknown")
         elif self._is_stale(message, known, listed):
             self._endpoint.dropped("late")  # the device has moved on to this broker meanwhile
+        elif session is not None and session.origin is not None and session.epoch == message.epoch and not listed:
+            self._send_status(message, "adopted", session.origin)
         else:
             if session is not None:
                 self._stop_session(session, message, listed)
@@ -398,21 +450,13 @@ class Handoffs:
 
     def _send_batch(self, stopped: StoppedBuffer, device: NodeId, request: int, serial: int, route: Route) -> None:
         """Send the batch that starts at `serial` back along `route`."""
-        events: list[wire.Event | wire.Late] = []
-        size = 0
-        now = self._env.now()
-        for entry in stopped.events[serial : serial + BATCH_EVENTS]:
-            event = entry.buffered.to_message(now)
-            size += len(wire.encode_message(event))
-            if events and size > BATCH_BYTES:
-                break
-            events.append(event)
+        events = event_batch(stopped.events, serial, self._env.now())
         last = serial + len(events) >= len(stopped.events)
-        self._forward(wire.Handed(device, request, "events", serial, last, tuple(events), route[::-1]), 0)
+        self._forward(wire.Handed(device, request, "events", serial, last, events, route[::-1]), 0)
 
-    def _send_status(self, message: wire.Stop, status: str) -> None:
+    def _send_status(self, message: wire.Stop, status: str, serial: int = 0) -> None:
         route = self._local, *reversed(message.route)
-        self._forward(wire.Handed(message.device, message.request, status, 0, True, (), route), 0)
+        self._forward(wire.Handed(message.device, message.request, status, serial, True, (), route), 0)
 
     def _on_fetch(self, previous_hop: NodeId, message: wire.Fetch) -> None:
         if not self._route(previous_hop, message):
@@ -436,6 +480,11 @@ class Handoffs:
             self._drop(sender.node, stopped, "restarted")
             return []
         return stopped.events
+
+    @property
+    def is_handing_over(self) -> bool:
+        """Whether a new broker has yet to confirm a stopped buffer."""
+        return bool(self._stopped)
 
     def stop(self) -> None:
         """Record all stopped buffers as dropped."""

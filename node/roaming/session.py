@@ -63,6 +63,9 @@ class Session:
         self.heard_at = self.away_since = self._env.now()  # s
         self.alive_at = self.heard_at  # of its latest ALIVE or ATTACH
         self.resumed = False  # the device has returned to this session
+        self.origin: NodeId | None = None  # the stopped broker at which the device expects this session
+        self.is_transferred = False  # this broker is stopping, and a neighbor answers for the session
+        self.is_replacement = False  # the device had another session here, which a neighbor may have adopted
         self.filters: dict[bytes, Filter] = {}
         self.filter_bytes = 0  # encoded
         self.phase = Phase.REGISTERING

@@ -5,7 +5,7 @@ Source: cugola-murphy-picco-mobile-environment, section 4. The messages between 
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from roamcast.node import capacity, schema, wire
 from roamcast.node.auth.signatures import Signatures
@@ -63,6 +63,7 @@ class Sessions(Component):
         self.by_device: dict[NodeId, Session] = {}
         self.links: dict[LinkId, Session] = {}
         self.hops: dict[str, Session] = {}
+        self.is_stopping = False
         self._sweep_scheduled = False
         self._watcher: FilterObserver = lambda *_: None
         args = endpoint, channels, routing, tree, self, verifier
@@ -134,6 +135,8 @@ class Sessions(Component):
         """Return the reason why a device may not attach, or "" if it may."""
         if "advertised" in self._endpoint.config.features():  # a handoff does not carry them
             return "advertisements"
+        if self.is_stopping:
+            return "stopping"
         if sender.node in self._neighbors.two_way:
             return "identity"
         link = LinkId.between(self._local, sender.node, message.link_token)
@@ -168,7 +171,10 @@ class Sessions(Component):
         local = self._local
         session.attach_sequence = message.attach_sequence
         session.link_token = message.link_token
-        session.previous_brokers = tuple(entry for entry in message.previous_brokers if entry[0] != local)
+        own = (local, session.origin)
+        session.origin = None
+        session.previous_brokers = tuple(entry for entry in message.previous_brokers if entry[0] not in own)
+        session.is_replacement = not session.resumed and len(session.previous_brokers) < len(message.previous_brokers)
         session.paths = {entry[0]: path for entry, path in zip(message.previous_brokers, message.paths)}
         session.heard_at = session.alive_at = self._env.now()
         session.enter(Phase.REGISTERING)
@@ -187,8 +193,22 @@ class Sessions(Component):
         )
         self._send_attached(session.device, message, session.id)
         for node, session_id, _ in message.previous_brokers:
-            if node == local and session_id != session.id:
+            if node in own and session_id != session.id:
                 self._channels.send([session.link], wire.Settled(node, session_id))
+        self._schedule_sweep()
+
+    def adopt(self, message: wire.Session) -> Session | None:
+        """Return a new session for the absent device of a stopping neighbor, or None if there is no room."""
+        if len(self.by_device) >= self._config.max_devices and not self._evict():
+            return None
+        session = Session(self._endpoint, self._channels, message.device, message.epoch, message.token)
+        session.attach_sequence = message.attach_sequence
+        session.origin = message.origin
+        self.by_device[session.device] = self.hops[session.hop] = session
+        self._schedule_sweep()
+        return session
+
+    def _schedule_sweep(self) -> None:
         if not self._sweep_scheduled:
             self._sweep_scheduled = True
             self._env.call_later(self._config.hello_interval, self._sweep)
@@ -228,8 +248,11 @@ class Sessions(Component):
             watcher(hop, subscription, True)
 
     def _on_want(self, link: LinkId, message: wire.Want) -> None:
-        session = self.links[link]
-        new = [subscription for subscription in message.filters if subscription.hash not in session.filters]
+        self.subscribe(self.links[link], message.filters)
+
+    def subscribe(self, session: Session, filters: Sequence[Filter]) -> None:
+        """Add filters to a session, and deny those beyond the limits."""
+        new = [subscription for subscription in filters if subscription.hash not in session.filters]
         admitted = []
         denied = []
         for subscription in {subscription.hash: subscription for subscription in new}.values():
@@ -247,10 +270,11 @@ class Sessions(Component):
             self._watcher(session.hop, subscription, True)
         if session.is_registering:
             session.registered.update(
-                subscription.hash for subscription in message.filters if subscription.hash in session.filters
+                subscription.hash for subscription in filters if subscription.hash in session.filters
             )
         if denied:
             self._endpoint.dropped("too_many_filters")
+        if denied and (link := session.link) is not None:
             self._channels.send([link], wire.Denied(tuple(denied)))
             session.digest_check.position = self._channels.sent_position(link)
 
@@ -344,6 +368,12 @@ class Sessions(Component):
 
     def link_failed(self, link: LinkId, reason: str) -> None:
         self._mark_away(self.links[link], reason)
+
+    def detach_all(self) -> None:
+        """Reset the attached devices, and keep their sessions."""
+        for link, session in list(self.links.items()):
+            self._endpoint.unicast(session.device, wire.Reset(link.link_token))
+            self._mark_away(session, "broker_stopping")
 
     def _mark_away(self, session: Session, reason: str) -> None:
         """Close the channel, and buffer the device's events until it attaches again."""

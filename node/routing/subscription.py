@@ -428,7 +428,7 @@ class SubscriptionForwarding(PropagatingStrategy):
     # ---- sending changes
     def flush(self) -> None:
         """Send the queued changes of all links."""
-        if self._lagging and not self._may_wait:
+        if self._lagging and (self.reconfiguring or not self._may_wait):
             self._enable_wildcards()
         if self.unsent:
             sent = self.unsent

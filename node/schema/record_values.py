@@ -156,6 +156,7 @@ DROPPED = {
     "attach_identity": "an attach request with an id that belongs to another device or a broker",
     "attach_full": "an attach request to a broker that has reached its device limit",
     "attach_advertisements": "an attach request to a broker that routes by advertisements, which no handoff carries",
+    "attach_stopping": "an attach request to a broker that is about to stop",
     "attach_moved": "an outdated attach request",
     "refused": "a broker refused this device",
     "too_many_filters": "a device's filters over the limit per client",
@@ -201,9 +202,11 @@ def enumerations() -> dict[str, dict[str, frozenset[str]]]:
         "path_broken": {"reason": "link neighbor timeout"},
         "exchange_ended": {"outcome": f"done busy no_path refused {_FALLBACK}"},
         "ordering_abandoned": {"reason": f"queue_full {_FALLBACK}"},
-        "device_detached": {"reason": f"unanswered silent restarted better_broker requested stopped {_CHANNEL}"},
+        "device_detached": {
+            "reason": f"unanswered silent restarted better_broker broker_stopping requested stopped {_CHANNEL}"
+        },
         "publication_dropped": {"reason": "bytes age stopped"},
-        "session_suspended": {"reason": f"device_detached silent digest superseded {_CHANNEL}"},
+        "session_suspended": {"reason": f"device_detached silent digest superseded broker_stopping {_CHANNEL}"},
         "session_closed": {"reason": _SESSION},
         "handoff": {"outcome": "fetched unknown abandoned"},
         "buffer_dropped": {"reason": f"bytes age broker_stopped {_SESSION}"},

@@ -77,6 +77,9 @@ __all__ = [
     "Leave",
     "Probe",
     "Turn",
+    "Height",
+    "Reparent",
+    "NoSpare",
     "Scout",
     "Spare",
     "TakeSpare",
@@ -121,11 +124,13 @@ __all__ = [
     "MoveIn",
     "Ready",
     "Settled",
+    "MoveOn",
     "HandOut",
     "Publish",
     "Stop",
     "StopFlood",
     "Handed",
+    "Session",
     "Fetch",
     "CostBroadcast",
     "CostRequest",
@@ -1432,6 +1437,64 @@ class Turn(Message):
 
 
 @final
+class Height(Message):
+    """In a planned exchange, precedes TURN, and LOCK from the old link on. The receiver derives the height that it needs in the new tree."""
+
+    __slots__ = ("link_token", "height")
+    _fields: ClassVar = ("link_token", "height")
+    code: ClassVar = 155
+    name: ClassVar = "HEIGHT"
+    family: ClassVar = "tree"
+    scope: ClassVar = "link"
+
+    def __init__(self, link_token: int, height: int) -> None:
+        self.link_token: Final = link_token  # token of the new link
+        self.height: Final = height  # of the old link's child end
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.link_token, self.height)
+
+
+@final
+class Reparent(Message):
+    """The sender is about to stop, and asks its child to exchange their link for a spare one."""
+
+    __slots__ = ("attempt",)
+    _fields: ClassVar = ("attempt",)
+    code: ClassVar = 156
+    name: ClassVar = "REPARENT"
+    family: ClassVar = "tree"
+    scope: ClassVar = "link"
+
+    def __init__(self, attempt: int) -> None:
+        self.attempt: Final = attempt  # number of earlier requests on this link; each widens the search
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.attempt,)
+
+
+@final
+class NoSpare(Message):
+    """The answer to REPARENT if the child has found no spare link."""
+
+    __slots__ = ("searched",)
+    _fields: ClassVar = ("searched",)
+    code: ClassVar = 157
+    name: ClassVar = "NO_SPARE"
+    family: ClassVar = "tree"
+    scope: ClassVar = "link"
+
+    def __init__(self, searched: bool) -> None:
+        self.searched: Final = searched  # false if a repair or another exchange has prevented the search
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.searched,)
+
+
+@final
 class Scout(Message):
     """The child end of a weak tree link looks for a spare link. Broadcast, and passed on down its subtree."""
 
@@ -2134,7 +2197,7 @@ class Attached(Message):
     def __init__(self, link_token: int, session: int, refused: str, path: tuple[NodeId, ...]) -> None:
         self.link_token: Final = link_token  # link token of the ATTACH
         self.session: Final = session  # identifies the device's session at this broker; 0 if refused
-        self.refused: Final = refused  # empty if the channel is open; otherwise the reason: identity, full, moved, advertisements
+        self.refused: Final = refused  # empty if the channel is open; otherwise the reason: identity, full, moved, advertisements, stopping
         self.path: Final = path  # the broker, its parent in the tree and so on: how the next broker finds it
         self.encoded = b""
 
@@ -2337,6 +2400,25 @@ class Settled(Message):
 
 
 @final
+class MoveOn(Message):
+    """The broker is about to stop, and asks the device to attach to another broker if it hears one."""
+
+    __slots__ = ("session",)
+    _fields: ClassVar = ("session",)
+    code: ClassVar = 77
+    name: ClassVar = "MOVE_ON"
+    family: ClassVar = "clients"
+    scope: ClassVar = "link"
+
+    def __init__(self, session: int) -> None:
+        self.session: Final = session  # as in ATTACHED
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.session,)
+
+
+@final
 class HandOut(Message):
     """An event for a device."""
 
@@ -2435,8 +2517,8 @@ class Handed(Message):
     def __init__(self, device: NodeId, request: int, status: str, serial: int, last: bool, events: tuple[Message, ...], route: tuple[NodeId, ...]) -> None:
         self.device: Final = device  # the device
         self.request: Final = request  # request number of the STOP
-        self.status: Final = status  # events; unknown: the broker holds nothing for the device; astray: the STOP's path is a dead end
-        self.serial: Final = serial  # buffer position of the first of these events
+        self.status: Final = status  # events; unknown: the broker holds nothing for the device; astray: the STOP's path is a dead end; adopted: the broker holds the session of one that has stopped
+        self.serial: Final = serial  # buffer position of the first of these events; with adopted, the stopped broker
         self.last: Final = last  # no more events follow
         self.events: Final = events  # each an EVENT or a LATE
         self.route: Final = route  # the previous broker first, the new one last
@@ -2444,6 +2526,31 @@ class Handed(Message):
 
     def astuple(self) -> tuple[Any, ...]:
         return (self.device, self.request, self.status, self.serial, self.last, self.events, self.route)
+
+
+@final
+class Session(Message):
+    """A part of a session that a stopping broker transfers to a neighbor. Routed if the two have no tree link."""
+
+    __slots__ = ("device", "epoch", "attach_sequence", "token", "origin", "filters", "events")
+    _fields: ClassVar = ("device", "epoch", "attach_sequence", "token", "origin", "filters", "events")
+    code: ClassVar = 78
+    name: ClassVar = "SESSION"
+    family: ClassVar = "handoff"
+    scope: ClassVar = "link"
+
+    def __init__(self, device: NodeId, epoch: Epoch, attach_sequence: int, token: bytes, origin: NodeId, filters: tuple[Filter, ...], events: tuple[Message, ...]) -> None:
+        self.device: Final = device  # the device
+        self.epoch: Final = epoch  # its boot epoch
+        self.attach_sequence: Final = attach_sequence  # as in ATTACH
+        self.token: Final = token  # session token of the ATTACH
+        self.origin: Final = origin  # the broker at which the device has left the session
+        self.filters: Final = filters  # further filters of the device
+        self.events: Final = events  # further buffered events, each an EVENT or a LATE
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.device, self.epoch, self.attach_sequence, self.token, self.origin, self.filters, self.events)
 
 
 @final
@@ -2760,7 +2867,7 @@ class Nrep(Message):
 
 
 CLASSES: Final[dict[str, type[Message]]] = {cls.name: cls for cls in Message.__subclasses__()}
-URGENT: Final[frozenset[type[Message]]] = frozenset({Sub, Unsub, BackfillRequest, Resync, Snapshot, Owned, Settings, Adv, Unadv, Loc, AdvResync, AdvSnapshot, Leader, Flush, SubFlush})
+URGENT: Final[frozenset[type[Message]]] = frozenset({Sub, Unsub, BackfillRequest, Resync, Snapshot, Owned, Settings, Adv, Unadv, Loc, AdvResync, AdvSnapshot, Leader, Reparent, NoSpare, Flush, SubFlush})
 BACKFILL: Final[frozenset[type[Message]]] = frozenset({Late, BackfillOffer, Carried})
-UNAFFECTED_BY_EXCHANGE: Final[frozenset[type[Message]]] = frozenset({Late, BackfillOffer, BackfillRequest, CatchUp})
+UNAFFECTED_BY_EXCHANGE: Final[frozenset[type[Message]]] = frozenset({Late, BackfillOffer, BackfillRequest, CatchUp, Reparent, NoSpare})
 TABLE_UPDATES: Final[frozenset[type[Message]]] = frozenset({Sub, Unsub, Snapshot, Owned})

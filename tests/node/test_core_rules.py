@@ -46,7 +46,8 @@ def calls(core):
 )
 def test_the_settings_select_the_strategy_and_the_reconciler(config, routing, reconciler):
     core = ClientWorld(1, **config).brokers[0].core
-    assert (type(core.routing).__name__, type(core.reconciler).__name__, core.exchange) == (routing, reconciler, None)
+    assert (type(core.routing).__name__, type(core.reconciler).__name__) == (routing, reconciler)
+    assert (core.exchange is not None) == (routing in ("AdaptiveForwarding", "SubscriptionForwarding"))
 
 
 @pytest.mark.parametrize(

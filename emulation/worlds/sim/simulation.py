@@ -53,7 +53,7 @@ class SimEnvironment:
 
 
 class Simulation:
-    """The hosts of a run. `brokers[host]` is the running node, or None while the host is down."""
+    """The hosts of a run. `brokers[host]` is the running node, or None while the host is stopping or down."""
 
     def __init__(
         self,
@@ -84,6 +84,7 @@ class Simulation:
         self._signals = config.make_before_break == "on"  # they cost time, and nothing else uses them
         self._decode = wire.DecodeCache()
         self.brokers: list[Broker | Device | None] = [None] * len(movement.names)
+        self.stopping: dict[int, Broker | Device] = {}  # the nodes that are handing over, by host
         self._environments: list[SimEnvironment | None] = [None] * len(movement.names)
         self.sources = [host.to_bytes(4, "big") for host in range(len(movement.names))]  # in place of addresses
         self._epochs = [0] * len(movement.names)
@@ -105,9 +106,10 @@ class Simulation:
             self.sources = self.underlay.addresses
 
     def start(self, host: int) -> None:
-        """Start a host's node with the next boot epoch, unless it is running."""
+        """Start a host's node with the next boot epoch, unless it is running. A handover is cut short."""
         if self.brokers[host] is not None:
             return
+        self._finish_stop(host)
         self._epochs[host] += 1
         env = self._environments[host] = SimEnvironment(self, host, self._epochs[host])
         self._record("host_up", host=host, epoch=self._epochs[host])
@@ -119,8 +121,15 @@ class Simulation:
             callback(host, broker)
 
     def stop(self, host: int) -> None:
-        """Shut a node down cleanly. Its radio turns off after sending the queued frames."""
+        """Shut a node down cleanly, after its handover. Its radio turns off after sending the queued frames."""
         broker = self.brokers[host]
+        if broker is not None:
+            self.brokers[host] = None
+            self.stopping[host] = broker
+            broker.hand_over(lambda: self._finish_stop(host))
+
+    def _finish_stop(self, host: int) -> None:
+        broker = self.stopping.pop(host, None)
         if broker is not None:
             broker.stop()
             self._shut_down(host, "stop", self.medium.host_leaves)
@@ -128,11 +137,13 @@ class Simulation:
     def leave(self, host: int) -> None:
         """The host leaves the movement: its node stops cleanly, but is already out of everybody's range."""
         self.medium.neighborhood.down(host)
-        self.stop(host)
+        if (broker := self.brokers[host]) is not None:
+            self.stopping[host] = broker
+        self._finish_stop(host)
 
     def crash(self, host: int) -> None:
         """Stop a node at once, without notifying its neighbors."""
-        broker = self.brokers[host]
+        broker = self.brokers[host] or self.stopping.pop(host, None)
         if broker is not None:
             broker.flush_records()  # the counters belong to the measurement, which does not crash
             self._shut_down(host, "crash", self.medium.host_down)
@@ -144,7 +155,7 @@ class Simulation:
 
     def flush_node_records(self) -> None:
         """Record the pending counters of the nodes."""
-        for broker in self.brokers:
+        for broker in (*self.brokers, *self.stopping.values()):
             if broker is not None:
                 broker.flush_records()
 
@@ -158,7 +169,7 @@ class Simulation:
         switch_off(host)
 
     def _deliver(self, receiver: int, frame: Frame) -> None:
-        broker = self.brokers[receiver]
+        broker = self.brokers[receiver] or self.stopping.get(receiver)
         if broker is None:
             return
         if self.underlay is not None and isinstance(frame, Packet):

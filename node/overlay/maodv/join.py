@@ -12,7 +12,7 @@ overlap: two orphans of equal depth can adopt each other. This handshake replace
 3. If the JOIN has not timed out, r commits. ACTIVATE reverses the parent pointers from r to P and opens the link.
 4. After a repair, REPLACED informs the rest of the reconfiguration path.
 
-Only h grants with planned exchanges, on a fixed network, and with `parent_selection = "nearest"`.
+Only h grants with make before break or an optimizer, on a fixed network, and with `parent_selection = "nearest"`.
 docs/development/loop-freedom.md has the proof and its premises.
 """
 

@@ -200,6 +200,10 @@ class Repair:
             return False
         return bool(self._likely_parents(tree.depth, tree.root_path, max_cost))
 
+    def alternative_parents(self) -> list[NodeId]:
+        """Return the neighbors that a repair would ask first."""
+        return self._likely_parents(self._tree.depth, self._tree.root_path, MAX_LIKELY_COST)
+
     def neighbor_up(self) -> None:
         """Repeat an unanswered request for the new neighbor."""
         if self._phase is Phase.COLLECTING and not self._candidates:

@@ -4,6 +4,9 @@ The subtree below the old link is rerooted at the new link. When the child end o
 next broker of the cycle its parent and sends it TURN. Each receiver does the same at its own commit, up to the new
 link. If the reversal stops halfway, the inconsistent link is closed and repaired like any other.
 
+Where joins rely on heights (height.py), the exchange keeps their order. The child end of the old link stops rising, and
+HEIGHT takes its height around the cycle. The path down to the new parent rises at LOCK, and the reversed path at TURN.
+
 docs/development/loop-freedom.md shows why concurrent joins cannot close a cycle.
 """
 
@@ -14,6 +17,9 @@ from roamcast.node.overlay import Context, Plan, can_add_link
 from roamcast.node.overlay.maodv.join import Join
 from roamcast.node.overlay.maodv.state import TreeNode
 from roamcast.node.types import LinkId, NodeId
+from roamcast.node.util.containers import BoundedDict
+
+MAX_HEIGHTS = 16  # Most exchanges whose HEIGHT is remembered.
 
 
 class Reroot:
@@ -29,6 +35,8 @@ class Reroot:
         self._below = False  # this broker is known to be below the old link
         self._invalidated = False
         self._old_link: tuple[Plan, LinkId] | None = None  # from the last plan in which this broker was an old end
+        self._keeps_heights = "exchanges" not in ctx.endpoint.config.features()  # otherwise only roots grant joins
+        self._base_heights: BoundedDict[tuple[NodeId, int], int] = BoundedDict(MAX_HEIGHTS)  # by sender and link token
 
     def link_to(self, node: NodeId) -> LinkId | None:
         return self._tree.links.get(node)
@@ -40,6 +48,8 @@ class Reroot:
     def hold(self, plan: Plan) -> bool:
         tree = self._tree
         if self._plan is not None or not tree.has_leader or not self._is_feasible(plan):
+            return False
+        if self._keeps_heights and not self._prepare_height(plan):
             return False
         self._plan = plan
         self._invalidated = False
@@ -54,6 +64,8 @@ class Reroot:
         tree = self._tree
         below = self._below
         if plan != self._plan or self._invalidated or not self._is_feasible(plan):
+            return False
+        if below and self._keeps_heights and not self._reverse_height(plan):
             return False
         self._unlock()
         if plan.is_old_end:
@@ -90,6 +102,47 @@ class Reroot:
             self._below = True
         else:  # each end is now the other's parent, and no commit will resolve that
             self._tree.close_link(link, "exchange", notify=True)
+
+    def on_height(self, link: LinkId, message: wire.Height) -> None:
+        self._base_heights.put((link.other_end(self._endpoint.local.node), message.link_token), message.height)
+
+    def _prepare_height(self, plan: Plan) -> bool:
+        """Make room for the reversed path below the new parent. Return False if this broker cannot rise enough."""
+        tree = self._tree
+        if plan.left:
+            if tree.parent != plan.inward:
+                return False
+            if plan.is_old_end:
+                # The pin outlasts a refusal, so that the leader's next beacon makes room for another attempt.
+                tree.pinned_link = tree.links[plan.inward]
+                self._send_height(plan, plan.inward, tree.height.value)
+            return True
+        base = self._base_heights.get((plan.inward, plan.new.link_token))
+        if base is None:
+            return False
+        if tree.parent != plan.outward:  # the rest of the cycle lies below this broker
+            needed = base + plan.old + len(plan.cycle) - plan.at
+            if tree.parent == plan.inward or (tree.parent is None and not self._join.pending):
+                tree.height.raise_to(needed)
+            if not tree.height.reaches(needed):
+                return False
+        if not plan.is_new_end:
+            self._send_height(plan, plan.outward, base)
+        return True
+
+    def _reverse_height(self, plan: Plan) -> bool:
+        """Rise just above the former parent. Return False if this broker is too high for its new parent."""
+        height = self._tree.height
+        base = height.value if plan.is_old_end else self._base_heights.get((plan.inward, plan.new.link_token))
+        if base is None or height.reaches(base + plan.old - plan.at + 1):
+            return False
+        height.raise_to(base + plan.old - plan.at)
+        if not plan.is_new_end:
+            self._send_height(plan, plan.outward, base)
+        return True
+
+    def _send_height(self, plan: Plan, to: NodeId, base: int) -> None:
+        self._channels.send([self._tree.links[to]], wire.Height(plan.new.link_token, base))
 
     def _is_feasible(self, plan: Plan) -> bool:
         links = self._tree.links

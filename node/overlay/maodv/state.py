@@ -33,7 +33,7 @@ SEEKING = TreeState.ORPHAN, TreeState.DETACHED
 
 
 class TreeNode(Protocol):
-    """The interface of `tree.Maodv` for its subprotocols, which only read the attributes."""
+    """The interface of `tree.Maodv` for its subprotocols, which write no attribute but `pinned_link`."""
 
     state: TreeState
     suspended: bool
@@ -44,6 +44,7 @@ class TreeNode(Protocol):
     leader: NodeId  # the root, even if that is an orphan
     depth: int
     height: Height
+    pinned_link: LinkId | None  # a link whose beacons do not raise the height
     root_path: Route  # this node and its ancestors, truncated to MAX_PATH
 
     def is_child(self, node: NodeId) -> bool: ...

@@ -61,6 +61,7 @@ class RootedTree(Tree, ABC):
         self.sequence = 0  # of the leader's latest beacon
         self.depth = 0
         self.height = Height()
+        self.pinned_link: LinkId | None = None
         self.root_path: Route = (self.local,)
         self._lost_links: SeenSet[LinkId] = SeenSet(LINK_HISTORY)
         self._first_child_beacon: BoundedDict[LinkId, float] = BoundedDict(LINK_HISTORY)  # arrival times
@@ -298,7 +299,8 @@ class RootedTree(Tree, ABC):
         state = TreeState.DETACHED if message.seeking else TreeState.MEMBER
         if not fresh and state is self.state and root_path == self.root_path:
             return
-        self.height.raise_to(message.height - HOP_GAP)
+        if link != self.pinned_link:
+            self.height.raise_to(message.height - HOP_GAP)
         # A parent that stays too low is corrupted state. The timeout then leads to a join, which restores the order.
         if (fresh and not self.height.reaches(message.height)) or self.state is TreeState.ATTACHING:
             self._leader_heard_at = self._env.now()
@@ -341,6 +343,7 @@ class Maodv(RootedTree):
         }
         self.hop_handlers[wire.Rreq] = self.repair.on_broadcast_rreq
         self.link_handlers[wire.Turn] = reroot.on_turn
+        self.link_handlers[wire.Height] = reroot.on_height
 
     def suspend(self) -> None:
         """Close all links, and neither seek nor accept new ones until `resume`."""

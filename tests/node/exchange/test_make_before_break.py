@@ -12,7 +12,7 @@ import numpy as np
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.exchange.make_before_break import MAX_SPARES
+from roamcast.node.exchange.spare_search import MAX_SPARES
 from roamcast.node.host.journal import JournaledBroker, open_journal
 from roamcast.node.host.journal_replay import JournalError, replay
 from roamcast.node.host.network import rssi
@@ -285,9 +285,7 @@ def test_unsolicited_take_spare_is_dropped():
 def test_scout_replies_are_rate_limited():
     world = chain_with_spares(3, (0, 2))
     for request in range(200):
-        world.brokers[0].make_before_break.hop_handlers[wire.Scout](
-            Peer(2, 1), wire.Scout(request, (2, 1, 0), 0, 0, 255)
-        )
+        world.brokers[0].spare_search.hop_handlers[wire.Scout](Peer(2, 1), wire.Scout(request, (2, 1, 0), 0, 0, 255))
     world.run(1)
     assert world.dropped(2)["late"] == LIMITS["scout_replies"].total.burst
     assert world.dropped(0)["scout_rate_limit"] == 200 - LIMITS["scout_replies"].total.burst
@@ -296,10 +294,11 @@ def test_scout_replies_are_rate_limited():
 def test_spares_are_validated_and_bounded():
     world = chain_with_spares(3)
     fading = world.brokers[2].make_before_break
+    search = world.brokers[2].spare_search
     (_, link) = world.edges()
     fading.routed_handlers[wire.Fading]((1, 2), wire.Fading(link.link_token, 255))
     for cycle in (2, 0, 9), (2, 1, 1, 9), (2, 1, 8), *[(2, 1, 9)] * (MAX_SPARES + 1):
-        fading.routed_handlers[wire.Spare]((9, 2), wire.Spare(fading._request, cycle, 0, 0))
+        search.routed_handlers[wire.Spare]((9, 2), wire.Spare(search._request, cycle, 0, 0))
     world.run(1)
     assert world.dropped(2) == {"bad_route": 3, "many_replies": 1}
     assert world.edges()[1] == link
