@@ -81,6 +81,10 @@ class Handoff:
         self.seeks_adopter = False
         self.retry_delay = retry_delay  # s
 
+    def brokers_except(self, broker: NodeId) -> tuple[tuple[NodeId, int, int], ...]:
+        """Return the previous brokers that STOP lists, without this one."""
+        return tuple(entry for entry in self.stop.previous_brokers if entry[0] != broker)
+
     @property
     def pending(self) -> list[Transfer]:
         return [transfer for transfer in self.transfers.values() if not transfer.outcome]
@@ -160,7 +164,7 @@ class Handoffs:
         handoff = self._active[session.device] = Handoff(session, self._env.now(), config.handoff_wait / 2)
         self._request(handoff)
         if session.is_replacement:
-            self._seek_adopter(handoff)
+            self._seek_adopter(handoff, self._local)
         if not handoff.transfers:
             self._sessions.serve(session, False)
         else:
@@ -248,12 +252,12 @@ class Handoffs:
             self._endpoint.dropped("unsolicited")
         elif message.status == "unknown":
             self._settle(handoff, transfer, "unknown")
-            self._seek_adopter(handoff)
+            self._seek_adopter(handoff, transfer.broker)
         else:
             self._accept_batch(handoff, transfer, message)
 
-    def _seek_adopter(self, handoff: Handoff) -> None:
-        """Flood STOP a few times, because a restarted broker may have left the session with a neighbor."""
+    def _seek_adopter(self, handoff: Handoff, origin: NodeId) -> None:
+        """Flood STOP a few times, because `origin` may have left the session with a neighbor and restarted."""
 
         def flood() -> None:
             if handoff.seeks_adopter and self._active.get(handoff.session.device) is handoff:
@@ -261,12 +265,13 @@ class Handoffs:
 
         if not handoff.seeks_adopter and self._config.is_active("planned_stop"):
             handoff.seeks_adopter = True
+            handoff.stop = handoff.stop._replace(previous_brokers=handoff.brokers_except(origin))
             for delay in ADOPTER_SEARCHES:
                 self._env.call_later(delay * self._config.handoff_wait, flood)
 
     def _redirect(self, handoff: Handoff, origin: NodeId, adopter: NodeId) -> None:
         """Fetch from the broker that has adopted the session of `origin` (session_handover.py)."""
-        others = [entry for entry in handoff.stop.previous_brokers if entry[0] != origin]
+        others = handoff.brokers_except(origin)
         if adopter in handoff.transfers or len(others) >= MAX_PREVIOUS:
             return
         is_retrying = bool(handoff.pending)

@@ -10,6 +10,7 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.link.endpoint import MAX_DATAGRAMS
+from roamcast.node.planned_stop import DEADLINE
 from roamcast.node.roaming.buffer import Entry
 from roamcast.node.roaming.session import MAX_RECENT, Phase, Session
 from roamcast.node.wire.events import BufferedEvent
@@ -293,7 +294,7 @@ def test_a_restarted_device_gets_a_new_session(place):
 
 
 def test_a_stopping_broker_resets_its_devices():
-    world = world_with_device(hears=(0, 1))
+    world = world_with_device(hears=(0, 1), preset="published")
     first = broker_of(world)
     world.sim.stop(first)
     world.run(1.5)
@@ -324,7 +325,7 @@ def test_a_stopping_device_records_unsent_events():
 
 def test_a_stopping_broker_records_buffered_events():
     """Covers a device that is out of range, and one that has moved but not fetched its events."""
-    world = world_with_device()
+    world = world_with_device(preset="published")
     world.hear(DEVICE, [])
     away = published(world, 3)
     world.sim.stop(0)
@@ -343,6 +344,7 @@ def test_a_stopping_broker_records_unfetched_events():
     world.run(4.0)
     assert DEVICE in handoffs._stopped
     world.sim.stop(0)
+    world.run(DEADLINE)
     assert [record["event"] for *_, record in world.kinds("buffer_dropped")] == [str(event) for event in events]
 
 
