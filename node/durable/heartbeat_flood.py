@@ -10,7 +10,7 @@ from roamcast.node.interfaces import LocalNode, Neighborhood
 from roamcast.node.types import NodeId
 from roamcast.node.util.containers import BoundedDict, SeenSet
 
-BEACON_BYTES = 256  # Bytes of heartbeats in one beacon, after which the others wait.
+BEACON_AIRTIME = 0.002  # Seconds of heartbeats in one beacon, after which the others wait.
 MAX_SEEN = 8192  # Heartbeats that are recognized as duplicates.
 MAX_TRANSMISSIONS = 3  # Transmissions of one heartbeat by one broker.
 RETRY_BEACONS = 4  # Beacon intervals in which the neighbors pass a heartbeat on.
@@ -32,6 +32,7 @@ class HeartbeatFlood:
     def __init__(self, node: LocalNode, neighbors: Neighborhood) -> None:
         self._node = node
         self._neighbors = neighbors
+        self._max_bytes = min(BEACON_AIRTIME * node.config.base_rate / 8, wire.MAX_BODY / 2)
         self._seen: SeenSet[tuple[NodeId, int]] = SeenSet(MAX_SEEN)
         self._waiting: BoundedDict[NodeId, _Waiting] = BoundedDict(capacity.DURABLE_PUBLISHERS)
 
@@ -58,7 +59,7 @@ class HeartbeatFlood:
         for source, waiting in list(self._waiting.items()):
             if now > waiting.expires_at or self._is_done(waiting):
                 del self._waiting[source]
-            elif now >= waiting.due_at and size < BEACON_BYTES:
+            elif now >= waiting.due_at and size < self._max_bytes:
                 messages.append(waiting.heartbeat)
                 size += wire.encoded_size(waiting.heartbeat)
                 waiting.transmissions += 1

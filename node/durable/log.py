@@ -28,11 +28,13 @@ class PublicationLog:
 
     Attributes:
         sequence: The number of this incarnation's last event, which may be uncommitted.
+        previous: The last event of the earlier incarnations, or None.
         truncation: The offset and time of the last event that is gone, with the reason as its data; or None.
     """
 
     def __init__(self, database: Database, epoch: Epoch, max_bytes: int) -> None:
         self.sequence = 0
+        self.previous: Position | None = None
         self.bytes = 0
         self.truncation: Row | None = None
         self._database = database
@@ -59,6 +61,7 @@ class PublicationLog:
         if opened.was_damaged or self.sequence:
             self._truncate(Row(self.end, database.now(), b"log_lost"))
             self.bytes = 0
+        self.previous = self.position_of(self.offset_at(math.inf)) if self.has_published else None
         self._recent.clear()
         self._time_before_recent = database.now() if self.has_published else -math.inf
         database.commit_soon()

@@ -15,6 +15,7 @@ from roamcast.node.component import Component
 from roamcast.node.durable.heartbeat_flood import HeartbeatFlood
 from roamcast.node.durable.service import Message
 from roamcast.node.interfaces import LinkHandlers, ManagedChannels, Neighborhood, Radio, SourceRouting
+from roamcast.node.link.airtime import AirtimeBudget
 from roamcast.node.types import LinkId, NodeId, Peer, Route, is_valid_route_record
 from roamcast.node.util.containers import BoundedDict, SeenSet
 
@@ -22,6 +23,7 @@ MAX_ROUTE = schema.bound("HEARTBEAT", "route")
 MAX_TARGETS = schema.bound("PUBLISHER_SEARCH", "publishers")
 MAX_SEEN = 1024  # Searches that are recognized as duplicates.
 SEARCH_INTERVAL = 1.0  # Seconds between two route discoveries of one broker, at least.
+SEARCH_SHARE = 0.005  # Share of the airtime beyond which a broker starts no further route discovery.
 SEARCH_JITTER = 0.01  # Seconds for which a broker delays a search that came over a perfect link, at most.
 MAX_ETX = 4.0  # Transmissions per datagram beyond which a link delays a search no further.
 
@@ -48,6 +50,7 @@ class DurableRouter(Component):
         self._device_link = device_link
         self._receive = receive
         self.heartbeats = HeartbeatFlood(endpoint, neighbors)
+        self._search_budget = AirtimeBudget(endpoint, SEARCH_SHARE)
         self._routes: BoundedDict[NodeId, Route] = BoundedDict(capacity.DURABLE_PUBLISHERS)
         self._seen: SeenSet[tuple[NodeId, int]] = SeenSet(MAX_SEEN)
         self._unrouted: BoundedDict[NodeId, wire.LogRequest] = BoundedDict(MAX_TARGETS)  # by publisher
@@ -135,12 +138,13 @@ class DurableRouter(Component):
     def _search(self) -> None:
         publishers = tuple(publisher for publisher in self._targets if publisher in self._unrouted)
         self._targets.clear()
-        if publishers and self._neighbors.two_way and self._endpoint.limiter.allow("publisher_searches"):
+        if publishers and self._neighbors.two_way and not self._search_budget.delay():
             self._searched_at = self._env.now()
             self._endpoint.broadcast(wire.PublisherSearch(self._env.random.getrandbits(32), publishers, (self._local,)))
 
     def _on_search(self, sender: Peer, search: wire.PublisherSearch) -> None:
         """Delay each copy by its link's loss, so that the copy with the best route wins."""
+        self._search_budget.overheard(wire.encoded_size(search))
         if not self._is_reversible(search.route, sender) or (key := (search.route[0], search.nonce)) in self._seen:
             return
         if key not in self._searches and not self._endpoint.limiter.allow("publisher_searches"):

@@ -24,9 +24,11 @@ MAX_PAUSE = 2.0  # Seconds between a reply and the next request, at most.
 TURN_TIME = 0.3  # Seconds for which an unanswered request holds up the other streams.
 RETRY_DELAYS = (1.0, 2.0, 4.0, 8.0)  # Seconds after each unanswered request; the last delay repeats.
 PATIENCE = 16.0  # Seconds after a publisher's last sign of life for which requests continue.
-PROBE_AIRTIME = Rate(burst=0.25, per_second=0.03)  # Seconds of airtime for the probes of all nodes together.
-FRAMES_PER_HOP = 4  # Frames of a probe: the request, the reply, and their acknowledgements.
-PROBE_BYTES = 60  # Bytes of such a frame, roughly.
+REQUEST_AIRTIME = Rate(burst=0.5, per_second=0.15)  # Seconds of airtime for the requests of all nodes together.
+PROBE_AIRTIME = Rate(burst=0.1, per_second=0.02)  # The part of that for probes.
+FAILURE_COST = 4  # Requests as which an unanswered one counts, because each hop has tried many times.
+FRAMES_PER_HOP = 4  # Frames of a request, its reply, and their acknowledgements.
+FRAME_BYTES = 60  # Bytes of such a frame, roughly.
 
 
 @dataclass
@@ -34,6 +36,7 @@ class _Transfer:
     due_at: float
     expires_at: float
     is_probe: bool = False  # only the next heartbeat repeats the request
+    has_backlog: bool = False
     failures: int = 0
     max_bytes: int = MIN_BATCH_BYTES
     requests: dict[int, Request] = field(default_factory=dict)  # by number
@@ -58,7 +61,8 @@ class FetchScheduler:
         self._send = send
         self._slowdown = slowdown
         self._subscriber_count = subscriber_count
-        self._hop_airtime = FRAMES_PER_HOP * unicast_cost(PROBE_BYTES, node.config.base_rate, node.config.data_rate)
+        self._hop_airtime = FRAMES_PER_HOP * unicast_cost(FRAME_BYTES, node.config.base_rate, node.config.data_rate)
+        self._budget = TokenBucket(REQUEST_AIRTIME, self._env.now())
         self._probe_budget = TokenBucket(PROBE_AIRTIME, self._env.now())
         self._transfers: dict[Stream, _Transfer] = {}
         self._free_at = -math.inf
@@ -71,23 +75,29 @@ class FetchScheduler:
             self._transfers[stream].expires_at = now + PATIENCE
             self._transfers[stream].is_probe = False
         else:
+            if any(transfer.has_backlog for transfer in self._transfers.values()):
+                delay = 0.0  # the backlog has probably collided with a broadcast, and would also with its repair
             self._transfers[stream] = _Transfer(now + delay, now + PATIENCE)
             self._schedule()
 
-    def heartbeat_received(self, stream: Stream, hops: int) -> None:
+    def heartbeat_received(self, stream: Stream) -> None:
         """Use the fresh route of a heartbeat: retry a request, or probe a publisher at which the stream has no slot.
 
-        Most probes find nothing, and their number grows with the square of the hosts. So all nodes share a budget.
+        Most probes find nothing, and their number grows with the square of the hosts, so their budget is small.
         """
         now = self._env.now()
         transfer = self._transfers.get(stream)
         if transfer is None and stream.is_behind() and self._probe_budget.available(now) > 0:
-            self._probe_budget.consume(hops * self._hop_airtime * self._subscriber_count(), now)
+            self._probe_budget.consume(self._cost(stream), now)
             self._transfers[stream] = _Transfer(now, now + PATIENCE, is_probe=True)
         elif transfer is not None and transfer.failures > 1:
             transfer.failures = 0
             transfer.due_at = now
         self._schedule()
+
+    def _cost(self, stream: Stream) -> float:
+        """Return the airtime (s) of a request to this publisher, if every subscriber's node sent one."""
+        return min(stream.hops * self._hop_airtime * self._subscriber_count(), REQUEST_AIRTIME.burst)
 
     def cancel(self, stream: Stream) -> None:
         self._transfers.pop(stream, None)
@@ -112,9 +122,12 @@ class FetchScheduler:
             transfer.max_bytes = min(transfer.max_bytes + MIN_BATCH_BYTES, MAX_BATCH_BYTES)
         transfer.failures = 0
         transfer.is_probe = False
+        transfer.has_backlog = not reply.is_last
         if stream.reply_received(request, reply, uptime):
             transfer.due_at = now
             transfer.expires_at = now + PATIENCE
+            if not reply.is_last:  # a refund, because the round trip paces a backlog
+                self._budget.consume(-self._cost(stream), now)
         if not stream.is_behind():
             self.cancel(stream)
         self._schedule()
@@ -124,7 +137,8 @@ class FetchScheduler:
             self._timer.cancel()
         if self._transfers:
             due_at = max(min(transfer.due_at for transfer in self._transfers.values()), self._free_at)
-            self._timer = self._env.call_later(max(due_at - self._env.now(), 0.0), self._send_next)
+            now = self._env.now()
+            self._timer = self._env.call_later(max(due_at - now, self._budget.delay(0.0, now)), self._send_next)
 
     def _send_next(self) -> None:
         now = self._env.now()
@@ -143,6 +157,7 @@ class FetchScheduler:
         is_retry = transfer.failures > 0
         if is_retry:
             transfer.max_bytes = MIN_BATCH_BYTES
+        self._budget.consume(self._cost(stream) * (FAILURE_COST if is_retry else 1), now)
         number = self._env.random.getrandbits(32)
         delay = RETRY_DELAYS[min(transfer.failures, len(RETRY_DELAYS) - 1)]
         request = stream.request(self._local, number, transfer.max_bytes, delay)

@@ -8,7 +8,7 @@ from roamcast.node.database import Database
 from roamcast.node.durable.cursor import Position
 from roamcast.node.durable.entry import GAPS, Entry, Kind
 from roamcast.node.durable.log import PublicationLog
-from roamcast.node.durable.silence import SilenceTable
+from roamcast.node.durable.silence import CLOCK_DRIFT, SilenceTable
 from roamcast.node.storage import Row
 from roamcast.node.types import Peer
 from roamcast.node.wire.events import MAX_AGE, decode_event
@@ -18,7 +18,6 @@ SCAN_BYTES = 32 << 10  # Bytes of the log that one request may examine.
 MAX_BATCH_BYTES = 16 << 10  # Bytes of the events in one reply, at most.
 MAX_ENTRIES = schema.bound("LOG_REPLY", "entries")
 ENTRY_BYTES = 16  # Bytes of an encoded entry beside its data, roughly.
-CLOCK_DRIFT = 1e-4  # Share by which this clock may run faster than a subscriber's.
 
 
 class LogServer:

@@ -100,10 +100,10 @@ class DurableService:
         subscriber = Subscriber(self._ctx, client, on_update)
         self._clients.make_durable(client, subscriber)
         self._subscribers[client] = subscriber
-        subscriber.stream(self._node.local.node)
+        subscriber.seek(Cursor(self._node.local.node))
         for publisher, (heartbeat, _) in self._heartbeats.items():
             if heartbeat.sequence is not None and self._is_present(publisher, ABSENCE):
-                subscriber.stream(publisher)
+                subscriber.seek(Cursor(publisher))
 
     def subscriber(self, client: str) -> Subscriber:
         """Return a client that has resumed."""
@@ -189,7 +189,7 @@ class DurableService:
             for subscriber in self._subscribers.values():
                 stream = subscriber.stream(heartbeat.source)
                 stream.heartbeat_received(heartbeat)
-                self._scheduler.heartbeat_received(stream, hops=len(heartbeat.route))
+                self._scheduler.heartbeat_received(stream)
 
     def trigger_heartbeat(self) -> None:
         """Send the next heartbeat early, if any subscriber needs heartbeats."""
@@ -224,6 +224,7 @@ class DurableService:
             has_subscribers=bool(self._subscribers),
             filters=self._announcement(),
             sequence=self.log.sequence if has_published else None,
+            previous=self.log.previous,
             first_slot=self._slots.first_slot,
             silences=self._slots.silences(self.log.sequence),
             route=(),

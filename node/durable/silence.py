@@ -20,6 +20,8 @@ from roamcast.node.schema import canonical
 MAX_SLOTS = schema.bound("HEARTBEAT", "silences")
 MAX_FILTER_BYTES = 64 << 10  # Bytes of the encoded filters of all slots.
 MAX_FIELD_BYTES = schema.bound("EVENT", "silences")
+CLOCK_DRIFT = 1e-4  # Share by which this clock may run faster than a subscriber's.
+
 FOREVER = 2**32 - 1  # Seconds of a silence that covers the whole log.
 
 
@@ -90,7 +92,8 @@ class SilenceTable:
             slot = self._slots[number]
             events = event.sequence - 1 - slot.sequence
             if slot.is_announced:
-                silences.append([number, events, hash_filters(slot.filters), int(min(now - slot.time, FOREVER))])
+                seconds = int(min((now - slot.time) * (1 - CLOCK_DRIFT), FOREVER))
+                silences.append([number, events, hash_filters(slot.filters), seconds])
             elif events:
                 silences.append([number, events])
             self._slots[number] = _Slot(slot.filters, event.sequence, now)

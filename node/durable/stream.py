@@ -62,8 +62,9 @@ class Request(NamedTuple):
 class Stream:
     """Passes each event to the sink once, in order or marked as late."""
 
-    def __init__(self, env: Runtime, sink: Sink, cursor: Cursor) -> None:
+    def __init__(self, env: Runtime, sink: Sink, cursor: Cursor, must_fetch: bool) -> None:
         self.cursor = cursor
+        self.hops = 1  # to the publisher, roughly
         self._env = env
         self._sink = sink
         self._held: dict[Position, Arrival] = {}
@@ -72,7 +73,7 @@ class Stream:
         self._partial_after: Position | None = None
         self._heartbeat: wire.Heartbeat | None = None  # the latest, until the position has reached it
         self._at_heartbeat: Position | None = None  # the highest handled event when the previous heartbeat arrived
-        self._must_fetch = True
+        self._must_fetch = must_fetch
         self._is_silent = False  # nothing has come from the publisher since the last request
         self._hidden = 0  # events that heartbeats have skipped since the last cursor without an event
         self._waiting_since = 0.0  # s
@@ -100,31 +101,15 @@ class Stream:
         self._is_silent = False
         if not self._held:
             self._waiting_since = self._env.now()
+        self.hops = arrival.event.hop_count
         self._held[position] = arrival
         insort(self._held_numbers.setdefault(position.epoch, []), position.sequence)
         self._sink.room -= size_of(arrival.event)
-        if self._slot(position.epoch) is None and self._sink.is_ready():
-            self._adopt_slot(arrival)
         self._release()
         if self._sink.room < 0 and position in self._held:
             self._take(position)
             self._must_fetch = True
         self._fetch_if_behind(position.epoch)
-
-    def _adopt_slot(self, arrival: Arrival) -> None:
-        """Register without a request, if an event names the slot, and its silence leaves nothing to fetch."""
-        cursor = self.cursor
-        event = arrival.event
-        wanted = hash_filters(self._sink.filters)
-        silence = next((one for one in silences_of(event) if one.filters == wanted), None)
-        if silence is None or cursor.has_hole():
-            return
-        previous = max(event.sequence - 1 - silence.events, 0)
-        if cursor.position is None and arrival.published_at + AGE_ERROR - silence.seconds < self._sink.first_start():
-            cursor.advance(Position(event.epoch, previous))
-        if self._is_next(previous, Position(event.epoch, event.sequence)):
-            cursor.registration = Registration(self._sink.digest, event.epoch, silence.slot)
-            self._must_fetch = False
 
     def heartbeat_received(self, heartbeat: wire.Heartbeat) -> None:
         """Skip the hidden events, or fetch the missing ones."""
@@ -133,10 +118,10 @@ class Stream:
             self._must_fetch = True  # events overtake one heartbeat, but not two
         self._at_heartbeat = Position(heartbeat.epoch, self.cursor.highest(heartbeat.epoch))
         self._heartbeat = heartbeat
+        self.hops = len(heartbeat.route)
         self._is_silent = False
         self._release()
-        if self._held or self._slot(heartbeat.epoch) is not None:  # otherwise the scheduler probes when it can
-            self._fetch_if_behind(heartbeat.epoch)
+        self._fetch_if_behind(heartbeat.epoch)
 
     def resume(self) -> None:
         """Continue after the subscriber has become ready."""
@@ -148,8 +133,10 @@ class Stream:
         self._waiting_since = min(self._waiting_since + seconds, self._env.now())
 
     def _fetch_if_behind(self, epoch: Epoch | None) -> None:
+        """Fetch, unless the only sign is a heartbeat without a slot. The scheduler then probes when it can."""
         if self.is_behind():
-            if not self._is_silent:
+            has_slot = self._heartbeat is not None and self._slot(self._heartbeat.epoch) is not None
+            if not self._is_silent and (has_slot or self._must_fetch or self._held or self.cursor.has_hole()):
                 self._sink.fetch(self, 0.0 if self._slot(epoch) is None else REORDER_DELAY)
             if self._held and self._timer is None:
                 self._check_wait()
@@ -180,8 +167,16 @@ class Stream:
     def _release(self) -> None:
         """Deliver the held events that follow no unreported hole, and then apply the heartbeat."""
         cursor = self.cursor
-        for epoch in [*cursor.epochs_ahead, *([] if cursor.position is None else [cursor.position.epoch])]:
+        if not self._sink.is_ready():
+            return
+        if self._heartbeat is not None:
+            self._enter_epoch(self._heartbeat)
+        for epoch in list(self._held_numbers):
             for position in self._first_held(epoch):
+                if self._slot(epoch) is None:
+                    self._adopt_slot(self._held[position])
+                if not cursor.is_in(epoch) and epoch not in cursor.epochs_ahead:
+                    break
                 previous = match_before(self._held[position].event, self._slot(epoch))
                 if not self._sink.is_ready() or previous > cursor.highest(epoch):
                     break
@@ -192,6 +187,33 @@ class Stream:
                     self._deliver_out_of_turn(self._take(position))
         if self._heartbeat is not None and self._sink.is_ready():
             self._skip_silence(self._heartbeat)
+
+    def _adopt_slot(self, arrival: Arrival) -> None:
+        """Register without a request, if an event names the slot, and its silence leaves nothing to fetch."""
+        cursor = self.cursor
+        event = arrival.event
+        wanted = hash_filters(self._sink.filters)
+        silence = next((one for one in silences_of(event) if one.filters == wanted), None)
+        if silence is None or cursor.has_hole():
+            return
+        previous = max(event.sequence - 1 - silence.events, 0)
+        is_first_due = arrival.published_at + AGE_ERROR - silence.seconds < self._sink.first_start()
+        if is_first_due and (cursor.position is None or cursor.is_in(event.epoch)):
+            cursor.advance(Position(event.epoch, previous))
+        if self._is_next(previous, Position(event.epoch, event.sequence)):
+            cursor.registration = Registration(self._sink.digest, event.epoch, silence.slot)
+            self._must_fetch = False
+
+    def _enter_epoch(self, heartbeat: wire.Heartbeat) -> None:
+        """Move to the start of the heartbeat's epoch without a request, if nothing is missing before."""
+        at = self.cursor.position
+        if at is None:
+            may_enter = heartbeat.previous is None and Position(heartbeat.epoch, 1) in self._held
+        else:
+            may_enter = heartbeat.previous == at and at.epoch not in self._held_numbers
+        if may_enter and not self.cursor.has_hole():
+            self.cursor.advance(Position(heartbeat.epoch, 0))
+            self._must_fetch = False
 
     def _is_next(self, previous: int, event: Position) -> bool:
         at = self.cursor.position
@@ -301,7 +323,9 @@ class Stream:
         """Deliver a batch, and return whether the stream has advanced. `uptime` (s) is the host's."""
         cursor = self.cursor
         self._is_silent = False
-        if request.digest != self._sink.digest:
+        asked_at = request.message.position
+        is_in_same_epoch = cursor.position is None if asked_at is None else cursor.is_in(asked_at[0])
+        if request.digest != self._sink.digest or not is_in_same_epoch:  # the reply would move the position back
             return False
         before = cursor.position, len(self._partial)
         end = Position(*reply.end)

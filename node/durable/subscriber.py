@@ -88,11 +88,11 @@ class Subscriber:
         self._paused_at = self._env.now()
 
     # ---- the program's requests
-    def seek(self, cursor: Cursor) -> None:
-        """Continue a publisher's stream from a stored cursor."""
+    def seek(self, cursor: Cursor, must_fetch: bool = True) -> None:
+        """Continue a publisher's stream from a cursor, by default with a request."""
         if cursor.publisher in self._streams:
             self._close_stream(self._streams[cursor.publisher])
-        if evicted := self._streams.put(cursor.publisher, Stream(self._env, self, cursor)):
+        if evicted := self._streams.put(cursor.publisher, Stream(self._env, self, cursor, must_fetch)):
             self._ctx.node.limiter.limit_reached("durable_publishers", capacity.DURABLE_PUBLISHERS)
             self._close_stream(evicted[1])
 
@@ -153,7 +153,7 @@ class Subscriber:
     def stream(self, publisher: NodeId) -> Stream:
         """Return a publisher's stream, which may be new."""
         if publisher not in self._streams:
-            self.seek(Cursor(publisher))
+            self.seek(Cursor(publisher), must_fetch=False)
         self._streams.move_to_end(publisher)
         return self._streams[publisher]
 

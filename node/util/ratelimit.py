@@ -58,7 +58,7 @@ LIMITS: Mapping[str, Limit] = {
     "discovery_requests": Limit(per_neighbor=Rate(16, 4)),
     # Recovery
     "log_requests": Limit(total=Rate(128, 128)),  # each is a read of the log
-    "publisher_searches": Limit(total=Rate(32, 2)),  # each is a flood
+    "publisher_searches": Limit(total=Rate(32, 8)),  # each is a flood
     "gossip_reply_bytes": Limit(total=Rate(307200, 131072)),
 }
 

@@ -2855,27 +2855,28 @@ class Nrep(Message):
 class Heartbeat(Message):
     """The end of a node's log. Flooded inside the beacons, and only in a network with durable subscriptions."""
 
-    __slots__ = ("source", "epoch", "nonce", "has_subscribers", "filters", "sequence", "first_slot", "silences", "route")
-    _fields: ClassVar = ("source", "epoch", "nonce", "has_subscribers", "filters", "sequence", "first_slot", "silences", "route")
+    __slots__ = ("source", "epoch", "nonce", "has_subscribers", "filters", "sequence", "previous", "first_slot", "silences", "route")
+    _fields: ClassVar = ("source", "epoch", "nonce", "has_subscribers", "filters", "sequence", "previous", "first_slot", "silences", "route")
     code: ClassVar = 230
     name: ClassVar = "HEARTBEAT"
     family: ClassVar = "recovery"
     scope: ClassVar = "hop"
 
-    def __init__(self, source: NodeId, epoch: Epoch, nonce: int, has_subscribers: bool, filters: tuple[Filter, ...], sequence: int | None, first_slot: int, silences: bytes, route: tuple[NodeId, ...]) -> None:
+    def __init__(self, source: NodeId, epoch: Epoch, nonce: int, has_subscribers: bool, filters: tuple[Filter, ...], sequence: int | None, previous: tuple[Epoch, int] | None, first_slot: int, silences: bytes, route: tuple[NodeId, ...]) -> None:
         self.source: Final = source  # a broker or device
         self.epoch: Final = epoch  # its boot epoch
         self.nonce: Final = nonce  # random; identifies this heartbeat
         self.has_subscribers: Final = has_subscribers  # the source has durable subscribers, and so needs the heartbeats of others
         self.filters: Final = filters  # announces the filters of one of those subscribers, if a publisher may lack them
         self.sequence: Final = sequence  # number of the epoch's last event; null if the source has never published
+        self.previous: Final = previous  # the last event of the earlier epochs, if there is one
         self.first_slot: Final = first_slot  # the slot to which the first silence belongs
         self.silences: Final = silences  # one byte per slot: the number of the latest events that did not match
         self.route: Final = route  # brokers visited, the sender last
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:
-        return (self.source, self.epoch, self.nonce, self.has_subscribers, self.filters, self.sequence, self.first_slot, self.silences, self.route)
+        return (self.source, self.epoch, self.nonce, self.has_subscribers, self.filters, self.sequence, self.previous, self.first_slot, self.silences, self.route)
 
 
 @final

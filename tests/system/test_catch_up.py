@@ -157,3 +157,13 @@ def test_a_backlog_crosses_three_slow_hops_behind_fresh_events(strategy):
     p95 = statistics.quantiles(delays, n=20)[-1]
     print(f"the backlog took {end - back_at:.0f} s; p95 of the others: {p95:.3f} s")
     assert p95 < 1
+
+
+def test_requests_do_not_overload_a_fast_network_with_a_slow_radio():
+    scenario = LIBRARY / "envelope" / "fast-80211b-16.toml"
+    ordinary, durable = (
+        measure_scenario(topologies.load(scenario, {"workload.catch_up": catch_up}))["numbers"]
+        for catch_up in (False, True)
+    )
+    assert durable["ratio_to_bound"] > ordinary["ratio_to_bound"] - 0.03
+    assert durable["airtime_share"] < 1.5 * ordinary["airtime_share"]

@@ -5,6 +5,7 @@ import pytest
 from roamcast.node.durable import silence
 from roamcast.node.durable.cursor import Position
 from roamcast.node.durable.gap import Gap
+from roamcast.node.durable.scheduler import FetchScheduler
 from roamcast.node.durable.service import HEARTBEAT_INTERVAL
 from roamcast.node.durable.stream import MAX_WAIT
 from roamcast.node.local_clients import RequestError
@@ -129,6 +130,39 @@ def test_hidden_events_cost_no_request_and_no_delay():
         world.run(0.1)
         assert program.ids[-1] == event
     assert "LOG_REQUEST" not in world.sent() - before
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_an_announced_subscription_needs_no_request(monkeypatch, restarts):
+    monkeypatch.setattr(FetchScheduler, "_send_next", lambda self: None)
+    world = chain(3)
+    world.publish()
+    world.run(5)
+    program = world.subscribe(2)
+    world.run(5)
+    world.publish(n=0)
+    expected = [world.publish()]
+    world.run(0.1)
+    if restarts:
+        world.crash(0)
+        world.boot(0)
+        world.run(2 * HEARTBEAT_INTERVAL)
+    world.publish(n=0)
+    expected.append(world.publish())
+    world.run(0.1)
+    assert program.ids == expected
+
+
+def test_an_event_that_precedes_the_announcement_is_not_skipped(monkeypatch):
+    monkeypatch.setattr(FetchScheduler, "heartbeat_received", lambda self, stream: None)
+    world = chain(3)
+    program = world.subscribe(2)
+    world.run(0.1)
+    expected = [publish_unrouted(world)]
+    world.run(5)
+    expected.append(world.publish())
+    world.run(2)
+    assert program.ids == expected
 
 
 def test_ordinary_subscriptions_cost_no_heartbeats():
