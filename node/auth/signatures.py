@@ -24,7 +24,7 @@ KEY_HINT_BYTES = 2
 SIGNATURE_BYTES = 66
 MAX_VERIFIED = 4096  # cached results; with flooding, every neighbor sends a copy
 
-# The index of the nested message in each envelope. Roaming verifies the list of events in HANDED itself.
+# The index of the nested message in each envelope. Roaming verifies the lists in HANDED and SESSION itself.
 _INNER_FIELD: dict[type[wire.Message], int] = {
     CLASSES[name]: index
     for name, table in schema.messages().items()

@@ -166,11 +166,11 @@ class _Incarnation:
         if line["in"] == "untaken":
             self._untaken.add((line["client"], line["event"]))
             return
+        if not line["t"] >= self._env.time:
+            raise JournalError(f"found t = {line['t']} after {self._env.time:g}: lines are out of order; {_RESTORE}")
         if line["in"] == "storage":
             self._env.storage.add_result(line)
             return
-        if not line["t"] >= self._env.time:
-            raise JournalError(f"found t = {line['t']} after {self._env.time:g}: lines are out of order; {_RESTORE}")
         self._env.time = float(line["t"])
         self._pending = self._action(line)
 

@@ -11,9 +11,9 @@ from tests.support.checkout import ROOT
     [
         ("tests/node/recovery/test_backfill.py", "tests/node/recovery/test_backfill.py", 0),
         ("tests/node/recovery/test_backfill.py", "node/recovery/backfill.py", 0),
-        ("tests/node/recovery/test_backfill.py", "node/recovery/catch_up.py", 1),
+        ("tests/node/recovery/test_backfill.py", "node/recovery/overhearing.py", 1),
         ("tests/node/recovery/test_backfill.py", "node/routing/propagation.py", 1),
-        ("tests/node/recovery/test_catch_up.py", "tests/node/support/radio_world.py", 1),
+        ("tests/node/recovery/test_overhearing.py", "tests/node/support/radio_world.py", 1),
         ("tests/node/recovery/test_backfill.py", "node/link/relay.py", 2),
         ("tests/node/recovery/test_backfill.py", "analysis/api.py", None),
         ("tests/system/test_adaptive.py", "node/link/relay.py", 2),

@@ -151,7 +151,7 @@ ONE_PROBLEM = [
     ),
     (
         {"tail": "[[faults]]\nat = 1\nhost = 1\n"},
-        'faults[0].action: found nothing; add it ("stop", "crash", "start", "freeze" or "thaw": shut down cleanly,',
+        'faults[0].action: found nothing; add it ("stop", "crash", "start", "freeze" or "thaw": hand over',
     ),
     # values out of range
     ({"run": "duration = 0"}, "run.duration: found 0; expected above 0"),

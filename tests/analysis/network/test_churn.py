@@ -29,6 +29,7 @@ seed = 3
 [mobility]
 positions = [[0, 0], [50, 0], [0, 50], [50, 50], [25, 25]]
 [node]
+preset = "published"  # stops at once, as the recount assumes
 hello_interval = 0.2
 leader_interval = 0.3
 [[workload.subscribe]]

@@ -146,7 +146,7 @@ def test_only_handoff_nests_a_list_of_messages():
         kinds = [field.type for field in table.fields if field.type.contains("message")]
         return len(kinds) > 1 or any(kind.kind != "message" for kind in kinds)
 
-    assert [name for name, table in schema.messages().items() if hidden(table)] == ["HANDED"]
+    assert [name for name, table in schema.messages().items() if hidden(table)] == ["HANDED", "SESSION"]
 
 
 def test_every_field_but_the_hop_count_is_signed():
@@ -160,6 +160,7 @@ def test_every_field_but_the_hop_count_is_signed():
         "attributes": ({"n": 1.0}, "bad_signature"),
         "payload": (b"", "bad_signature"),
         "options": (b"\x81\x01", "bad_signature"),
+        "silences": (b"\x80", "bad_signature"),
         "signature": (b"", "unsigned"),
     }
     assert {*changes, "hop_count"} == set(genuine._fields)

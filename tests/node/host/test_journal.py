@@ -112,7 +112,7 @@ def test_a_partial_last_line_is_skipped_and_truncated_on_restart(run, tmp_path):
         (lambda lines: b'{"t":1.0,"n":9,"in":"timer","number":99999}\n', "11: timer 99999 fired"),
         (lambda lines: b"[" * 100_000 + b"\n", "11: not a line"),
         (lambda lines: b'{"t":null,"n":9,"in":"flush"}\n', "11: damaged line"),
-        (lambda lines: lines[5], "11: found t = .*out of order"),
+        (lambda lines: b'{"t":-1.0,"n":9,"in":"flush"}\n', "11: found t = .*out of order"),
         (
             lambda lines: lines[0].replace(b'"hello_up":3', b'"hello_up":[]'),
             "11: hello_up of the config is .., and a node takes a whole number",

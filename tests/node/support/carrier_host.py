@@ -3,6 +3,7 @@
 from types import SimpleNamespace
 
 from roamcast.node import wire
+from roamcast.node.database import Database
 from roamcast.node.recovery.carry.carrier import Carrier, Context
 from roamcast.node.store import EventStore
 from roamcast.node.types import Peer
@@ -29,6 +30,7 @@ class CarrierHost(LoneHost):
                 channels=self.links,
                 tree=SimpleNamespace(status=self.tree_status),
                 store=EventStore(self),
+                database=Database(self),
                 signatures=None,
                 tree_links=lambda: self.tree_links,
                 subscribers=lambda attributes: self.clients,

@@ -14,6 +14,7 @@ from roamcast.node.interfaces import TreeStatus
 from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.discovery.neighbors import Neighbors
 from roamcast.node.link.reliable.channels import ChannelManager
+from roamcast.node.storage.memory import Disk, MemoryStorage
 from roamcast.node.types import LinkId, NodeId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
@@ -200,6 +201,7 @@ class LoneHost(Host):
     def __init__(self, **config) -> None:
         super().__init__(Air(), 1, **config)
         self.random.random = lambda: 0.5
+        self.storage = MemoryStorage(Disk(), self.now, self.call_later)
         self._counters: Counter = Counter()
 
     def receive(self, node: NodeId, *messages: wire.Message) -> None:

@@ -19,12 +19,12 @@ from tests.node.support.clocked_world import ClockedWorld
 
 
 class Env:
-    def __init__(self, world, node, epoch):
+    def __init__(self, world, node, epoch, disk=None):
         self.world = world
         self.node = node
         self.random = random.Random(f"{world.seed} node {node} {epoch}")
         self.alive = True
-        self.storage = MemoryStorage(world.disks[node], self.now, self.call_later)
+        self.storage = MemoryStorage(disk or Disk(), self.now, self.call_later)
 
     def now(self):
         """Return the host's local time. The clocks of consecutive hosts are an hour apart."""
@@ -76,7 +76,7 @@ class RadioWorld(ClockedWorld):
 
     def boot(self, node):
         epoch = self.epochs[node] = self.epochs.get(node, 0) + 1
-        self.envs[node] = Env(self, node, epoch)
+        self.envs[node] = Env(self, node, epoch, self.disks[node])
         self.brokers[node] = self.make(node, epoch, self.config, self.envs[node], self.decode)
         self.brokers[node].start()
         return self.brokers[node]

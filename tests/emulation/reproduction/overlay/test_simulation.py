@@ -343,7 +343,8 @@ def test_every_message_of_recovery_has_a_size():
 
     recovering = {table.class_name for table in schema.messages().values() if table.family == "recovery"}
     unused = {"RoutedFragment", "Patterns", "PatternDigest"}  # the overlay has neither fragments nor covering
-    unused |= {"BackfillOffer", "BackfillRequest", "History", "Outage", "CatchUp"}  # nor backfill
+    unused |= {"BackfillOffer", "BackfillRequest"}  # nor backfill
+    unused |= {"Heartbeat", "LogRequest", "LogReply", "PublisherSearch", "PublisherFound"}  # nor durable subscriptions
     unused |= {"Contact", "CarryOffer", "CarryRequest"}  # nor carrying
     unused |= {"MplSummary", "MplRequest"}  # these need a radio
     assert recovering - unused | {"TaggedEvent"} == {kind.__name__ for kind in COUNTED}

@@ -20,7 +20,7 @@ from roamcast.node.host.control import protocol
         ({"do": "publish", "attributes": {}, "payload": None}, '"publish" expects "payload" to be a string'),
         ({"do": "settle", "within": 1e9}, '"within" to be a number from 0 to 60 (s)'),
         ({"do": "settle", "within": float("nan")}, '"within" to be a number from 0 to 60 (s)'),
-        ({"do": "leave"}, '"do" must be one of subscribe, unsubscribe, publish, settle, advertise, unadvertise'),
+        ({"do": "leave"}, '"do" must be one of subscribe, unsubscribe, publish, sync, settle, advertise, unadvertise'),
     ],
 )
 def test_invalid_requests(request_, expected):

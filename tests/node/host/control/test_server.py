@@ -90,7 +90,10 @@ def test_sub_marks_recovered_events(tmp_path):
 
 
 def publications(count: int) -> bytes:
-    return b"".join(protocol.encode({"do": "publish", "attributes": {"number": k}}) for k in range(count))
+    """Return requests that wait for no commit, because simulated time stands still meanwhile."""
+    return b"".join(
+        protocol.encode({"do": "publish", "attributes": {"number": k}, "synced": False}) for k in range(count)
+    )
 
 
 def send_and_half_close(path, requests: bytes, reads: bool) -> tuple[int, list[dict]]:
@@ -204,8 +207,10 @@ def test_a_publisher_learns_of_congestion(tmp_path):
 
     def publish() -> list[bool]:
         with Client(tmp_path / "node.sock") as client:
-            congested = [client.publish({"kind": "a"}, bytes(30000)) and client.congested for _ in range(5)]
-        result = here("pub", "--control", tmp_path / "node.sock", "kind=a", cwd=tmp_path)
+            congested = [
+                client.publish({"kind": "a"}, bytes(30000), synced=False) and client.congested for _ in range(5)
+            ]
+        result = here("pub", "--no-sync", "--control", tmp_path / "node.sock", "kind=a", cwd=tmp_path)
         assert result.returncode == 0
         assert "congested" in result.stderr
         return congested

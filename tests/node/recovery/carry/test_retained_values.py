@@ -20,7 +20,7 @@ def value(source=2, sequence=5, published=0.0, retain="a", **options):
 def holding(*events, **config):
     host = LoneHost(**config)
     store = EventStore(host)
-    values = RetainedValues(store, 10)
+    values = RetainedValues(store, 10, host.now)
     for event in events:
         values.update(event, 100)
     return host, store, values
