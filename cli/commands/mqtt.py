@@ -104,7 +104,8 @@ def _default_checkpoint(control: Path, broker: str, is_in_run: bool) -> Path:
         folder.mkdir(parents=True, exist_ok=True)
     except OSError as error:
         raise UserError(f"{folder}: {error.strerror}; name a writable file with --catch-up") from None
-    digest = blake2s(os.fsencode(f"{control.resolve()} {broker}"), digest_size=8).hexdigest()
+    address = str(broker).replace("127.0.0.1:", "localhost:")
+    digest = blake2s(os.fsencode(f"{control.resolve()} {address}"), digest_size=8).hexdigest()
     return folder / f"mqtt-{digest}.db"
 
 

@@ -127,6 +127,8 @@ def run(args: Arguments) -> int:
                     write_bytes(event.payload)
                 else:
                     print(_format_event(event), flush=True)
+            if not has_reader():
+                client.close()  # without confirming the event that nobody has read
             return 0
     except ClientError as error:
         raise UserError(describe_client_error(args, error)) from None

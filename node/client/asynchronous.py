@@ -22,6 +22,9 @@ class AsyncClient(BaseClient):
 
     Several tasks may use one client at once. Cancelling `receive` loses no event. A cancelled request may still take
     effect.
+
+    With `catch_up`, only one task may receive. The end of `async with` confirms nothing, because a cancelled handler
+    ends the block without an exception.
     """
 
     def __init__(
@@ -54,13 +57,11 @@ class AsyncClient(BaseClient):
             self.close()
             raise
 
-    async def __aexit__(self, error_type: object, *failure: object) -> None:
-        with contextlib.closing(self):
-            if error_type is None:
-                self.confirm()
+    async def __aexit__(self, *failure: object) -> None:
+        self.close()
 
     def close(self) -> None:
-        """Disconnect, which ends the client's subscriptions and advertisements."""
+        """Disconnect, which ends the advertisements and any ordinary subscriptions. Confirms no event."""
         self._interrupt_polling()
         self._transport.close()
 

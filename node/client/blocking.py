@@ -61,7 +61,7 @@ class Client(BaseClient):
                 self.confirm()
 
     def close(self) -> None:
-        """Disconnect, which ends the client's subscriptions and advertisements."""
+        """Disconnect, which ends the advertisements and any ordinary subscriptions. Confirms no event."""
         self._transport.close()
 
     def subscribe(self, filter: str, area: Sequence[float] | None = None, *, cleared: bool = False) -> str:

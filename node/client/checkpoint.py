@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import os
 from collections.abc import Collection
 
@@ -30,12 +31,17 @@ class Checkpoint:
         """Forget a subscription, so that a later one does not reach back."""
         self.subscriptions.pop(filter, None)
 
-    def keep_only(self, filters: Collection[str]) -> list[str]:
-        """Before connecting, end and return all subscriptions but those with these normal forms."""
-        others = [filter for filter in self.subscriptions if filter not in filters]
-        for filter in others:
+    def replace_subscriptions(self, filters: Collection[str]) -> list[str]:
+        """Before connecting, end and return all subscriptions but those with these normal forms.
+
+        The remaining ones take over their backlog, so that widening or narrowing a filter loses no event that matches both.
+        """
+        ended = {filter: start for filter, start in self.subscriptions.items() if filter not in filters}
+        for filter in filters if ended else ():
+            self.subscribed(filter, min(self.subscriptions.get(filter, math.inf), *ended.values()))
+        for filter in ended:
             self.unsubscribed(filter)
-        return others
+        return list(ended)
 
     def confirm(self, publisher: int, cursor: str) -> None:
         """Note that the program has handled everything up to a cursor."""

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from roamcast.node.client.checkpoint import Checkpoint
-from roamcast.node.client.errors import ClientError, NotStoredError, OutcomeUnknownError
+from roamcast.node.client.errors import CheckpointError, ClientError, NotStoredError, OutcomeUnknownError
 from roamcast.node.client.inbox import Inbox, OnGap
 from roamcast.node.client.received import Received
 from roamcast.node.durable.gap import Gap
@@ -259,6 +259,7 @@ class Session:
                 request.error_class = NotStoredError
             elif "start" in request.fields:  # the other subscriptions would move the cursors past this one's events
                 self.ended = f"cannot continue the subscription {request.fields['filter']}: {reply['error']}"
+                raise CheckpointError(f"{self.path}: {self.ended}")
             elif request.restores:
                 log.warning("%s failed after reconnecting: %s", request.fields, reply["error"])
         elif operation in ("subscribe", "advertise"):
@@ -321,7 +322,7 @@ class BaseClient:
     def confirm(self, event: Received | None = None) -> None:
         """With `catch_up`, note that the program has handled the events up to this one, by default all so far.
 
-        The next `receive` does this too, and so does the end of a `with` block without an exception.
+        The next `receive` does this too, and so does the end of a plain `with` block without an exception.
         """
         self._session.inbox.confirm(event)
 

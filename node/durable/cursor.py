@@ -13,7 +13,7 @@ MAX_EPOCHS = 16  # Incarnations of the publisher whose events are recognized as 
 MAX_RANGES = 512  # Ranges per epoch. Only the events that were delivered beyond a hole need more than two.
 
 
-class Position(NamedTuple):
+class LogPosition(NamedTuple):
     """A place in a log: just after the event with this number."""
 
     epoch: Epoch
@@ -38,7 +38,7 @@ class Cursor:
 
     def __init__(self, publisher: NodeId) -> None:
         self.publisher = publisher
-        self.position: Position | None = None
+        self.position: LogPosition | None = None
         self.registration: Registration | None = None
         self.epochs_ahead: list[Epoch] = []
         self._ranges: dict[Epoch, list[tuple[int, int]]] = {}  # sorted, and both ends are included
@@ -55,7 +55,7 @@ class Cursor:
             publisher, position, registration, ahead, ranges = json.loads(text)
             cursor = cls(_number(publisher))
             if position is not None:
-                cursor.position = Position(_number(position[0], lowest=1), _number(position[1]))
+                cursor.position = LogPosition(_number(position[0], lowest=1), _number(position[1]))
             if registration is not None:
                 cursor.registration = Registration(str(registration[0]), *map(_number, registration[1:]))
             cursor.epochs_ahead = list(map(_number, ahead))
@@ -65,7 +65,7 @@ class Cursor:
             raise ValueError(str(error)) from None
         return cursor
 
-    def is_handled(self, event: Position) -> bool:
+    def is_handled(self, event: LogPosition) -> bool:
         return any(first <= event.sequence <= last for first, last in self._ranges.get(event.epoch, ()))
 
     def is_in(self, epoch: Epoch) -> bool:
@@ -83,7 +83,7 @@ class Cursor:
         position = self.position
         return bool(self.epochs_ahead) or (position is not None and self.highest(position.epoch) > position.sequence)
 
-    def is_overtaken(self, event: Position) -> bool:
+    def is_overtaken(self, event: LogPosition) -> bool:
         """Return whether a later event may have been delivered. Only the publisher knows the order of its epochs."""
         is_past_epoch = event.epoch in self._ranges and not self.is_in(event.epoch)
         return (
@@ -92,7 +92,7 @@ class Cursor:
             or (is_past_epoch and event.epoch not in self.epochs_ahead)
         )
 
-    def advance(self, to: Position) -> None:
+    def advance(self, to: LogPosition) -> None:
         """Move the position forward, over events that are all handled."""
         first = 0
         if self.position is not None and self.is_in(to.epoch):
@@ -102,7 +102,7 @@ class Cursor:
         self.skip(to)
         self.mark(to.epoch, first, to.sequence)
 
-    def skip(self, to: Position) -> None:
+    def skip(self, to: LogPosition) -> None:
         """Move the position forward over a gap, whose events may still arrive by another way."""
         if self.position is None or not self.is_in(to.epoch) or to.sequence > self.position.sequence:
             self.position = to
@@ -125,7 +125,7 @@ class Cursor:
             del self._ranges[next(iter(self._ranges))]
             self.epochs_ahead = [one for one in self.epochs_ahead if one in self._ranges]
 
-    def rewind(self, end: Position) -> None:
+    def rewind(self, end: LogPosition) -> None:
         """Forget the numbers beyond the log's end, which only a forgery can have brought."""
         if self.position is not None and self.is_in(end.epoch):
             self.position = min(self.position, end)

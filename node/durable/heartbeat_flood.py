@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from roamcast.node import capacity, wire
-from roamcast.node.durable.service import HEARTBEAT_INTERVAL
+from roamcast.node.durable.service import HEARTBEAT_INTERVAL, fit_heartbeat
 from roamcast.node.interfaces import LocalNode, Neighborhood
 from roamcast.node.types import NodeId
 from roamcast.node.util.containers import BoundedDict, SeenSet
@@ -37,8 +37,8 @@ class HeartbeatFlood:
         self._waiting: BoundedDict[NodeId, _Waiting] = BoundedDict(capacity.DURABLE_PUBLISHERS)
 
     def add_if_new(self, heartbeat: wire.Heartbeat) -> bool:
-        """Queue a heartbeat and return True, or return False for a duplicate."""
-        if not self._seen.add_if_new((heartbeat.source, heartbeat.nonce)):
+        """Queue a heartbeat and return True, or return False for a duplicate or an oversized one."""
+        if not fit_heartbeat(heartbeat.filters) or not self._seen.add_if_new((heartbeat.source, heartbeat.nonce)):
             return False
         now = self._node.env.now()
         onward = heartbeat._replace(route=(*heartbeat.route, self._node.local.node))

@@ -13,7 +13,7 @@ from contextlib import suppress
 
 from roamcast.node import wire
 from roamcast.node.database import Database
-from roamcast.node.durable.cursor import MAX_SEQUENCE, Position
+from roamcast.node.durable.cursor import MAX_SEQUENCE, LogPosition
 from roamcast.node.filters import Attributes, Filter
 from roamcast.node.storage import EPOCHS, LOG, MAX_KEY, ROW_OVERHEAD, TRUNCATION, Opened, Row, StorageError
 from roamcast.node.types import Epoch
@@ -34,7 +34,7 @@ class PublicationLog:
 
     def __init__(self, database: Database, epoch: Epoch, max_bytes: int) -> None:
         self.sequence = 0
-        self.previous: Position | None = None
+        self.previous: LogPosition | None = None
         self.bytes = 0
         self.truncation: Row | None = None
         self._database = database
@@ -127,10 +127,10 @@ class PublicationLog:
             return self.start
         return self.start + bisect_left(range(self.start, self.end), True, key=precedes_only_later_events)
 
-    def offset_of(self, position: Position) -> int | None:
+    def offset_of(self, position: LogPosition) -> int | None:
         """Return a position's offset, or None if this log has never had the epoch."""
         incarnation = self._incarnations.get(position.epoch)
         return None if incarnation is None else incarnation << SEQUENCE_BITS | position.sequence
 
-    def position_of(self, offset: int) -> Position:
-        return Position(self._epochs[offset >> SEQUENCE_BITS], offset & MAX_SEQUENCE)
+    def position_of(self, offset: int) -> LogPosition:
+        return LogPosition(self._epochs[offset >> SEQUENCE_BITS], offset & MAX_SEQUENCE)

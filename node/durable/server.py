@@ -5,7 +5,7 @@ from __future__ import annotations
 from roamcast.node import schema, wire
 from roamcast.node.auth.signatures import Signatures
 from roamcast.node.database import Database
-from roamcast.node.durable.cursor import Position
+from roamcast.node.durable.cursor import LogPosition
 from roamcast.node.durable.entry import GAPS, Entry, Kind
 from roamcast.node.durable.log import PublicationLog
 from roamcast.node.durable.silence import CLOCK_DRIFT, SilenceTable
@@ -60,7 +60,7 @@ class LogServer:
             subscribed_at = now - request.age / 1000 / (1 - CLOCK_DRIFT)
             if truncation is None or (request.age < MAX_AGE and truncation.time < subscribed_at):
                 return log.start if request.age == MAX_AGE else log.offset_at(subscribed_at), []
-        elif (offset := log.offset_of(Position(*request.position))) is None:
+        elif (offset := log.offset_of(LogPosition(*request.position))) is None:
             return log.start, [self._entry(Kind.LOG_LOST, Row(log.start, now, b""), now)]
         elif truncation is None or offset >= log.start:
             return min(offset, log.end), []

@@ -30,9 +30,14 @@ ABSENCE = 2.5 * HEARTBEAT_INTERVAL  # Seconds without a heartbeat after which a 
 TRIGGER_DELAY = 0.5  # Seconds for which a triggered heartbeat waits for further causes.
 MAX_ANNOUNCED_BYTES = 256  # Bytes of the filters in a heartbeat. Other subscribers register by their requests.
 TRIGGERS = Rate(burst=3, per_second=1 / 30)
-STORAGE_ADVICE = "free some space on the node's disk, and publish again"
+STORAGE_ADVICE = "free some space on the node's disk if it is full"
 
 Message = wire.Heartbeat | wire.LogRequest | wire.LogReply
+
+
+def fit_heartbeat(filters: tuple[Filter, ...]) -> bool:
+    """Return whether a heartbeat may announce these filters."""
+    return sum(len(one.key) for one in filters) <= MAX_ANNOUNCED_BYTES
 
 
 class DurableService:
@@ -153,7 +158,7 @@ class DurableService:
         previous = self._heartbeats[source][0] if self._is_present(source, ABSENCE) else None
         if source == self._node.local.node or (previous is not None and previous.nonce == heartbeat.nonce):
             return
-        self._heartbeats.put(source, (heartbeat, self._env.now()))
+        self._heartbeats.put(source, (heartbeat._replace(filters=()), self._env.now()))
         if previous is None or previous.epoch != heartbeat.epoch:
             self._announce_until = self._env.now() + HEARTBEAT_INTERVAL
         if heartbeat.filters:
@@ -173,7 +178,7 @@ class DurableService:
         if not self._subscribers or self._env.now() > self._announce_until:
             return ()
         filters = self._env.random.choice(list(self._subscribers.values())).filters
-        return filters if sum(len(one.key) for one in filters) <= MAX_ANNOUNCED_BYTES else ()
+        return filters if fit_heartbeat(filters) else ()
 
     def _subscriber_count(self) -> int:
         """Return the number of nodes with durable subscribers, including this one."""

@@ -9,7 +9,7 @@ from itertools import islice
 from typing import NamedTuple, Protocol
 
 from roamcast.node import schema, wire
-from roamcast.node.durable.cursor import Cursor, Position, Registration
+from roamcast.node.durable.cursor import Cursor, LogPosition, Registration
 from roamcast.node.durable.entry import GAPS, Entry, Kind
 from roamcast.node.durable.gap import Gap
 from roamcast.node.durable.silence import hash_filters, last_match, match_before, silences_of
@@ -67,12 +67,12 @@ class Stream:
         self.hops = 1  # to the publisher, roughly
         self._env = env
         self._sink = sink
-        self._held: dict[Position, Arrival] = {}
+        self._held: dict[LogPosition, Arrival] = {}
         self._held_numbers: dict[Epoch, list[int]] = {}  # sorted
         self._partial = b""  # the start of the large event after `_partial_after`
-        self._partial_after: Position | None = None
+        self._partial_after: LogPosition | None = None
         self._heartbeat: wire.Heartbeat | None = None  # the latest, until the position has reached it
-        self._at_heartbeat: Position | None = None  # the highest handled event when the previous heartbeat arrived
+        self._at_heartbeat: LogPosition | None = None  # the highest handled event when the previous heartbeat arrived
         self._must_fetch = must_fetch
         self._is_silent = False  # nothing has come from the publisher since the last request
         self._hidden = 0  # events that heartbeats have skipped since the last cursor without an event
@@ -95,7 +95,7 @@ class Stream:
     # ---- input from the routing
     def event_received(self, arrival: Arrival) -> None:
         """Deliver or hold an event. Without room, the event is left to a later request."""
-        position = Position(arrival.event.epoch, arrival.event.sequence)
+        position = LogPosition(arrival.event.epoch, arrival.event.sequence)
         if position in self._held or self.cursor.is_handled(position):
             return
         self._is_silent = False
@@ -116,7 +116,7 @@ class Stream:
         earlier = self._at_heartbeat
         if earlier is not None and earlier.epoch == heartbeat.epoch and earlier.sequence > (heartbeat.sequence or 0):
             self._must_fetch = True  # events overtake one heartbeat, but not two
-        self._at_heartbeat = Position(heartbeat.epoch, self.cursor.highest(heartbeat.epoch))
+        self._at_heartbeat = LogPosition(heartbeat.epoch, self.cursor.highest(heartbeat.epoch))
         self._heartbeat = heartbeat
         self.hops = len(heartbeat.route)
         self._is_silent = False
@@ -150,12 +150,12 @@ class Stream:
         registration = self._registration()
         return registration.slot if registration is not None and registration.epoch == epoch else None
 
-    def _first_held(self, epoch: Epoch) -> Iterator[Position]:
+    def _first_held(self, epoch: Epoch) -> Iterator[LogPosition]:
         """Yield the epoch's lowest held event again and again. The caller must remove each."""
         while numbers := self._held_numbers.get(epoch):
-            yield Position(epoch, numbers[0])
+            yield LogPosition(epoch, numbers[0])
 
-    def _take(self, position: Position) -> Arrival:
+    def _take(self, position: LogPosition) -> Arrival:
         arrival = self._held.pop(position)
         self._sink.room += size_of(arrival.event)
         numbers = self._held_numbers[position.epoch]
@@ -199,8 +199,8 @@ class Stream:
         previous = max(event.sequence - 1 - silence.events, 0)
         is_first_due = arrival.published_at + AGE_ERROR - silence.seconds < self._sink.first_start()
         if is_first_due and (cursor.position is None or cursor.is_in(event.epoch)):
-            cursor.advance(Position(event.epoch, previous))
-        if self._is_next(previous, Position(event.epoch, event.sequence)):
+            cursor.advance(LogPosition(event.epoch, previous))
+        if self._is_next(previous, LogPosition(event.epoch, event.sequence)):
             cursor.registration = Registration(self._sink.digest, event.epoch, silence.slot)
             self._must_fetch = False
 
@@ -208,14 +208,14 @@ class Stream:
         """Move to the start of the heartbeat's epoch without a request, if nothing is missing before."""
         at = self.cursor.position
         if at is None:
-            may_enter = heartbeat.previous is None and Position(heartbeat.epoch, 1) in self._held
+            may_enter = heartbeat.previous is None and LogPosition(heartbeat.epoch, 1) in self._held
         else:
             may_enter = heartbeat.previous == at and at.epoch not in self._held_numbers
         if may_enter and not self.cursor.has_hole():
-            self.cursor.advance(Position(heartbeat.epoch, 0))
+            self.cursor.advance(LogPosition(heartbeat.epoch, 0))
             self._must_fetch = False
 
-    def _is_next(self, previous: int, event: Position) -> bool:
+    def _is_next(self, previous: int, event: LogPosition) -> bool:
         at = self.cursor.position
         return at is not None and at.epoch == event.epoch and previous <= at.sequence < event.sequence
 
@@ -224,7 +224,7 @@ class Stream:
         if at is None or at.epoch != heartbeat.epoch or last_match(heartbeat, self._slot(at.epoch)) > at.sequence:
             return
         self._heartbeat = None
-        end = Position(heartbeat.epoch, heartbeat.sequence or 0)
+        end = LogPosition(heartbeat.epoch, heartbeat.sequence or 0)
         self.cursor.advance(end)
         self._hidden += max(end.sequence - at.sequence, 0)
         if self._hidden >= SAVE_DISTANCE:
@@ -234,7 +234,7 @@ class Stream:
     def _deliver_next(self, arrival: Arrival) -> None:
         """Move the position to an event before which nothing is missing."""
         cursor = self.cursor
-        position = Position(arrival.event.epoch, arrival.event.sequence)
+        position = LogPosition(arrival.event.epoch, arrival.event.sequence)
         is_new = not cursor.is_handled(position)
         is_late = cursor.is_overtaken(position)
         cursor.advance(position)
@@ -247,7 +247,7 @@ class Stream:
         """Deliver an event without moving the position."""
         cursor = self.cursor
         event = arrival.event
-        position = Position(event.epoch, event.sequence)
+        position = LogPosition(event.epoch, event.sequence)
         if cursor.is_handled(position):
             return
         is_late = is_late or cursor.is_overtaken(position)
@@ -274,19 +274,19 @@ class Stream:
         """Report one gap up to the epoch's last hole, and deliver the held events."""
         cursor = self.cursor
         highest = cursor.highest(epoch)
-        after = cursor.position if highest < 0 else Position(epoch, highest)
+        after = cursor.position if highest < 0 else LogPosition(epoch, highest)
         before = self._held_numbers[epoch][0]
         for sequence in self._held_numbers[epoch]:
-            if match_before(self._held[Position(epoch, sequence)].event, self._slot(epoch)) > highest:
+            if match_before(self._held[LogPosition(epoch, sequence)].event, self._slot(epoch)) > highest:
                 before = sequence
             highest = sequence
-        self._report_gap(after, Position(epoch, before), "timeout")
+        self._report_gap(after, LogPosition(epoch, before), "timeout")
         if cursor.highest(epoch) < 0:
             cursor.epochs_ahead.append(epoch)
         for position in self._first_held(epoch):
             self._deliver_out_of_turn(self._take(position))
 
-    def _report_gap(self, after: Position | None, before: Position, reason: str) -> None:
+    def _report_gap(self, after: LogPosition | None, before: LogPosition, reason: str) -> None:
         publisher = self.cursor.publisher
         start = None if after is None else str(EventId(publisher, *after))
         self._sink.report(self.cursor, Gap(publisher, start, str(EventId(publisher, *before)), reason))
@@ -328,14 +328,14 @@ class Stream:
         if request.digest != self._sink.digest or not is_in_same_epoch:  # the reply would move the position back
             return False
         before = cursor.position, len(self._partial)
-        end = Position(*reply.end)
+        end = LogPosition(*reply.end)
         if request.highest.get(end.epoch, 0) > end.sequence:
             self._forget_beyond(end)
         for entry in map(Entry._make, reply.entries):
             if not self._apply(entry, request.message, reply.hop_count, uptime - entry.age / 1000):
                 return False
-        cursor.advance(Position(*reply.position))
-        self._partial_after = Position(*reply.position)
+        cursor.advance(LogPosition(*reply.position))
+        self._partial_after = LogPosition(*reply.position)
         self._must_fetch = not reply.is_last
         if reply.is_last:
             self._finish(request, reply)
@@ -347,7 +347,7 @@ class Stream:
 
     def _apply(self, entry: Entry, request: wire.LogRequest, hop_count: int, published_at: float) -> bool:
         """Handle an entry, and return whether it was valid."""
-        position = Position(entry.epoch, entry.sequence)
+        position = LogPosition(entry.epoch, entry.sequence)
         if entry.kind in GAPS:
             self._skip_gap(position, Kind(entry.kind), published_at)
             return True
@@ -373,7 +373,7 @@ class Stream:
         self._sink.room += len(self._partial) - len(data)
         self._partial = data
 
-    def _skip_gap(self, last: Position, kind: Kind, published_at: float) -> None:
+    def _skip_gap(self, last: LogPosition, kind: Kind, published_at: float) -> None:
         cursor = self.cursor
         after = cursor.position
         if after is not None and after.epoch == last.epoch and after.sequence >= last.sequence:
@@ -383,7 +383,7 @@ class Stream:
         else:
             cursor.skip(last)
         if published_at >= self._sink.first_start():
-            self._report_gap(after, Position(last.epoch, last.sequence + 1), kind.name.lower())
+            self._report_gap(after, LogPosition(last.epoch, last.sequence + 1), kind.name.lower())
 
     def _finish(self, request: Request, reply: wire.LogReply) -> None:
         """At the log's end, settle the epochs that were known at the request and are not the current one."""
@@ -399,7 +399,7 @@ class Stream:
                 for position in self._first_held(epoch):
                     self._deliver_out_of_turn(self._take(position), is_late=True)
 
-    def _forget_beyond(self, end: Position) -> None:
+    def _forget_beyond(self, end: LogPosition) -> None:
         self.cursor.rewind(end)
         for position in [one for one in self._held if one.epoch == end.epoch and one.sequence > end.sequence]:
             self._take(position)

@@ -11,7 +11,7 @@ from typing import NamedTuple, cast
 from roamcast.node import capacity, wire
 from roamcast.node.auth.signatures import Signatures
 from roamcast.node.durable.credit import UPDATE_COST
-from roamcast.node.durable.cursor import Cursor, Position
+from roamcast.node.durable.cursor import Cursor, LogPosition
 from roamcast.node.durable.gap import Gap
 from roamcast.node.durable.scheduler import FetchScheduler
 from roamcast.node.durable.stream import Arrival, Stream
@@ -166,7 +166,7 @@ class Subscriber:
         arrival = Arrival(event, self._ctx.uptime() - age, recovered=published_at is not None)
         is_due = self._start_for(event) <= arrival.published_at
         stream = self.stream(event.source)
-        if is_due and not stream.cursor.is_handled(Position(event.epoch, event.sequence)):
+        if is_due and not stream.cursor.is_handled(LogPosition(event.epoch, event.sequence)):
             stream.event_received(arrival)
             return True
         return options_of(event).key is None or not self._update_value(arrival, is_in_order=False)

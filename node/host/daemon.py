@@ -46,12 +46,13 @@ async def _main(settings: Settings) -> None:
     state = settings.state or default_state(settings.node)
     with lock_files({"records": settings.records, "journal": settings.journal, "state": state}) as resources:
         transport = resources.enter_context(closing(open_transport(settings)))
+        has_run_before = state.exists()
         epoch = random_epoch() if settings.keyed else next_epoch(state, settings.node)
         budget = settings.disk * MEGABYTE // (2 if settings.journal else 1)
         journal = None if settings.journal is None else JournalFile(settings.journal, budget)
         records = resources.enter_context(closing(FieldRecordLog(settings.records, settings.node, budget, journal)))
         env = HostEnvironment(settings, transport, epoch, records)
-        env.storage = SqliteStorage(database_path(state), env.callbacks, env.tick)
+        env.storage = SqliteStorage(database_path(state), env.callbacks, env.tick, should_exist=has_run_before)
         reactor.allow_blocking(records.is_idle)  # only a commit is urgent among the other tasks
         env.logs_neighbors = True
         transport.record = env.record

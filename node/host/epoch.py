@@ -36,14 +36,14 @@ def random_epoch() -> Epoch:
 def next_epoch(path: Path, node: NodeId) -> Epoch:
     """Increment the stored epoch, sync it to disk, and return it. Raises DaemonError.
 
-    Without a state file, the clock gives the epoch, so that a node whose SD card was wiped still returns with a higher
-    one. Without a plausible clock either, it is 1.
+    The epoch is at least the clock's time, so that a node whose SD card was wiped or restored still returns with a
+    higher one. Without a state file and a plausible clock, it is 1.
     """
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
         last = _last_epoch(path, node)
         clock = int(time.time())
-        epoch = max(last + 1, clock if last == 0 and clock < 2**32 - 2**20 else 1)
+        epoch = max(last + 1, clock if clock < 2**32 - 2**20 else 1)
         if last == 0 and epoch < MIN_PLAUSIBLE_TIME:
             print_status(
                 f"{path}: not found, and the clock is wrong: starting with epoch {epoch}; if this node ran "

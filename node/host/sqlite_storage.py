@@ -24,13 +24,18 @@ DAMAGE_CODES = sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB
 
 def database_path(state: Path) -> Path:
     """Return the database that belongs to a node's state file."""
-    return state.with_name(f"{state.name.removesuffix('.json')}.db")
+    return state.with_name(f"{state.name.removesuffix('.json')}.events.db")
 
 
 class SqliteStorage:
-    """Implements `Storage`. Calls `tick` before it reports the end of a commit."""
+    """Implements `Storage`. Calls `tick` before it reports the end of a commit.
 
-    def __init__(self, path: Path, callbacks: CallbackGroup, tick: Callable[[], object]) -> None:
+    With `should_exist`, a missing file counts as damage, so that subscribers get a notice.
+    """
+
+    def __init__(
+        self, path: Path, callbacks: CallbackGroup, tick: Callable[[], object], should_exist: bool = False
+    ) -> None:
         self._path = path
         self._callbacks = callbacks
         self._tick = tick
@@ -39,7 +44,7 @@ class SqliteStorage:
         self._reader: sqlite3.Connection | None = None
         self._commit_ended = os.eventfd(0)
         self._clock_offset = 0.0  # s
-        self._was_damaged = False
+        self._was_damaged = should_exist and not path.exists()
         callbacks.call_at(monotonic() + CLOCK_INTERVAL, self._save_clock_periodically)
 
     def open(self) -> Opened:
@@ -75,8 +80,8 @@ class SqliteStorage:
         done(future.result())
 
     def close(self, changes: Sequence[Change]) -> None:
-        if changes:
-            self._thread.submit(self._write, changes)
+        if changes and (error := self._thread.submit(self._write, changes).result()):
+            print_status(f"{error}; the last events are not stored")
         self._thread.submit(self._save_clock)
         self._thread.shutdown()
         self._disconnect()

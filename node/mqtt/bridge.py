@@ -296,7 +296,8 @@ class Bridge:
 
     def _durable_client(self) -> AsyncClient:
         checkpoint = CheckpointFile(self._checkpoint)
-        checkpoint.keep_only(self._subscriptions())
+        for ended in checkpoint.replace_subscriptions(self._subscriptions()):
+            self._log(f"the topics have changed; no longer subscribed: {ended}")
         return AsyncClient(self._control, timeout=math.inf, catch_up=checkpoint, on_gap=self._on_gap)
 
     def _on_gap(self, gap: Gap) -> None:

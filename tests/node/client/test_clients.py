@@ -15,6 +15,7 @@ import trio
 
 from roamcast import AsyncClient, Client, ClientError
 from roamcast.node import local_clients
+from roamcast.node.client.checkpoint_file import CheckpointFile
 from roamcast.node.host.control import protocol
 from tests.node.support.loopback_node import Node
 from tests.node.support.nested_event import READING
@@ -115,6 +116,25 @@ def test_an_event_comes_again_until_the_program_has_confirmed_it(node, tmp_path)
         assert client.receive(WAIT).id == sent[3]
     with connect() as client:
         assert client.receive(0.2) is None
+
+
+def test_a_backlog_survives_a_closed_pipe_a_cancelled_handler_and_a_wider_filter(node, tmp_path):
+    async def cancel_while_handling():
+        async with AsyncClient(node.socket, catch_up=tmp_path / "file") as client, trio.open_nursery() as nursery:
+            await client.receive(WAIT)
+            nursery.cancel_scope.cancel()
+
+    with Client(node.socket, catch_up=tmp_path / "file") as client:
+        client.subscribe("task = 1")
+        sent = client.publish({"task": 1})
+    with start("sub", "--control", node.socket, "--catch-up", "file", "task = 1", cwd=tmp_path) as sub:
+        sub.stdout.close()
+        sub.wait(WAIT)
+    trio.run(cancel_while_handling)
+    checkpoint = CheckpointFile(tmp_path / "file")
+    assert checkpoint.replace_subscriptions(["task exists"]) == ["task = 1"]
+    with Client(node.socket, catch_up=checkpoint) as client:
+        assert client.receive(WAIT).id == sent
 
 
 def test_a_gap_reaches_both_clients_sub_and_the_status(node, tmp_path):

@@ -3,7 +3,7 @@
 import pytest
 
 from roamcast.node.durable import silence
-from roamcast.node.durable.cursor import Position
+from roamcast.node.durable.cursor import LogPosition
 from roamcast.node.durable.gap import Gap
 from roamcast.node.durable.scheduler import FetchScheduler
 from roamcast.node.durable.service import HEARTBEAT_INTERVAL
@@ -312,7 +312,7 @@ def test_a_backlog_does_not_undo_a_newer_retained_value():
     assert [gap.reason for gap in program.gaps] == ["replaced"]
 
 
-@pytest.mark.parametrize("forged", [Position(1, 10**6), Position(77, 5)])
+@pytest.mark.parametrize("forged", [LogPosition(1, 10**6), LogPosition(77, 5)])
 def test_a_cursor_that_a_forgery_has_moved_recovers_within_a_minute(forged):
     world, program = subscribed_chain()
     world.brokers[2].durable.subscriber(READER).stream(0).cursor.advance(forged)

@@ -49,23 +49,32 @@ def test_acknowledged_events_survive_a_kill(node, tmp_path):
 def test_a_damaged_database_is_set_aside_and_reported(node, tmp_path, offset):
     publish_for_an_absent_subscriber(node, tmp_path)
     node.end()
-    with open(tmp_path / "1.state.db", "r+b") as file:
+    with open(tmp_path / "1.state.events.db", "r+b") as file:
         file.seek(offset)
         file.write(b"\xa5" * 800)
-    damaged = (tmp_path / "1.state.db").read_bytes()
+    damaged = (tmp_path / "1.state.events.db").read_bytes()
     events, [gap] = read_after_a_restart(node, tmp_path)
     assert (events, gap.publisher, gap.reason) == ([], 1, "log_lost")
-    assert (tmp_path / "1.state.db.damaged").read_bytes() == damaged
-    assert "1.state.db.damaged" in node.said.read_text()
+    assert (tmp_path / "1.state.events.db.damaged").read_bytes() == damaged
+    assert "1.state.events.db.damaged" in node.said.read_text()
 
 
 @pytest.mark.extended
 def test_a_changed_byte_loses_only_its_event(node, tmp_path):
     sent = publish_for_an_absent_subscriber(node, tmp_path)
     node.end()
-    path = tmp_path / "1.state.db"
+    path = tmp_path / "1.state.events.db"
     path.write_bytes(path.read_bytes().replace(b"reading 050", b"reading 950"))
     assert read_after_a_restart(node, tmp_path) == (sent[:50] + sent[51:], [(1, sent[49], sent[51], "log_lost")])
+
+
+@pytest.mark.extended
+def test_a_deleted_database_is_reported_even_to_a_subscriber_without_a_cursor(node, tmp_path):
+    publish_for_an_absent_subscriber(node, tmp_path)
+    node.end()
+    (tmp_path / "1.state.events.db").unlink()
+    _, [gap] = read_after_a_restart(node, tmp_path)
+    assert (gap.after, gap.reason) == (None, "log_lost")
 
 
 @pytest.fixture
