@@ -34,7 +34,7 @@ class Checkpoint:
     def replace_subscriptions(self, filters: Collection[str]) -> list[str]:
         """Before connecting, end and return all subscriptions but those with these normal forms.
 
-        The remaining ones take over their backlog, so that widening or narrowing a filter loses no event that matches both.
+        The others take over their backlog, so that a changed filter loses no event that matches both forms.
         """
         ended = {filter: start for filter, start in self.subscriptions.items() if filter not in filters}
         for filter in filters if ended else ():
