@@ -164,10 +164,9 @@ class Broker:
         self._session_handover = SessionHandover(
             endpoint, self.neighbors, self.links, self.source_router, core.tree_links, self.sessions, self.signatures
         )
-        core.add(self.spare_search, self._link_handover, self._session_handover)
 
         self._injector: Injector | None = None
-        core.add(self.settings_check, self.sessions, self._durable_router, self.optimizer, self.make_before_break)
+        self._add_components()
         self._register_handlers()
         if "carrying" in config.features():
             self._require_carrier()
@@ -220,6 +219,10 @@ class Broker:
             self.make_before_break = MakeBeforeBreak(self.endpoint, self.source_router, tree, self.qualities, search)
         if hands_over_links(self.config):
             self._link_handover = LinkHandover(self.endpoint, self.links, self.relay, tree, search, exchange)
+
+    def _add_components(self) -> None:
+        self.core.add(self.spare_search, self._link_handover, self._session_handover)
+        self.core.add(self.settings_check, self.sessions, self._durable_router, self.optimizer, self.make_before_break)
 
     def _register_handlers(self) -> None:
         """Merge the handlers of the messages that radio neighbors send outside the channels."""

@@ -23,7 +23,8 @@ pytestmark = [
     pytest.mark.skipif(not DEBIAN_12, reason="the arm64 packages are those of Debian 12"),
 ]
 PACKAGES = (
-    "python3.11-minimal libpython3.11-minimal libpython3.11-stdlib libc6 libgcc-s1 libssl3 libexpat1 libffi8 zlib1g"
+    "python3.11-minimal libpython3.11-minimal libpython3.11-stdlib libc6 libgcc-s1 libssl3 libexpat1 libffi8 zlib1g "
+    "libsqlite3-0"
 )
 WHEELS = {"base": ["trio", "cbor2"], "encryption": ["cryptography"], "test": ["pytest", "hypothesis"]}
 

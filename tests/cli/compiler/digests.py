@@ -31,6 +31,7 @@ VARIANTS = [
     TYPED_VALUES,
     TYPED_VALUES | {"node.forwarding": "merging"},
     {"run.journal": True},
+    {"workload.catch_up": True, "workload.roam": [6]},
     {"node.secret": "emulated", "node.encryption": True, "node.signatures": True},
     {"node.time_scale": 2},
     {"node.retransmission": False},

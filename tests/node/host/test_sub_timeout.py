@@ -33,7 +33,7 @@ def test_events_still_queued_at_the_timeout_are_counted(node, monkeypatch):
             return super().write(text)
 
     node.ready()
-    monkeypatch.setattr("roamcast.node.client.core.MAX_QUEUED_EVENTS", 10)
+    monkeypatch.setattr("roamcast.node.client.inbox.MAX_QUEUED_EVENTS", 10)
     args = sub_command.Arguments(control=node.socket, live=None, host=None, filters=["*"], count=None, seconds=0.0)
     with contextlib.redirect_stderr(Busy()) as said, contextlib.redirect_stdout(io.StringIO()) as printed:
         sub_command.run(args)
