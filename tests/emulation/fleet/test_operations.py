@@ -11,6 +11,7 @@ import pytest
 
 from roamcast.emulation.fleet import config, ssh, status, units
 from roamcast.emulation.fleet.device import agent, player
+from tests.node.support.field_hosts import until
 from tests.support import testbed
 from tests.support.command import ENVIRONMENT, here, start
 from tests.support.field_logs import written
@@ -201,6 +202,7 @@ def test_plain_sshd_in_namespaces_that_share_a_file_system(bed):
     host.shell("kill -9 $(cat /var/lib/roamcast-fleet/1/roamcast.service.pid)")
     assert "(id 1): roamcast.service is down" in plain("status", code=1)
     assert "already running\n10.9.0.3 (id 1): joined" in plain("start")
+    until(lambda: here("fleet", "status", "plain.toml", cwd=bed.folder).returncode == 0, "the nodes stay isolated")
     assert plain("status").count("running") == 2
     assert plain("stop").count("stopped") == 2
     assert "roamcast-fleet" not in host.shell("cat /proc/[0-9]*/cmdline || true")
