@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from roamcast.node.client.checkpoint import Checkpoint
-from roamcast.node.client.errors import CheckpointError
+from roamcast.node.client.errors import CheckpointError, CheckpointInUseError
 from roamcast.node.host.boot import boot_id
 from roamcast.node.host.control.protocol import BEFORE_BOOT
 
@@ -89,6 +89,7 @@ class CheckpointFile(Checkpoint):
         try:
             yield
         except (sqlite3.Error, OSError) as error:
-            raise CheckpointError(
+            is_locked = getattr(error, "sqlite_errorcode", None) == sqlite3.SQLITE_BUSY
+            raise (CheckpointInUseError if is_locked else CheckpointError)(
                 f"{self._path}: cannot keep the checkpoint ({error}); give each subscriber a writable file of its own"
             ) from None

@@ -15,5 +15,9 @@ class CheckpointError(ClientError):
     """The file of a client that catches up cannot be read or written."""
 
 
+class CheckpointInUseError(CheckpointError):
+    """Another client has that file open."""
+
+
 class NotStoredError(ClientError):
     """The node cannot write its log, as on a full disk. The same publication may succeed later."""

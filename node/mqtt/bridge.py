@@ -22,7 +22,7 @@ import trio
 
 from roamcast.node.client.asynchronous import AsyncClient
 from roamcast.node.client.checkpoint_file import CheckpointFile
-from roamcast.node.client.errors import CheckpointError, ClientError, NotStoredError
+from roamcast.node.client.errors import CheckpointError, CheckpointInUseError, ClientError, NotStoredError
 from roamcast.node.client.received import Received
 from roamcast.node.durable.gap import Gap
 from roamcast.node.filters import parse
@@ -295,7 +295,13 @@ class Bridge:
         return [str(parse(text)) for text in (*_filters(self._inbound), *versions)]
 
     def _durable_client(self) -> AsyncClient:
-        checkpoint = CheckpointFile(self._checkpoint)
+        try:
+            checkpoint = CheckpointFile(self._checkpoint)
+        except CheckpointInUseError:
+            raise DaemonError(
+                f"another bridge is running with the file {self._checkpoint}; stop it and give one bridge all topics, "
+                "or give this bridge other topics and a file of its own with --catch-up FILE"
+            ) from None
         for ended in checkpoint.replace_subscriptions(self._subscriptions()):
             self._log(f"the topics have changed; no longer subscribed: {ended}")
         return AsyncClient(self._control, timeout=math.inf, catch_up=checkpoint, on_gap=self._on_gap)

@@ -354,12 +354,21 @@ def test_wildcards_directions_and_native_events(node, sites):
     assert a.stop("bridge") == 0
 
 
+def test_a_second_bridge_between_a_node_and_a_broker_is_told_of_the_first(sites):
+    a, _ = sites
+    a.start_broker()
+    a.start_bridge()
+    a.start_bridge("--broker", f"localhost:{a.port}", expect="--catch-up FILE", name="second")
+    assert a.programs["second"].wait(WAIT) == 2
+    assert "another bridge is running" in a.output("second")
+
+
 def test_two_bridges_on_one_broker_do_not_loop(sites):
     a, _ = sites
     a.start_broker()
     a.subscribe()
     a.start_bridge()
-    a.start_bridge("--broker", f"localhost:{a.port}", name="second")
+    a.start_bridge("--broker", f"localhost:{a.port}", "--catch-up", a.folder / "second.db", name="second")
     a.publish("t", "-m", "x")
     until(lambda: len(a.received()) >= 3)
     time.sleep(QUIET)
