@@ -23,6 +23,7 @@ MAX_ROUTE = schema.bound("HEARTBEAT", "route")
 MAX_TARGETS = schema.bound("PUBLISHER_SEARCH", "publishers")
 MAX_SEEN = 1024  # Searches that are recognized as duplicates.
 SEARCH_INTERVAL = 1.0  # Seconds between two route discoveries of one broker, at least.
+SEARCH_DELAY = 0.1  # Seconds for which a route discovery waits for further requests.
 SEARCH_SHARE = 0.005  # Share of the airtime beyond which a broker starts no further route discovery.
 SEARCH_JITTER = 0.01  # Seconds for which a broker delays a search that came over a perfect link, at most.
 MAX_ETX = 4.0  # Transmissions per datagram beyond which a link delays a search no further.
@@ -67,8 +68,8 @@ class DurableRouter(Component):
             (wire.Heartbeat, wire.LogRequest, wire.LogReply), self._from_device
         )
 
-    def send(self, message: Message) -> None:
-        """Send a message of this broker or of one of its devices, with best effort."""
+    def send(self, message: Message) -> bool:
+        """Send a message of this broker or of a device, with best effort. Return False if it waits for a route."""
         if isinstance(message, wire.Heartbeat):
             self.heartbeats.add_if_new(message._replace(route=()))
             self._receive(message)
@@ -79,6 +80,8 @@ class DurableRouter(Component):
                 self._routes.pop(message.publisher, None)
             if not self._forward(message.publisher, message):
                 self._search_soon(message)
+                return False
+        return True
 
     def _from_device(self, link: LinkId, message: Message) -> None:
         self.send(message)
@@ -131,14 +134,23 @@ class DurableRouter(Component):
     # ---- route discovery
     def _search_soon(self, request: wire.LogRequest) -> None:
         if not self._targets:
-            self._env.call_later(max(self._searched_at + SEARCH_INTERVAL - self._env.now(), 0.0), self._search)
+            self._schedule_search()
         self._unrouted.put(request.publisher, request)
         self._targets.put(request.publisher, None)
 
+    def neighbor_up(self, peer: Peer) -> None:
+        if self._targets and len(self._neighbors.two_way) == 1:
+            self._schedule_search()
+
+    def _schedule_search(self) -> None:
+        self._env.call_later(max(self._searched_at + SEARCH_INTERVAL - self._env.now(), SEARCH_DELAY), self._search)
+
     def _search(self) -> None:
+        if not self._neighbors.two_way:  # as after a restart; the first neighbor starts the search
+            return
         publishers = tuple(publisher for publisher in self._targets if publisher in self._unrouted)
         self._targets.clear()
-        if publishers and self._neighbors.two_way and not self._search_budget.delay():
+        if publishers and not self._search_budget.delay():
             self._searched_at = self._env.now()
             self._endpoint.broadcast(wire.PublisherSearch(self._env.random.getrandbits(32), publishers, (self._local,)))
 

@@ -37,22 +37,23 @@ class _Transfer:
     expires_at: float
     is_probe: bool = False  # only the next heartbeat repeats the request
     has_backlog: bool = False
+    had_route: bool = False  # at the latest request
     failures: int = 0
     max_bytes: int = MIN_BATCH_BYTES
     requests: dict[int, Request] = field(default_factory=dict)  # by number
 
 
 class FetchScheduler:
-    """Sends one request at a time.
+    """Sends one request at a time. Requests without a route wait together, so that one route discovery serves them all.
 
-    `slowdown` returns the factor, at least 1, by which congestion lengthens pauses. `subscriber_count` returns the
-    number of nodes with durable subscribers.
+    `send` returns False for such a request. `slowdown` returns the factor, at least 1, by which congestion lengthens
+    pauses. `subscriber_count` returns the number of nodes with durable subscribers.
     """
 
     def __init__(
         self,
         node: LocalNode,
-        send: Callable[[wire.LogRequest], None],
+        send: Callable[[wire.LogRequest], bool],
         slowdown: Callable[[], float],
         subscriber_count: Callable[[], int],
     ) -> None:
@@ -115,6 +116,8 @@ class FetchScheduler:
         if request.message.position is None and round_trip > request.timeout:
             return  # the subscription may have been older on arrival than the request said
         transfer.requests.clear()
+        if not transfer.had_route:  # the wait for the route is no sign of congestion
+            round_trip = 0.0
         self._free_at = now + min(max(round_trip * self._slowdown(), MIN_PAUSE), MAX_PAUSE)
         if round_trip > TARGET_ROUND_TRIP:
             transfer.max_bytes = max(transfer.max_bytes // 2, MIN_BATCH_BYTES)
@@ -157,7 +160,7 @@ class FetchScheduler:
         is_retry = transfer.failures > 0
         if is_retry:
             transfer.max_bytes = MIN_BATCH_BYTES
-        self._budget.consume(self._cost(stream) * (FAILURE_COST if is_retry else 1), now)
+        self._budget.consume(self._cost(stream) * (FAILURE_COST if is_retry and transfer.had_route else 1), now)
         number = self._env.random.getrandbits(32)
         delay = RETRY_DELAYS[min(transfer.failures, len(RETRY_DELAYS) - 1)]
         request = stream.request(self._local, number, transfer.max_bytes, delay)
@@ -167,5 +170,6 @@ class FetchScheduler:
         transfer.failures += 1
         if transfer.is_probe:
             transfer.expires_at = transfer.due_at - 2 * MIN_PAUSE
-        self._free_at = now + TURN_TIME * self._slowdown()
-        self._send(request.message._replace(is_retry=is_retry))
+        transfer.had_route = self._send(request.message._replace(is_retry=is_retry))
+        if transfer.had_route:
+            self._free_at = now + TURN_TIME * self._slowdown()

@@ -43,7 +43,7 @@ def fit_heartbeat(filters: tuple[Filter, ...]) -> bool:
 class DurableService:
     """Logs the publications of `clients`, and serves their durable subscriptions. Requests raise RequestError.
 
-    `send` takes a message for other nodes, with best effort. For `slowdown`, see `FetchScheduler`.
+    `send` takes a message for other nodes, with best effort. For its result and `slowdown`, see `FetchScheduler`.
     """
 
     def __init__(
@@ -52,7 +52,7 @@ class DurableService:
         database: Database,
         clients: LocalClients,
         signatures: Signatures | None,
-        send: Callable[[Message], None],
+        send: Callable[[Message], bool],
         slowdown: Callable[[], float],
     ) -> None:
         self._node = node
@@ -138,11 +138,11 @@ class DurableService:
         elif self._node.limiter.allow("log_requests"):
             self._database.when_committed(partial(self._answer, message, self.log.end))
 
-    def _send_to(self, destination: NodeId, message: Message) -> None:
-        if destination == self._node.local.node:
-            self._env.call_later(0.0, partial(self.received, message))
-        else:
-            self._send(message)
+    def _send_to(self, destination: NodeId, message: Message) -> bool:
+        if destination != self._node.local.node:
+            return self._send(message)
+        self._env.call_later(0.0, partial(self.received, message))
+        return True
 
     # ---- heartbeats
     def neighbor_up(self, neighbor: NodeId) -> None:

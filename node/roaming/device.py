@@ -312,10 +312,12 @@ class Device:
                 self.on_denied(client, subscription)
 
     # ---- durable subscriptions
-    def _send_to_broker(self, message: Message) -> None:
+    def _send_to_broker(self, message: Message) -> bool:
+        """Return True, because only the broker knows whether it has a route."""
         attachment = self._attachment
         if attachment is not None and attachment.is_open and self.links.accepts_control(attachment.link):
             self.links.send([attachment.link], message)
+        return True
 
     def _on_durable_message(self, sender: Peer | Attachment, message: Message) -> None:
         self.durable.received(message)

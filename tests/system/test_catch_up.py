@@ -21,9 +21,6 @@ __all__ = ["nodes"]  # a fixture
 pytestmark = pytest.mark.extended
 
 WAIT = 60.0  # s; only a failing test waits this long
-SLOWER_BACKLOG = pytest.mark.xfail(
-    reason="known regression (issue 77): backlogs come only from the publisher's log, and some miss the deadline"
-)
 
 
 def two_restarts(catch_up):
@@ -90,11 +87,11 @@ def test_a_client_catches_up_after_its_node_was_killed(nodes, tmp_path):
 @pytest.mark.parametrize(
     ("seed", "settings"),
     [
-        pytest.param(101, {}, marks=SLOWER_BACKLOG),
+        (101, {}),
         (102, {}),
         (103, {}),
         (104, {"node.secret": "emulated"}),
-        pytest.param(105, {"node.strategy": "mpl"}, marks=SLOWER_BACKLOG),
+        (105, {"node.strategy": "mpl"}),
     ],
 )
 def test_park_churn_delivers_nearly_all_that_is_possible_to_all_subscribers(seed, settings):
@@ -135,6 +132,25 @@ def test_a_subscriber_that_was_off_for_minutes_or_a_night_gets_every_reading(bac
     )
     assert len(published) >= 30
     assert list(delivered) == list(published)
+
+
+def test_a_restarted_subscriber_reads_the_logs_of_many_publishers_within_seconds():
+    back_at = 45
+    published, delivered = published_and_delivered(
+        {
+            "run": {"duration": back_at + 15, "warm_up": 5, "deadline": 1},
+            "mobility": {"positions": [[100 * x, 100 * y] for x in range(4) for y in range(4)]},
+            "radio": {"range": 150},
+            "workload": {
+                "catch_up": True,
+                "subscribe": [{"hosts": [0], "filter": "n = 1"}],
+                "publish": [{"hosts": list(range(1, 16)), "at": 6, "until": 30, "every": 4, "event": {"n": 1}}],
+            },
+            "faults": [{"at": 20, "host": 0, "action": "crash"}, {"at": back_at, "host": 0, "action": "start"}],
+        }
+    )
+    assert delivered.keys() == published.keys()
+    assert back_at < max(delivered.values()) < back_at + 4
 
 
 @pytest.mark.slow
