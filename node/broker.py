@@ -19,8 +19,8 @@ from roamcast.node.config import NodeConfig, implementations
 from roamcast.node.core import OPTIMIZERS, RoutingCore
 from roamcast.node.database import Database
 from roamcast.node.delivery import EventDelivery
+from roamcast.node.durable.participant import DurableParticipant, Message
 from roamcast.node.durable.router import DurableRouter
-from roamcast.node.durable.service import DurableService, Message
 from roamcast.node.durable.subscriber import OnUpdate
 from roamcast.node.environment import Environment
 from roamcast.node.exchange.link_handover import LinkHandover, hands_over_links
@@ -156,7 +156,7 @@ class Broker:
         self._durable_router = DurableRouter(
             endpoint, self.neighbors, self.source_router, self.links, self.sessions.link_of, self._durable_message
         )
-        self.durable = DurableService(
+        self.durable = DurableParticipant(
             endpoint, self.database, self.clients, self.signatures, self._durable_router.send, self.relay.slowdown
         )
         self.database.on_open.append(self._restore_carried)
@@ -358,7 +358,7 @@ class Broker:
             raise ValueError("this node started without signatures; start it again to turn them on")
         self.signatures.set_keys(signing)
 
-    # ---- inputs from local clients, documented in LocalClients and DurableService ----------------------------------
+    # ---- inputs from local clients, documented in LocalClients and DurableParticipant ------------------------------
     def attach(self, client: str, deliver: Deliver, recovered: Deliver | None = None) -> None:
         self.clients.attach(client, deliver, recovered)
 

@@ -39,7 +39,7 @@ from roamcast.node.client.inbox import Inbox, OnGap
 from roamcast.node.client.received import Received
 from roamcast.node.config import NodeConfig
 from roamcast.node.durable.gap import Gap
-from roamcast.node.durable.service import STORAGE_ADVICE
+from roamcast.node.durable.participant import STORAGE_ADVICE
 from roamcast.node.durable.subscriber import Update
 from roamcast.node.filters import Filter, FilterError, parse
 from roamcast.node.filters.nested import flatten, unflatten

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from roamcast.node import capacity, wire
-from roamcast.node.durable.service import HEARTBEAT_INTERVAL, fit_heartbeat
+from roamcast.node.durable.participant import HEARTBEAT_INTERVAL, fit_heartbeat
 from roamcast.node.interfaces import LocalNode, Neighborhood
 from roamcast.node.types import NodeId
 from roamcast.node.util.containers import BoundedDict, SeenSet

@@ -13,7 +13,7 @@ from functools import partial
 from roamcast.node import capacity, schema, wire
 from roamcast.node.component import Component
 from roamcast.node.durable.heartbeat_flood import HeartbeatFlood
-from roamcast.node.durable.service import Message
+from roamcast.node.durable.participant import Message
 from roamcast.node.interfaces import LinkHandlers, ManagedChannels, Neighborhood, Radio, SourceRouting
 from roamcast.node.link.airtime import AirtimeBudget
 from roamcast.node.types import LinkId, NodeId, Peer, Route, is_valid_route_record

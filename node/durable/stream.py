@@ -10,8 +10,8 @@ from typing import NamedTuple, Protocol
 
 from roamcast.node import schema, wire
 from roamcast.node.durable.cursor import Cursor, LogPosition, Registration
-from roamcast.node.durable.entry import GAPS, Entry, Kind
 from roamcast.node.durable.gap import Gap
+from roamcast.node.durable.reply_entry import GAPS, Entry, Kind
 from roamcast.node.durable.silence import hash_filters, last_match, match_before, silences_of
 from roamcast.node.environment import Runtime, Timer
 from roamcast.node.filters import Filter

@@ -17,7 +17,7 @@ from roamcast.node.auth.signatures import Signatures
 from roamcast.node.auth.signing import SigningKeys
 from roamcast.node.config import NodeConfig
 from roamcast.node.database import Database
-from roamcast.node.durable.service import DurableService, Message
+from roamcast.node.durable.participant import DurableParticipant, Message
 from roamcast.node.durable.subscriber import OnUpdate
 from roamcast.node.environment import Environment
 from roamcast.node.filters import Filter
@@ -136,7 +136,7 @@ class Device:
         self.signatures = Signatures(self.endpoint, signing) if config.signatures else None
         self.clients = LocalClients(self.endpoint, self.uplink, signer=self.signatures)
         self.database = Database(env)
-        self.durable = DurableService(
+        self.durable = DurableParticipant(
             self.endpoint,
             self.database,
             self.clients,

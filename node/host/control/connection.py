@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Protocol, cast
 from roamcast.node import wire
 from roamcast.node.auth.signatures import SIGNATURE_BYTES
 from roamcast.node.broker import Broker
-from roamcast.node.durable.service import STORAGE_ADVICE
+from roamcast.node.durable.participant import STORAGE_ADVICE
 from roamcast.node.durable.subscriber import Update
 from roamcast.node.filters import Filter, FilterError, parse
 from roamcast.node.filters.language import Attributes, check_attributes

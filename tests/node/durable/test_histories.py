@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 import pytest
 
-from roamcast.node.durable.service import HEARTBEAT_INTERVAL
+from roamcast.node.durable.participant import HEARTBEAT_INTERVAL
 from tests.node.support.adaptive_world import set_trigger
 from tests.node.support.durable_world import DurableWorld
 

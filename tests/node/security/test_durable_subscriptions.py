@@ -5,7 +5,7 @@ import random
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.durable.service import DurableService
+from roamcast.node.durable.participant import DurableParticipant
 from tests.node.security.fuzzer import Fuzzer
 from tests.node.security.network import RECOVERY_TIME, Network
 from tests.node.support.durable_world import chain
@@ -16,7 +16,7 @@ from tests.node.support.durable_world import chain
 def test_delivery_recovers_after_altered_heartbeats_requests_and_replies(monkeypatch, seed):
     rng = random.Random(seed)
     fuzzer = Fuzzer(Network(), seed, "no key")
-    receive = DurableService.received
+    receive = DurableParticipant.received
 
     def alter(service, message):
         fuzzer._learn(message)
@@ -26,7 +26,7 @@ def test_delivery_recovers_after_altered_heartbeats_requests_and_replies(monkeyp
     world = chain(3, seed=seed, backfill_window=0.0)
     programs = [world.subscribe(host) for host in range(3)]
     with monkeypatch.context() as attack:
-        attack.setattr(DurableService, "received", alter)
+        attack.setattr(DurableParticipant, "received", alter)
         for _ in range(60):
             program = rng.choice(programs)
             program.kill()

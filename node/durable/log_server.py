@@ -6,8 +6,8 @@ from roamcast.node import schema, wire
 from roamcast.node.auth.signatures import Signatures
 from roamcast.node.database import Database
 from roamcast.node.durable.cursor import LogPosition
-from roamcast.node.durable.entry import GAPS, Entry, Kind
 from roamcast.node.durable.log import PublicationLog
+from roamcast.node.durable.reply_entry import GAPS, Entry, Kind
 from roamcast.node.durable.silence import CLOCK_DRIFT, SilenceTable
 from roamcast.node.storage import Row
 from roamcast.node.types import Peer

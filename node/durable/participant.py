@@ -1,4 +1,4 @@
-"""Both ends of durable subscriptions in one broker or device, and the node's heartbeats (DDSI-RTPS 2.5, 8.4.2.2)."""
+"""The log and the durable subscribers of one broker or device, and its heartbeats (DDSI-RTPS 2.5, 8.4.2.2)."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from roamcast.node.auth.signatures import Signatures
 from roamcast.node.database import Database
 from roamcast.node.durable.cursor import Cursor
 from roamcast.node.durable.log import PublicationLog
+from roamcast.node.durable.log_server import LogServer
 from roamcast.node.durable.scheduler import FetchScheduler
-from roamcast.node.durable.server import LogServer
 from roamcast.node.durable.silence import SilenceTable
 from roamcast.node.durable.subscriber import Context, OnUpdate, Subscriber
 from roamcast.node.environment import Timer
@@ -40,7 +40,7 @@ def fit_heartbeat(filters: tuple[Filter, ...]) -> bool:
     return sum(len(one.key) for one in filters) <= MAX_ANNOUNCED_BYTES
 
 
-class DurableService:
+class DurableParticipant:
     """Logs the publications of `clients`, and serves their durable subscriptions. Requests raise RequestError.
 
     `send` takes a message for other nodes, with best effort. For its result and `slowdown`, see `FetchScheduler`.

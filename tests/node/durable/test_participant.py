@@ -5,8 +5,8 @@ import pytest
 from roamcast.node.durable import silence
 from roamcast.node.durable.cursor import LogPosition
 from roamcast.node.durable.gap import Gap
+from roamcast.node.durable.participant import HEARTBEAT_INTERVAL
 from roamcast.node.durable.scheduler import FetchScheduler
-from roamcast.node.durable.service import HEARTBEAT_INTERVAL
 from roamcast.node.durable.stream import MAX_WAIT
 from roamcast.node.local_clients import RequestError
 from tests.node.support.adaptive_world import set_trigger
