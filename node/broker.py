@@ -187,6 +187,7 @@ class Broker:
                 endpoint=self.endpoint,
                 neighbors=self.neighbors,
                 channels=self.links,
+                monitor=self._monitor,
                 tree=self.tree,
                 store=self.store,
                 database=self.database,

@@ -107,8 +107,13 @@ class EventDelivery:
             if client in self.subscribers(entry.event.attributes):
                 self.deliver(client, entry.event, entry.published_at)
 
-    def _deliver_carried(self, carrier: Carrier, session: Session) -> None:
-        """Send carried events to a device that has just attached. The device drops those that it has seen."""
+    def _deliver_carried(self, carrier: Carrier, session: Session, waited: bool) -> None:
+        """Send carried events to a device that has just attached. The device drops those that it has seen.
+
+        After a prompt handoff, the device comes from this partition and has nearly all. Under load, that must suffice.
+        """
+        if session.previous_brokers and not waited and carrier.budget.is_loaded():
+            return
         room = self._config.client_buffer // 2 - session.buffer.bytes  # the other half is for fresh events
         for entry in carrier.latest(session.filters.values(), room):
             self.deliver(session.hop, entry.event, entry.published_at)

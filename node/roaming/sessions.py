@@ -58,7 +58,7 @@ class Sessions(Component):
         self._verifier = verifier
         self._quota = capacity.FilterQuota(capacity.DEVICE_FILTERS)
         self.on_subscribed: Callable[[str, list[Filter]], None] = lambda hop, filters: None
-        self.on_served: Callable[[Session], None] = lambda session: None
+        self.on_served: Callable[[Session, bool], None] = lambda session, waited: None
         self.by_device: dict[NodeId, Session] = {}
         self.links: dict[LinkId, Session] = {}
         self.hops: dict[str, Session] = {}
@@ -238,7 +238,7 @@ class Sessions(Component):
                 self._channels.send([session.link], wire.Ready(waited))
                 session.digest_check.position = self._channels.sent_position(session.link)
             session.send_buffered()
-            self.on_served(session)
+            self.on_served(session, waited)
 
     # ---- filters and publications
     def subscriptions(self) -> list[tuple[str, Filter]]:

@@ -38,7 +38,6 @@ TREE_PROTOCOL_KEYS = (
     "location_tables",
     "parent_selection",
     "retransmission",
-    "carry",
 )
 MIN_BACKFILL = 1.0  # s of backfill_window with advertisements
 PLUGIN_HINT = f"a plugin, whose file {plugins.PARTS[1]} names (docs/how-to/simulate/plugins.md)"

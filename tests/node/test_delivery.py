@@ -5,6 +5,8 @@ from itertools import product
 import pytest
 
 from roamcast.node import capacity, wire
+from roamcast.node.filters import parse
+from roamcast.node.roaming.session import Session
 from roamcast.node.routing.duplicates import WINDOW
 from roamcast.node.types import Peer
 from roamcast.node.wire.options import EventOptions
@@ -68,6 +70,19 @@ def test_a_carried_event_is_not_delivered_again(options):
     broker.carrier.receive(PEER, wire.Carried(0, 0, with_options(**options)))
     assert not broker.deliver("c", with_options(**options))
     assert world.numbers(0) == [1]
+
+
+@pytest.mark.parametrize(("payload", "waited", "is_sent"), [(0, False, True), (9000, False, False), (9000, True, True)])
+def test_under_load_a_prompt_handoff_replaces_the_carried_events(payload, waited, is_sent):
+    _, broker = subscriber(carry="epidemic", base_rate=1e6)
+    broker.neighbors.two_way |= {node: Peer(node, 1) for node in range(1, 5)}
+    broker.carrier.observe(event(1, bytes(payload)), None)
+    session = broker.sessions.hops["device-7"] = Session(broker.endpoint, broker.links, 7, 1, b"")
+    session.hop = "device-7"
+    session.filters[b""] = parse("n exists")
+    session.previous_brokers = ((1, 1, 0),)
+    broker.sessions.on_served(session, waited)
+    assert bool(session.buffer.bytes) == is_sent
 
 
 PROTOCOLS = {

@@ -66,6 +66,14 @@ def test_epidemic_carrying_nearly_reaches_the_bound_in_a_sparse_network():
     assert measure(LIBRARY / "envelope/sparse.toml", {"node.carry": "epidemic"})["ratio_to_bound"] >= 0.95
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", [1, 2])
+def test_round4_case_01_carrying_does_not_fill_a_slow_channel(seed):
+    numbers = measure("epidemic.toml", {"run.seed": seed})
+    assert numbers["delivered"] == numbers["expected"] > 20
+    assert numbers["latency_mean"] < 0.5
+
+
 @pytest.mark.parametrize("tree", ["maodv", "fixed"])
 def test_round2_case_06_a_late_subscriber_gets_the_retained_value(tree):
     overrides = {"workload.publish": [VALVE], "node.tree": tree}

@@ -21,7 +21,9 @@ from roamcast.node.component import Component
 from roamcast.node.database import Database
 from roamcast.node.filters import Attributes, Filter
 from roamcast.node.interfaces import Neighborhood, Radio, TreeView
+from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.reliable.channels import ChannelManager
+from roamcast.node.recovery.carry.airtime_budget import CarryBudget
 from roamcast.node.recovery.carry.contacts import HASH_BYTES, MAX_CURSORS, Contacts, Replica
 from roamcast.node.recovery.carry.persistence import SavedReplicas
 from roamcast.node.recovery.carry.retained import RetainedValues
@@ -45,6 +47,7 @@ from roamcast.node.wire.options import options_of
 BATCH_EVENTS = 32  # Most events in one offer.
 BATCH_BYTES = 16384  # Most bytes of events in one offer; a larger event goes alone.
 BATCH_DELAY = 0.1  # s before new events are offered, in which the routing usually delivers them
+ROUTING_TIME = 5.0  # Seconds after its publication in which an event is probably still being routed.
 SUMMARY_EVENTS = 256  # Most events in a summary vector, which then fits a datagram.
 MAX_DISCARDED = 16384  # events that are no longer carried, and must not be fetched again
 
@@ -56,6 +59,7 @@ class Context:
     endpoint: Radio
     neighbors: Neighborhood
     channels: ChannelManager
+    monitor: CongestionMonitor
     tree: TreeView
     store: EventStore
     database: Database
@@ -76,7 +80,8 @@ class Carrier(Component):
         self._env = env = ctx.endpoint.env
         self._config = config = ctx.endpoint.config
         self._sprays = config.carry == "spray_and_wait"
-        self.contacts = Contacts(ctx.endpoint, ctx.neighbors, ctx.channels, self)
+        self.budget = CarryBudget(ctx.endpoint, ctx.neighbors, ctx.monitor)
+        self.contacts = Contacts(ctx.endpoint, ctx.neighbors, ctx.channels, self, self.budget)
         self.retained = RetainedValues(ctx.store, config.backfill_window, env.now)
         self._saved = SavedReplicas(ctx.endpoint, ctx.database)
         self._fetched = SeenEvents(env.now, config.signatures)  # for subscribers here; not to be requested again
@@ -128,6 +133,9 @@ class Carrier(Component):
         key = options_of(event).key
         if self._has_carried(version):
             return
+        is_own = event.source == self._ctx.endpoint.local.node
+        if self._config.carry != "none" and not is_own and self._env.now() - published_at < ROUTING_TIME:
+            self.budget.routed(size_of(event))
         if key is not None:
             old = self.retained.get(key)
             entry = self.retained.update(event, published_at)
@@ -135,7 +143,7 @@ class Carrier(Component):
             if old is not None and self.retained.get(key) is not old:
                 self._discard(old.entry.event)
         elif self._config.carry == "epidemic" or (self._sprays and copies):
-            entry = self._store.add(event, published_at, local=event.source == self._ctx.endpoint.local.node)
+            entry = self._store.add(event, published_at, local=is_own)
         else:
             return
         if entry is None:
@@ -194,7 +202,10 @@ class Carrier(Component):
         if cursor == self._serial or not self._is_due(peer.node):
             return batch, cursor
         size = 0
+        leaves_recent = self.budget.is_loaded()  # a transfer would race with the routing and its repairs
         for replica in reversed([*takewhile(lambda one: one.serial > cursor, reversed(self._replicas.values()))]):
+            if leaves_recent and self._env.now() - replica.entry.published_at < ROUTING_TIME:
+                return batch, replica.serial - 1
             if replica.hash not in held and replica.previous_hop != peer and self._store.holds(replica.entry):
                 size += replica.entry.size
                 if batch and (size > BATCH_BYTES or len(batch) == BATCH_EVENTS):

@@ -19,10 +19,11 @@ from typing import Protocol
 from roamcast.node import wire
 from roamcast.node.interfaces import Neighborhood, Radio
 from roamcast.node.link.reliable.channels import ChannelManager
+from roamcast.node.recovery.carry.airtime_budget import CarryBudget
 from roamcast.node.store import StoredEvent
 from roamcast.node.types import LinkId, NodeId, Peer
 from roamcast.node.util.containers import BoundedDict
-from roamcast.node.util.ratelimit import Rate, TokenBucket
+from roamcast.node.wire.events import size_of
 
 MAX_CONTACTS = 16  # channels in each direction
 MAX_CURSORS = 1024  # neighbors whose progress is remembered
@@ -30,8 +31,6 @@ HASH_BYTES = 4  # after a collision, a node may never be offered the event: abou
 RETRY_INTERVAL = 0.4  # s
 IDLE_TIMEOUT = 5.0  # s
 STALL_TIMEOUT = 20.0  # s
-OFFERS = Rate(burst=40, per_second=10)  # handshakes, and offers that the neighbor declined entirely
-DENSE_CELL = 8  # neighbors, beyond which that rate falls
 
 
 @dataclass(slots=True, eq=False)
@@ -72,6 +71,7 @@ class _Contact:
     offered: list[Replica] = field(default_factory=list)  # in the unanswered offer
     cursor: int | None = None  # applies once the current batch has been acknowledged
     held: Container[bytes] = ()  # the hashes in the peer's summary vector
+    is_promising: bool = False  # just opened, or the peer wanted events of the last offer
     received: int = 0  # the position of an incoming channel at `active_at`
 
     def acknowledged(self) -> None:
@@ -81,7 +81,9 @@ class _Contact:
 class Contacts:
     """Opens, uses and closes the contacts of one node. Implements `ChannelOwner`."""
 
-    def __init__(self, radio: Radio, neighbors: Neighborhood, channels: ChannelManager, events: Replicator) -> None:
+    def __init__(
+        self, radio: Radio, neighbors: Neighborhood, channels: ChannelManager, events: Replicator, budget: CarryBudget
+    ) -> None:
         self._radio = radio
         self._env = radio.env
         self._local = radio.local.node
@@ -91,7 +93,7 @@ class Contacts:
         self._outgoing: dict[NodeId, _Contact] = {}
         self._incoming: dict[NodeId, _Contact] = {}
         self._cursors: BoundedDict[Peer, int] = BoundedDict(MAX_CURSORS)
-        self._budget = TokenBucket(OFFERS, self._env.now())
+        self._budget = budget
 
     def poll(self, peer: Peer) -> None:
         """Offer a two-way neighbor its next batch, if one is due. Regular calls also drive retries and timeouts."""
@@ -103,8 +105,11 @@ class Contacts:
             if now - contact.active_at > STALL_TIMEOUT:
                 self._close(contact)
             return
-        if self._budget.available(now) <= 0:
+        is_promising = contact is not None and contact.is_promising
+        if not self._budget.may_transfer() or not (is_promising or self._budget.may_negotiate()):
             return
+        if contact is not None:
+            contact.is_promising = False
         batch, cursor = self._events.next_batch(peer, self._cursors.get(peer, 0), contact.held if contact else ())
         if not batch:
             self._cursors.put(peer, cursor)
@@ -134,6 +139,7 @@ class Contacts:
             if message.accepted and not self._channels.is_open(link):
                 summary = message.summary
                 outgoing.held = {summary[i : i + HASH_BYTES] for i in range(0, len(summary), HASH_BYTES)}
+                outgoing.is_promising = True
                 self._channels.open(link, outgoing, self)
                 self.poll(sender)
         elif not message.accepted:
@@ -151,11 +157,8 @@ class Contacts:
             contact = self._outgoing[peer.node] = _Contact(peer, link, self._acknowledged)
         if contact is not None and self._env.now() - contact.active_at >= RETRY_INTERVAL:
             contact.active_at = self._env.now()
-            self._charge()
+            self._budget.negotiated()
             self._radio.unicast(peer.node, wire.Contact(contact.link.link_token, False))
-
-    def _charge(self) -> None:
-        self._budget.consume(max(len(self._neighbors.two_way) / DENSE_CELL, 1), self._env.now())
 
     def _is_stalled(self, incoming: _Contact) -> bool:
         """Return whether nothing has arrived for a long time, perhaps because the sender's RESET was lost."""
@@ -186,10 +189,15 @@ class Contacts:
         elif type(message) is wire.CarryRequest and contact is not None and contact.link == link:
             batch = contact.offered
             contact.offered = []
+            size = 0
             for carried in self._events.hand_over(batch, message):
                 self._channels.send([link], carried)
-            if not message.wanted:
-                self._charge()
+                size += size_of(carried.event)
+            contact.is_promising = size > 0
+            if size:
+                self._budget.transferred(size)
+            else:
+                self._budget.negotiated()
             self._acknowledged(contact)
         else:
             self._radio.dropped("misplaced")

@@ -28,6 +28,7 @@ class CarrierHost(LoneHost):
                 endpoint=self,
                 neighbors=self.neighbors,
                 channels=self.links,
+                monitor=self.monitor,
                 tree=SimpleNamespace(status=self.tree_status),
                 store=EventStore(self),
                 database=Database(self),

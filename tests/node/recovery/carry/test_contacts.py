@@ -24,11 +24,16 @@ def offering(**config):
     """Return a host whose offer of one event PEER has acknowledged, and the link token."""
     host = CarrierHost(event(1), **config)
     host.wait(0.125)
+    return host, accept(host)
+
+
+def accept(host):
+    """Let PEER accept the contact and acknowledge the first offer. Return the link token."""
     token = next(message.link_token for _, node, (message,) in host.sent if node == PEER.node)
     host.receive(2, wire.Contact(token, True))
     assert sent(host) == [wire.CarryOffer]
     host.receive(2, wire.Ack(1, token, 1, 0, 0))
-    return host, token
+    return token
 
 
 def assert_closes_after(host, seconds, token):
@@ -100,37 +105,40 @@ def test_a_repeated_handshake_is_answered_again_and_a_new_one_replaces_the_conta
     assert tokens(host) == [8]
 
 
+def contact_all(host):
+    """Poll each neighbor, slowly enough for the airtime budget."""
+    for peer in host.neighbors.two_way.values():
+        host.wait(1)
+        host.contacts.poll(peer)
+
+
 def test_sixteen_contacts_are_open_in_each_direction():
     host = CarrierHost(event(1), peers=17)
-    host.wait(0.125)
+    contact_all(host)
+    assert len(set(host.messages(wire.Contact))) == 16
     for node in range(2, 19):
         host.receive(node, wire.Contact(7, False))
-    assert [contact.accepted for contact in host.messages(wire.Contact)] == [False] * 16 + [True] * 16
+    assert sum(contact.accepted for contact in host.messages(wire.Contact)) == 16
 
 
 def test_a_finished_contact_closes_at_once_if_no_other_could_open():
-    host, token = offering(peers=16)
+    host = CarrierHost(event(1), peers=16)
+    contact_all(host)
+    host.wait(1)
+    token = accept(host)
     host.receive(2, data(token, wire.CarryRequest(0)))
     assert tokens(host) == []
 
 
-@pytest.mark.parametrize(("peers", "burst", "per_second"), [(1, 40, 10), (16, 20, 5)])
-def test_handshakes_are_rate_limited_and_more_so_in_a_dense_cell(peers, burst, per_second):
-    host = CarrierHost(event(1), peers=peers)
-    for expected in (burst, burst + per_second):
-        for _ in range(50):
-            host.contacts.poll(PEER)
-            host.carrier.neighbor_down(PEER, "silent")
-        assert len(host.sent) == expected
-        host.wait(0.99)
-
-
-def test_useless_offers_are_rate_limited():
-    host, token = offering()
+@pytest.mark.parametrize("wanted", [0, 1])
+def test_only_useless_offers_are_rate_limited(wanted):
+    host, token = offering(base_rate=1e6, data_rate=1e6)
     for n in range(45):
         host.carrier.observe(event(2 + n), None)
-        host.receive(2, wire.Ack(1, token, len(sent(host)), 0, 0), data(token, wire.CarryRequest(0), n))
-    assert len(sent(host)) == 40
+        host.receive(2, data(token, wire.CarryRequest(wanted), n))
+        host.receive(2, wire.Ack(1, token, len(sent(host)), 0, 0))
+    offers = sent(host).count(wire.CarryOffer)
+    assert offers == 46 if wanted else offers < 20
 
 
 def test_a_request_on_the_wrong_channel_is_dropped_and_a_lost_neighbor_closes_both():
