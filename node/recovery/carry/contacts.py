@@ -23,7 +23,6 @@ from roamcast.node.recovery.carry.airtime_budget import CarryBudget
 from roamcast.node.store import StoredEvent
 from roamcast.node.types import LinkId, NodeId, Peer
 from roamcast.node.util.containers import BoundedDict
-from roamcast.node.wire.events import size_of
 
 MAX_CONTACTS = 16  # channels in each direction
 MAX_CURSORS = 1024  # neighbors whose progress is remembered
@@ -192,7 +191,7 @@ class Contacts:
             size = 0
             for carried in self._events.hand_over(batch, message):
                 self._channels.send([link], carried)
-                size += size_of(carried.event)
+                size += len(wire.encode_message(carried))
             contact.is_promising = size > 0
             if size:
                 self._budget.transferred(size)
