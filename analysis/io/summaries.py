@@ -30,6 +30,7 @@ KEPT = {
     "radio_weak": ["from", "to"],
     "radio_strong": ["from", "to"],
     "radio_load": ["load_max", "congested"],
+    "unheard": ["neighbor", "seconds"],
     "link_gained": ["link", "neighbor"],
     "link_lost": ["link", "neighbor", "reason"],
     "link_activated": ["link", "held_filters"],

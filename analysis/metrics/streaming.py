@@ -95,7 +95,9 @@ class MetricsCollector:
         republished = self._results.totals.counts["published_twice"]
         incidents = dict.fromkeys(AGGREGATES, pd.DataFrame()) | dict(self._tables)
         incidents |= {name: to_frame(pa.concat_tables(parts)) for name, parts in self._summaries.items()}
-        return check_measurement(self._scenario, self._metrics, incidents, republished, self.counts["corrupted"] > 0)
+        corrupted = self.counts["corrupted"] > 0
+        outcomes = self._results.outcomes
+        return check_measurement(self._scenario, self._metrics, incidents, outcomes, republished, corrupted)
 
     def _reduce(self, kind: str) -> None:
         table = pa.Table.from_pylist(self._batches.pop(kind), table_schema(kind))

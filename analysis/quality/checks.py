@@ -14,12 +14,14 @@ from roamcast.analysis.quality.incidents import check_incidents
 from roamcast.analysis.quality.messages import enumerate_briefly, list_names
 from roamcast.analysis.quality.records import check_coverage, check_lines
 from roamcast.analysis.quality.run_files import check_files
+from roamcast.analysis.quality.unheard_hosts import COLUMNS, check_unheard_hosts
 from roamcast.analysis.report.text import SAFETY, UNSAFE
 from roamcast.analysis.stabilization.recovery_time import HEALED, LATENT, Episode
 from roamcast.diagnostics import Diagnostic
 
 if TYPE_CHECKING:
     import pandas as pd
+    import pyarrow as pa
 
     from roamcast.analysis.delivery.ordering import Order
     from roamcast.analysis.result import RunResult
@@ -53,6 +55,9 @@ def check_run(result: RunResult) -> list[Diagnostic]:
         *result.signals.warnings,
         *check_incidents(records.sums | {"event_rejected": records.tables["event_rejected"]}, run.hosts),
     ]
+    if not run.treeless:
+        outcomes = result.tables.batches("outcomes", COLUMNS)
+        diagnostics += check_unheard_hosts(records.tables["unheard"], outcomes, run.hosts)
     ignored = run.scenario["run"].get("ignore_warnings", ())
     return [diagnostic for diagnostic in diagnostics if diagnostic.code not in ignored]
 
@@ -61,13 +66,14 @@ def check_measurement(
     scenario: Scenario,
     metrics: Mapping[str, float],
     incidents: Mapping[str, pd.DataFrame],
+    outcomes: pa.Table,
     republished: int,
     corrupted: bool,
 ) -> list[Diagnostic]:
     """Return the diagnostics of a run that was measured without writing records (`run --measure`).
 
-    `incidents` is as for `check_incidents`. `republished` counts event ids that were published more than once, and
-    `corrupted` says whether a fault corrupted any table.
+    `incidents` is as for `check_incidents`, with the records `unheard`. `republished` counts event ids that were
+    published more than once, and `corrupted` says whether a fault corrupted any table.
     """
     diagnostics = []
     if violations := ", ".join(f"{metrics[key]:g} {key}" for key in SAFETY if metrics[key]):
@@ -78,7 +84,10 @@ def check_measurement(
     if corrupted:
         diagnostics.append(Diagnostic("not-measured", "", "the healing of corrupted tables is not checked here", hint))
     diagnostics += _check_counts(int(metrics["expected_all"]), int(metrics["beyond_bound"]), republished)
-    diagnostics += check_incidents(incidents, dict(enumerate(scenario.names)))
+    names = dict(enumerate(scenario.names))
+    diagnostics += check_incidents(incidents, names)
+    if scenario.node.tree != "none":
+        diagnostics += check_unheard_hosts(incidents["unheard"], [outcomes], names)
     return [diagnostic for diagnostic in diagnostics if diagnostic.code not in (scenario.run.ignore_warnings or ())]
 
 

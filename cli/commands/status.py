@@ -89,6 +89,10 @@ def format_status(status: Mapping[str, Any]) -> Iterator[str]:
     subscriptions = status["subscriptions"]
     yield f"node {status['node']}, version {status['version']}, up {timedelta(seconds=round(status['uptime']))}"
     yield f"tree       {_describe_tree(status)}"
+    if nodes := " ".join(map(str, status["unheard_by"])):
+        yield f"one-way    this node hears {nodes}, but no node hears this one; check its antenna and power"
+        if status["mode"] != "broadcast":
+            yield '           a tree needs two-way links; to receive events anyway, set strategy = "mpl" on all nodes'
     if position := status["position"]:
         yield "position   " + ", ".join(f"{name} {value}" for name, value in position.items() if value is not None)
     events = f"{counters['published']:,} published, {counters['delivered']:,} delivered"

@@ -70,6 +70,7 @@ ANALYSIS_CODES: dict[str, str] = {
     "malformed-lines": "Lines of a record file are torn, damaged, or from another node.",
     "missing-records": "The records of a host, of the world, or of some period are missing.",
     "mixed-runs": "Combined runs come from different versions, repeat a seed, or differ in further keys.",
+    "one-way-links": "A host missed events, because it heard its neighbors for a long time but none heard it.",
     "nothing-expected": "No event in the measured window matched a subscription on another host.",
     "order-unchecked": "The delivery order could not be checked.",
     "order-violation": "Deliveries violated the order that node.order asks for.",

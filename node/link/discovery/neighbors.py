@@ -43,6 +43,7 @@ MOVEMENT_TIME: Final = 5.0  # s after a neighbor's departure for which hosts are
 BEACON_DECAY: Final = 0.8  # the weight of a beacon relative to the next one, while hosts move
 ENTRY_LIFETIME: Final = 600.0  # s of silence
 MAX_UNDECODED: Final = 16  # consecutive undecodable beacons after which they count as not listing us
+UNHEARD_BEACONS: Final = 32  # Consecutive beacons that do not list us, after which their sender surely cannot hear us.
 MAX_HEARD, MAX_DIGESTS, MAX_MISSED = 64, 16, 16  # list entries in one beacon
 MIN_HEARD: Final = 32  # list entries that extensions cannot displace
 HEARD_BYTES, DIGEST_BYTES, MISSED_BYTES = 11, 35, 5  # upper bounds for one entry of each list
@@ -93,6 +94,7 @@ class Neighbors(Component):
         self._silence_timer: Timer | None = None
         self._silence_due = math.inf
         self._departure_at = -math.inf  # s; when a neighbor last fell silent
+        self._down_at = -math.inf  # s; when a two-way neighbor was last lost
         self._monitored: tuple[Neighbor, ...] = ()  # the two-way entries
         self._schedule = DriftFreeSchedule(self._env)
         self._early_beacons = 0  # still to be sent
@@ -185,6 +187,19 @@ class Neighbors(Component):
             return 0
         overdue = int((self._env.now() - entry.beacon_at) / entry.interval - JITTER_MARGIN)
         return entry.beacons << min(overdue, BEACON_HISTORY) if overdue else entry.beacons
+
+    def unheard_by(self) -> list[NodeId]:
+        """Return the nodes whose beacons arrive well, if no node at all has heard this one for UNHEARD_BEACONS."""
+        if self.two_way:
+            return []
+        alone_for = self._env.now() - self._down_at
+        return [
+            node
+            for node, entry in self._table.items()
+            if entry.unlisted >= UNHEARD_BEACONS
+            and alone_for >= UNHEARD_BEACONS * entry.interval
+            and not self.is_fading(node)
+        ]
 
     def channel_failed(self, node: NodeId) -> None:
         """Take a neighbor down because its channel timed out. New beacons can bring it up again."""
@@ -375,6 +390,8 @@ class Neighbors(Component):
         else:
             if heard is not None or entry.undecoded >= MAX_UNDECODED:
                 entry.unlisted += 1
+                if entry.unlisted % UNHEARD_BEACONS == 0 and entry.peer.node in self.unheard_by():
+                    self._env.record("unheard", neighbor=entry.peer.node, seconds=UNHEARD_BEACONS * interval)
             if entry.unlisted >= entry.max_unlisted:
                 self._down(entry, "one_way")
         if entry.two_way and hello is not None:
@@ -443,6 +460,7 @@ class Neighbors(Component):
         if not entry.two_way:
             return
         entry.two_way = False
+        self._down_at = self._env.now()
         entry.reset_beacons()
         self._backoff.neighbors_changed()
         self._monitored = tuple(other for other in self._monitored if other is not entry)

@@ -6,6 +6,7 @@ import pytest
 
 from roamcast.cli.commands.status import format_status
 from roamcast.node.host.control.status import Totals, node_status
+from tests.node.support.radio_world import RadioWorld
 from tests.node.support.roaming_world import APP, World
 
 
@@ -51,6 +52,24 @@ def test_reported_loss_matches_the_link_loss():
         world.run(16.0)
         losses += [neighbor["loss"] for neighbor in status_of(world, 0)["neighbors"]]
     assert sum(losses) / len(losses) == pytest.approx(0.2, abs=0.06)
+
+
+@pytest.mark.parametrize("strategy", ["adaptive", "mpl"])
+def test_a_node_that_nobody_hears_says_so_until_the_link_works(strategy):
+    world = RadioWorld(2, strategy=strategy, tree="none" if strategy == "mpl" else "maodv")
+    world.hears[0].add(1)
+
+    def status(host):
+        return node_status(world.brokers[host], Totals(host), 0) | {"clients": []}
+
+    world.run(30.0)
+    assert [status(host)["unheard_by"] for host in (0, 1)] == [[], [0]]
+    text = "\n".join(format_status(status(1)))
+    assert "this node hears 0, but no node hears this one" in text
+    assert ('strategy = "mpl"' in text) == (strategy == "adaptive")
+    world.link(0, 1)
+    world.run(5.0)
+    assert status(1)["unheard_by"] == []
 
 
 def test_a_device_names_its_broker():
