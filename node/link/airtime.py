@@ -11,6 +11,7 @@ from roamcast.node.util.ratelimit import Rate, TokenBucket
 
 CONTENTION = DIFS + CW_MIN / 2 * SLOT  # s, before a frame: DIFS and the mean first back-off
 BYSTANDER_COST = 100e-6  # s of CPU time to receive and discard a broadcast
+MAX_BROADCAST_PENALTY = 1.5  # the ratio of the two rates up to which broadcasts count as fast
 BURST_TIME = 1.0  # s for which an unused share is saved
 
 
@@ -40,6 +41,11 @@ def broadcast_is_cheaper(size: int, losses: list[float], bystanders: int, base_r
     unicast = unicast_cost(size, base_rate, data_rate)
     broadcast = broadcast_cost(size, base_rate) + bystanders * BYSTANDER_COST + sum(losses) * unicast
     return broadcast < len(losses) * unicast
+
+
+def broadcasts_are_fast(base_rate: float, data_rate: float) -> bool:
+    """Return whether broadcasts pay off on a busy channel even for one recipient, because the radio retries none."""
+    return data_rate <= MAX_BROADCAST_PENALTY * base_rate
 
 
 class AirtimeBudget:

@@ -50,7 +50,7 @@ class CongestionMonitor:
 
     def __init__(self, rate: float, routed: bool = False) -> None:
         """`rate` is the radio's, in bit/s. On a `routed` network, only the round trip reveals the load of others."""
-        self._routed = routed
+        self.routed = routed
         self._rate = rate
         self._bytes = 0
         self._counted_since = 0.0
@@ -80,7 +80,7 @@ class CongestionMonitor:
 
     def is_weak(self, etx: float, now: float) -> bool:
         """Return whether a link with this ETX loses more beacons than the load explains."""
-        return etx > WEAK_ETX and not self._routed and not self.is_busy(now)
+        return etx > WEAK_ETX and not self.routed and not self.is_busy(now)
 
     def sample(self, round_trip: float, now: float) -> None:
         smoothed = self.round_trip(now)
@@ -100,7 +100,7 @@ class CongestionMonitor:
 
         Long round trips alone are no evidence: the radio's retries to a departing neighbor cause them too.
         """
-        if self.was_quiet(now) and not self._routed:
+        if self.was_quiet(now) and not self.routed:
             return 0.0
         return min(max(GRACE_ROUND_TRIPS * self.round_trip(now), BUSY_GRACE * self.is_busy(now)), MAX_GRACE)
 

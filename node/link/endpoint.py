@@ -23,7 +23,7 @@ from roamcast.node.util.workqueue import WorkQueue
 COUNTER_LIMIT: Final = "datagram_counter"  # name of the limit in `limit_reached`
 MAX_DATAGRAMS: Final = 2**32 - 1  # per incarnation: the packet counter lasts 500 days at 100 datagrams per second
 ACKNOWLEDGED: Final = frozenset(
-    {wire.Data, wire.ChannelFragment, wire.ChannelEventFragment, wire.Ack, wire.Relay, wire.RelayAck}
+    {wire.Data, wire.ChannelFragment, wire.ChannelEventFragment, wire.Burst, wire.Ack, wire.Relay, wire.RelayAck}
 )  # and their ACKs
 
 Decode = Callable[[bytes, bool], wire.Datagram]

@@ -12,17 +12,37 @@ from collections.abc import Hashable, Iterator
 from typing import Final, Generic, TypeVar
 
 from roamcast.node import wire
+from roamcast.node.config import NodeConfig
 
 T = TypeVar("T")
 
 QUANTUM: Final = wire.MAX_BODY  # bytes that a flow may send in one turn
 FLOWS_PER_PUBLISHER: Final = 64  # names are hashed, so that ever new names cannot take ever more turns
+NO_EVENT: Final = -1  # the flow of all other messages
 
 
 def flow_of(event: wire.Event | wire.TaggedEvent) -> int:
     """Return a number, 0 or more, for the event's publisher and its `topic` or else its `kind` attribute."""
     name = event.attributes.get("topic", event.attributes.get("kind"))
     return event.source * FLOWS_PER_PUBLISHER + zlib.crc32(str(name).encode()) % FLOWS_PER_PUBLISHER
+
+
+def flow_of_message(message: wire.Message, config: NodeConfig) -> int:
+    """Return the flow of the event that a message is or wraps, or else NO_EVENT.
+
+    Flows are merged as far as the settings need a publisher's order, or the order of all events.
+    """
+    if config.order == "causal" or config.preset == "published":
+        return NO_EVENT
+    inner: object = message
+    while not isinstance(inner, (wire.Event, wire.TaggedEvent)):
+        inner = getattr(inner, "event", None) or getattr(inner, "message", None)
+        if inner is None:
+            return NO_EVENT
+    # Pull recovery would take an overtaken event for a lost one.
+    if config.order == "fifo" or isinstance(inner, wire.TaggedEvent):
+        return inner.source * FLOWS_PER_PUBLISHER
+    return flow_of(inner)
 
 
 class _Flow(Generic[T]):
@@ -41,7 +61,7 @@ class FairQueue(Generic[T]):
         self._flows: dict[Hashable, _Flow[T]] = {}  # by name; each is in one of the two lists
         self._new: deque[_Flow[T]] = deque()
         self._old: deque[_Flow[T]] = deque()
-        self._flow_by_key: dict[Hashable, _Flow[T]] = {}
+        self._flow_by_key: OrderedDict[Hashable, _Flow[T]] = OrderedDict()
 
     def __len__(self) -> int:
         return len(self._flow_by_key)
@@ -69,6 +89,22 @@ class FairQueue(Generic[T]):
         flow = self._flow_by_key.get(key)
         return None if flow is None else flow.items[key][0]
 
+    def oldest(self) -> T | None:
+        """Return the item that has waited longest, if any."""
+        for key, flow in self._flow_by_key.items():
+            return flow.items[key][0]
+        return None
+
+    def items_of(self, flow: Hashable) -> Iterator[T]:
+        """Yield a flow's items in order. The queue must not change meanwhile."""
+        if flow in self._flows:
+            for item, _ in self._flows[flow].items.values():
+                yield item
+
+    def bytes_by_flow(self) -> dict[Hashable, int]:
+        """Return the queued bytes of each flow that has items."""
+        return {name: flow.bytes for name, flow in self._flows.items() if flow.items}
+
     def peek(self) -> T | None:
         """Return the item that `pop` would return now."""
         return next(iter(self._current().items.values()))[0] if self._flow_by_key else None
@@ -81,6 +117,18 @@ class FairQueue(Generic[T]):
         key = next(iter(flow.items))
         flow.deficit -= flow.items[key][1]
         return self.remove(key)
+
+    def charge(self, size: int) -> None:
+        """Charge `size` bytes to the flow whose turn it is. With `shrink`, this sends an item in parts."""
+        self._current().deficit -= size
+
+    def shrink(self, key: Hashable, size: int) -> None:
+        """Take `size` bytes off a queued item."""
+        flow = self._flow_by_key[key]
+        item, before = flow.items[key]
+        flow.items[key] = (item, before - size)
+        flow.bytes -= size
+        self.bytes -= size
 
     def remove(self, key: Hashable) -> T | None:
         """Remove and return the item with this key, if any, in constant time. Its flow is not charged."""

@@ -11,14 +11,16 @@ from roamcast.node.types import NodeId, Peer
 
 FRAGMENT_BYTES = 750  # fits a datagram together with the longest route
 MAX_FRAGMENTS = math.ceil(wire.MAX_MESSAGE / FRAGMENT_BYTES)  # of one message
-MAX_REASSEMBLIES = 16
-REASSEMBLY_TIMEOUT = 10.0  # s
+MAX_REASSEMBLIES = 16  # messages of the greatest length
+MAX_INTERLEAVED = 4  # messages whose fragments one sender mixes
+REASSEMBLY_TIMEOUT = 10.0  # s without a further fragment
 
 
 class Fragmenter:
     """Splits messages into fragments of the class `kind`, with up to `size` bytes of data, and joins them.
 
-    Keeps `capacity` incomplete messages, and calls `on_discard` for each that it discards.
+    Keeps the interleaved messages of `capacity` senders, within the size of `capacity` of the longest messages.
+    Calls `on_discard` for each incomplete message that it discards.
     """
 
     def __init__(
@@ -35,7 +37,8 @@ class Fragmenter:
         self._now = now
         self._on_discard = on_discard
         self._number = 0
-        # (sender, message number) -> (time of the first fragment, data by index)
+        self._stored = 0  # fragments
+        # (sender, message number) -> (time of the latest fragment, data by index)
         self._waiting: OrderedDict[tuple[NodeId | Peer, int], tuple[float, dict[int, bytes]]] = OrderedDict()
 
     def split(self, message: wire.Message) -> Iterator[wire.Message]:
@@ -57,17 +60,21 @@ class Fragmenter:
         key = (sender, fragment.number)
         while self._waiting and next(iter(self._waiting.values()))[0] < now - REASSEMBLY_TIMEOUT:
             self._discard_oldest()
-        _, received = self._waiting.setdefault(key, (now, {}))
+        _, received = self._waiting.pop(key, (now, {}))
+        self._stored -= len(received)
         received[fragment.index] = fragment.data
         if len(received) < fragment.count:
-            if len(self._waiting) > self._capacity:
+            self._waiting[key] = (now, received)
+            self._stored += len(received)
+            capacity = self._capacity
+            while len(self._waiting) > capacity * MAX_INTERLEAVED or self._stored > capacity * MAX_FRAGMENTS:
                 self._discard_oldest()
             return None
-        del self._waiting[key]
         if max(received) >= fragment.count:
             raise wire.Malformed("field", "the fragments do not agree on their count")
         return wire.decode_message(b"".join(received[index] for index in range(fragment.count)))
 
     def _discard_oldest(self) -> None:
-        self._waiting.popitem(last=False)
+        _, (_, received) = self._waiting.popitem(last=False)
+        self._stored -= len(received)
         self._on_discard()

@@ -2,17 +2,19 @@
 
 Each hop is acknowledged (relay.py), but there is no end-to-end retransmission. Fragments leave one at a time, as the
 first hop acknowledges them. Sent together, they would time out in the radio's queue and cause needless retries.
+Flows take turns, so a short message does not wait for a long one of another flow.
 """
 
 from __future__ import annotations
 
 import math
-from collections import deque
 from functools import partial
 
 from roamcast.node import wire
 from roamcast.node.component import Component
 from roamcast.node.interfaces import LocalNode, SourceRouteListener
+from roamcast.node.link.fair_queue import flow_of_message
+from roamcast.node.link.fragment_queue import FragmentQueue, Transfer
 from roamcast.node.link.fragments import Fragmenter
 from roamcast.node.link.relay import Relay
 from roamcast.node.types import NodeId, Peer, Route, route_index
@@ -32,7 +34,7 @@ class SourceRouter(Component):
         self._relay = relay
         self._listener = listener
         self._fragmenter = Fragmenter(endpoint.env.now, lambda: endpoint.dropped("incomplete"))
-        self._waiting: dict[NodeId, deque[deque[wire.Routed]]] = {}  # by first hop: unsent fragments of each message
+        self._waiting: dict[NodeId, FragmentQueue] = {}  # by first hop
         self.last_fragment_at = -math.inf  # s; when a fragment for this node last arrived
         self.relay_handlers = {wire.Routed: self._on_routed}
 
@@ -42,12 +44,12 @@ class SourceRouter(Component):
         if len(fragments) == 1:
             self._forward(1, fragments[0])
         elif fragments:
-            self._enqueue(fragments, MAX_QUEUED_FRAGMENTS)
+            self._enqueue(message, fragments, MAX_QUEUED_FRAGMENTS)
 
     def send_paced(self, route: Route, message: wire.Message) -> bool:
         """Like `send`, but a short message also waits for its turn. Return whether the message was queued."""
         fragments = self._split(route, message)
-        return bool(fragments) and self._enqueue(fragments, MAX_PACED_FRAGMENTS)
+        return bool(fragments) and self._enqueue(message, fragments, MAX_PACED_FRAGMENTS)
 
     def is_sending(self, neighbor: NodeId) -> bool:
         """Return whether fragments are waiting for this first hop."""
@@ -60,30 +62,43 @@ class SourceRouter(Component):
             self._endpoint.dropped("oversize")
             return []
 
-    def _enqueue(self, fragments: list[wire.Routed], limit: int) -> bool:
-        queued = sum(len(remaining) for queue in self._waiting.values() for remaining in queue)
-        if len(fragments) + queued > limit:
+    def _enqueue(self, message: wire.Message, fragments: list[wire.Routed], limit: int) -> bool:
+        neighbor = fragments[0].route[1]
+        flow = flow_of_message(message, self._endpoint.config)
+        while len(fragments) + sum(map(len, self._waiting.values())) > limit:
             self._endpoint.limiter.limit_reached("source_route_queue", limit)
             self._endpoint.dropped("not_relayed")
-            return False
+            waiting = self._waiting[neighbor].length_of(flow) if neighbor in self._waiting else 0
+            if not self._drop_from_longest(waiting + len(fragments)):
+                return False
         if not self._waiting:
             self._endpoint.env.call_later(0.0, self._send_fragments)
-        self._waiting.setdefault(fragments[0].route[1], deque()).append(deque(fragments))
+        self._waiting.setdefault(neighbor, FragmentQueue()).add(flow, fragments)
         return True
+
+    def _drop_from_longest(self, length: int) -> bool:
+        """Drop a message of the longest flow, if that has more than `length` fragments. Return whether it has."""
+        longest: tuple[FragmentQueue, Transfer] | None = None
+        for queue in self._waiting.values():
+            for candidate_length, transfer in queue.droppable():
+                if candidate_length > length:
+                    length, longest = candidate_length, (queue, transfer)
+        if longest is not None:
+            longest[0].cancel(longest[1])
+        return longest is not None
 
     def _send_fragments(self) -> None:
         for neighbor, queue in list(self._waiting.items()):
-            while queue and not queue[0]:
-                queue.popleft()
             if not queue:
                 del self._waiting[neighbor]
             elif not self._relay.has_in_flight(neighbor):
-                self._relay.send(neighbor, queue[0].popleft(), partial(self._on_fragment_failed, queue[0]))
+                transfer, fragment = queue.pop()
+                self._relay.send(neighbor, fragment, partial(self._on_fragment_failed, queue, transfer))
         if self._waiting:
             self._endpoint.env.call_later(POLL_INTERVAL, self._send_fragments)
 
-    def _on_fragment_failed(self, remaining: deque[wire.Routed]) -> None:
-        remaining.clear()
+    def _on_fragment_failed(self, queue: FragmentQueue, transfer: Transfer) -> None:
+        queue.cancel(transfer)
         self._endpoint.dropped("not_relayed")
 
     def _forward(self, index: int, message: wire.Routed) -> None:

@@ -1,22 +1,29 @@
 """A send buffer for events, bounded in bytes and age.
 
 A broker has one for each device (cugola-murphy-picco-mobile-environment, section 4), and a device has one for its
-publications. On overflow, the oldest event that is not in flight is dropped.
+publications. On overflow, the flow with the most bytes loses its oldest event that is not in flight. Each flow has its
+own window, so the channel can let flows take turns (link/reliable/backlog.py).
 """
 
 from __future__ import annotations
 
-from collections import defaultdict, deque
+import math
+from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Sequence
+from itertools import islice
 from operator import attrgetter
 
 from roamcast.node import wire
+from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Runtime
+from roamcast.node.link.fair_queue import flow_of_message
+from roamcast.node.link.reliable.segment import QueuedMessage
 from roamcast.node.types import NodeId
 from roamcast.node.wire.events import BufferedEvent, record_fields, version_of
 from roamcast.node.wire.options import options_of
 
-WINDOW_BYTES = 16384  # sending pauses while this many are unacknowledged
+WINDOW_BYTES = 16384  # a flow pauses while this many are unacknowledged
+MAX_OVERTAKEN = 1024  # events of paused flows that another may pass; well within the window of a duplicate filter
 MAX_EVENT_BYTES = wire.MAX_MESSAGE - 1024  # the rest is for the enclosing message
 MIN_ENTRY_BYTES = 128  # a smaller event counts as this many, so that the byte limit also bounds the entries
 
@@ -26,7 +33,7 @@ DropCallback = Callable[[list["Entry"], str], object]  # receives the dropped en
 class Entry:
     """A buffered event. Stored encoded, because decoded attributes can take many times the memory."""
 
-    __slots__ = ("_encoded", "published_at", "end", "late", "lifetime", "serial", "since", "version")
+    __slots__ = ("_encoded", "published_at", "flow", "late", "lifetime", "message", "serial", "since", "version")
 
     def __init__(self, buffered: BufferedEvent, since: float = 0.0, late: bool = False) -> None:
         self._encoded = wire.encode_message(buffered.event)
@@ -36,7 +43,13 @@ class Entry:
         self.since = since  # s, when it entered the buffer
         self.late = late  # later events of its publisher may have been delivered already
         self.serial = 0  # of its transmission; 0 until it is sent
-        self.end = 0  # the channel's position after its transmission
+        self.message: QueuedMessage | None = None  # of that transmission
+        self.flow = 0  # set by the buffer
+
+    @property
+    def end(self) -> float:
+        """The channel's position after the transmission; infinite until that is known."""
+        return self.message.end if self.message is not None and self.message.end else math.inf
 
     @property
     def size(self) -> int:
@@ -55,75 +68,80 @@ class Entry:
 
 
 class Buffer:
-    """A FIFO queue whose first entries are in flight."""
+    """The events in flight and the unsent ones, within `client_buffer` and `client_age`."""
 
-    def __init__(self, max_bytes: int, max_age: float, on_drop: DropCallback) -> None:
-        """`max_age` is in seconds."""
-        self._max_bytes = max_bytes
-        self._max_age = max_age
+    def __init__(self, config: NodeConfig, on_drop: DropCallback) -> None:
+        self._config = config
         self._on_drop = on_drop
-        self._entries: deque[Entry] = deque()
-        self._sent = 0  # number of entries in flight
+        self._entries: dict[Entry, None] = {}  # all, in the order of their arrival
+        self._unsent: deque[Entry] = deque()
+        self._in_flight: list[Entry] = []
+        self._unsent_bytes: Counter[int] = Counter()  # by flow
+        self._bytes_in_flight: Counter[int] = Counter()  # by flow
         self.bytes = 0
-        self.bytes_in_flight = 0
 
     def __len__(self) -> int:
         return len(self._entries)
 
     def add(self, buffered: BufferedEvent, now: float, late: bool = False) -> None:
-        """Append the event, and drop the oldest unsent ones until the buffer fits its limit."""
-        self._append(Entry(buffered, now, late))
+        """Append the event, and drop unsent ones until the buffer fits its limit."""
+        self._append(Entry(buffered, now, late), buffered.event)
 
     def expire(self, now: float) -> None:
         """Drop the unsent events that have reached the age limit."""
-        while self._sent < len(self._entries) and now - self._entries[self._sent].since >= self._max_age:
-            self._drop_oldest("age")
+        while self._unsent and now - self._unsent[0].since >= self._config.client_age:
+            self._drop(self._unsent[0], "age")
 
     def next(self) -> Entry | None:
-        """Return the first unsent entry, or None if there is none or the window is full."""
-        if self._sent == len(self._entries) or self.bytes_in_flight >= WINDOW_BYTES:
+        """Return the first unsent entry whose flow's window has room, if any."""
+        open_flows = {flow for flow in self._unsent_bytes if self._bytes_in_flight[flow] < WINDOW_BYTES}
+        if not open_flows:
             return None
-        return self._entries[self._sent]
+        return next((entry for entry in islice(self._unsent, MAX_OVERTAKEN) if entry.flow in open_flows), None)
 
-    def drop_if_outlived(self, now: float, time_scale: float) -> bool:
-        """Drop the entry from `next` and return True, if its event's own lifetime has ended."""
-        entry = self._entries[self._sent]
+    def drop_if_outlived(self, entry: Entry, now: float) -> bool:
+        """Drop an unsent entry and return True, if its event's own lifetime has ended."""
         age = now - (entry.since if entry.published_at is None else entry.published_at)
-        if outlived := entry.lifetime is not None and age * time_scale > entry.lifetime:
-            self._drop_oldest("age")
+        if outlived := entry.lifetime is not None and age * self._config.time_scale > entry.lifetime:
+            self._drop(entry, "age")
         return outlived
 
-    def sent(self, serial: int, end: int) -> None:
-        """Mark the entry from `next` as in flight."""
-        entry = self._entries[self._sent]
+    def sent(self, entry: Entry, serial: int, message: QueuedMessage | None) -> None:
+        """Mark the entry from `next` as in flight in this message."""
+        self._remove_unsent(entry)
         entry.serial = serial
-        entry.end = end
-        self._sent += 1
-        self.bytes_in_flight += entry.size
+        entry.message = message
+        self._in_flight.append(entry)
+        self._bytes_in_flight[entry.flow] += entry.size
 
     def acknowledged(self, position: int) -> None:
         """Remove the entries that the channel has delivered, up to `position`."""
-        while self._sent and self._entries[0].end <= position:
-            self._sent -= 1
-            entry = self._entries.popleft()
-            self.bytes -= entry.size
-            self.bytes_in_flight -= entry.size
+        for entry in self._in_flight:
+            if entry.end <= position:
+                _subtract(self._bytes_in_flight, entry)
+                self._remove(entry)
+        self._in_flight = [entry for entry in self._in_flight if entry.end > position]
 
     def rewind(self) -> None:
         """Mark all entries as unsent, after the channel has closed."""
-        self._sent = self.bytes_in_flight = 0
+        self._unsent = deque(self._entries)
+        self._unsent_bytes += self._bytes_in_flight
+        self._in_flight.clear()
+        self._bytes_in_flight.clear()
 
     def trim(self, serial: int) -> None:
-        """Remove the entries that the peer has received, up to `serial`, and mark the rest as unsent."""
+        """Remove the entry with the last serial that the peer has received, and those before it in the channel.
+
+        The rest are marked as unsent.
+        """
         self.rewind()
-        kept: deque[Entry] = deque()
-        for entry in self._entries:
-            if 0 < entry.serial <= serial:
-                self.bytes -= entry.size
-            else:
-                entry.serial = 0
-                kept.append(entry)
-        self._entries = kept
+        position = next((entry.end for entry in self._entries if 0 < entry.serial == serial), 0)
+        for entry in list(self._entries):
+            if entry.end <= position < math.inf:
+                self._remove_unsent(entry)
+                self._remove(entry)
+            entry.serial = 0
+            entry.message = None
 
     def put_before(self, earlier: Sequence[Entry], now: float) -> int:
         """Insert earlier events at the front, sort each publisher's events, and return the number of duplicates.
@@ -137,31 +155,51 @@ class Buffer:
         unique = {entry.version: entry for entry in entries}
         for entry in _in_publisher_order(list(unique.values())):
             entry.serial = 0
-            self._append(entry)
+            entry.message = None
+            self._append(entry, entry.event)
         return len(entries) - len(unique)
 
     def clear(self) -> list[Entry]:
         """Remove and return all entries."""
         entries = list(self._entries)
         self._entries.clear()
-        self.bytes = self.bytes_in_flight = self._sent = 0
+        self._unsent_bytes.clear()
+        self._bytes_in_flight.clear()
+        self.rewind()
+        self.bytes = 0
         return entries
 
-    def _append(self, entry: Entry) -> None:
+    def _append(self, entry: Entry, event: wire.Event) -> None:
         if entry.size > MAX_EVENT_BYTES:
             self._on_drop([entry], "bytes")
             return
-        self._entries.append(entry)
+        entry.flow = flow_of_message(event, self._config)
+        self._entries[entry] = None
+        self._unsent.append(entry)
+        self._unsent_bytes[entry.flow] += entry.size
         self.bytes += entry.size
-        while self.bytes > self._max_bytes:
-            self._drop_oldest("bytes")
+        while self.bytes > self._config.client_buffer:
+            longest = self._unsent_bytes.most_common(1)[0][0]
+            self._drop(next(one for one in self._unsent if one.flow == longest), "bytes")
 
-    def _drop_oldest(self, reason: str) -> None:
-        """Drop the oldest entry that is not in flight."""
-        entry = self._entries[self._sent]
-        del self._entries[self._sent]
+    def _remove_unsent(self, entry: Entry) -> None:
+        self._unsent.remove(entry)
+        _subtract(self._unsent_bytes, entry)
+
+    def _remove(self, entry: Entry) -> None:
+        del self._entries[entry]
         self.bytes -= entry.size
+
+    def _drop(self, entry: Entry, reason: str) -> None:
+        self._remove_unsent(entry)
+        self._remove(entry)
         self._on_drop([entry], reason)
+
+
+def _subtract(bytes_by_flow: Counter[int], entry: Entry) -> None:
+    bytes_by_flow[entry.flow] -= entry.size
+    if not bytes_by_flow[entry.flow]:
+        del bytes_by_flow[entry.flow]
 
 
 def _in_publisher_order(entries: list[Entry]) -> list[Entry]:

@@ -72,8 +72,7 @@ class Session:
         self.digest_check = DigestCheck()
         self.registered: set[bytes] = set()  # hashes of the filters received since ATTACH
         dropped = partial(record_dropped, self._env, device)
-        self._time_scale = config.time_scale
-        self.buffer = Buffer(config.client_buffer, config.client_age, dropped)
+        self.buffer = Buffer(config, dropped)
         self._values = PendingValues(config.cache_bytes)  # stored ones, which a next broker has too
         self._value_bytes = config.client_buffer // 2  # the buffer's other half is for fresh events
         self._serial = 0  # of the event sent last
@@ -135,12 +134,12 @@ class Session:
         if self.link is None or not self.is_served:
             return
         while (entry := self._next_entry()) is not None and self.link is not None:
-            if self.buffer.drop_if_outlived(self._env.now(), self._time_scale):
+            if self.buffer.drop_if_outlived(entry, self._env.now()):
                 continue
             self._serial += 1
             event = entry.buffered.to_message(self._env.now())
-            self._channels.send([self.link], wire.HandOut(self._serial, entry.late, event))
-            self.buffer.sent(self._serial, self._channels.sent_position(self.link))
+            queued = self._channels.enqueue([self.link], wire.HandOut(self._serial, entry.late, event))
+            self.buffer.sent(entry, self._serial, queued)
 
     def acknowledged(self) -> None:
         """Handle an acknowledgement on the device's channel."""

@@ -40,8 +40,7 @@ class Uplink:
         self._delivery = delivery
         self._table = SubscriptionTable()
         self._seen = SeenEvents(self._env.now, config.signatures)
-        self._time_scale = config.time_scale
-        self._outbox = Buffer(config.client_buffer, config.client_age, self._record_dropped)
+        self._outbox = Buffer(config, self._record_dropped)
         self._link: LinkId | None = None  # the channel, while the device is attached
         self._serving = False
         self._denied: dict[bytes, None] = {}  # by the current broker, in retry order
@@ -191,10 +190,9 @@ class Uplink:
 
     def _send_publications(self) -> None:
         while self._link is not None and self._serving and (entry := self._outbox.next()) is not None:
-            if self._outbox.drop_if_outlived(self._env.now(), self._time_scale):
+            if self._outbox.drop_if_outlived(entry, self._env.now()):
                 continue
-            self._channels.send([self._link], wire.Publish(entry.event))
-            self._outbox.sent(1, self._channels.sent_position(self._link))
+            self._outbox.sent(entry, 1, self._channels.enqueue([self._link], wire.Publish(entry.event)))
 
     def _record_dropped(self, entries: list[Entry], reason: str) -> None:
         for entry in entries:

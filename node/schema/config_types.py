@@ -34,7 +34,7 @@ class Keys:
     channel_give_up: float = 1.0  # s: a link closes after this long without an acknowledgement, if 3 to 10 tries have failed; later if the channel is busy or the neighbor is still heard
     retransmission: bool = True  # retransmit events over tree links; if false, events and gossip are sent once
     ack_delay: float = 0.1  # s: how long an acknowledgement may wait to be piggybacked on another message
-    multicast: bool = True  # use broadcasts on tree links: for several neighbors if that is cheaper, on a busy channel, and where unicasts fail
+    multicast: bool = True  # use broadcasts on tree links: for several neighbors if that is cheaper, on a busy channel, and where unicasts fail; also lets neighbors take turns in bursts
     base_rate: float = 6000000.0  # bit/s: broadcast rate that the node assumes, and `radio up` sets; in a scenario, the one in [radio]
     data_rate: float = 24000000.0  # bit/s: unicast rate that the node assumes, as for base_rate
     leader_interval: float = 2.0  # s: interval between the beacons that a leader sends down the tree
@@ -56,7 +56,7 @@ class Keys:
     activate_wait: float = 0.5  # s: how long a new link's endpoint waits for ACTIVATE from the old endpoint
     path_wait: float = 3.0  # s: how long a broker on a reconfiguration path waits for the next message
     flush: str = "broadcast"  # how FLUSH spreads: to all brokers, piggybacked on subscriptions, or along the path
-    order: str = "none"  # the order of events that a planned exchange of links keeps
+    order: str = "none"  # the order of events that queues and planned exchanges of links keep
     make_before_break: str = "off"  # whether a tree link that fades is exchanged while it still works
     weak_signal: float = -85.0  # dBm: a link is exchanged if its signal is about to fall below this; about 3 dB above the radio's sensitivity
     exchange_wait: float = 3.0  # s: how long a broker that is locked for an exchange waits for the next step before it falls back
@@ -100,7 +100,7 @@ class Keys:
     associativity_metric: str = "intersection"  # the metric that a broker tries to raise
     associativity_drop: str = "weakest"  # which link a new one replaces
     max_devices: int = 64  # roaming clients for which a broker holds a session; a new one replaces the one that has been away longest, or is refused if all are attached
-    client_buffer: int = 294912  # bytes: size of the event buffer for each roaming client, in which an event counts as at least 128 bytes; the oldest events are dropped first
+    client_buffer: int = 294912  # bytes: size of the event buffer for each roaming client, in which an event counts as at least 128 bytes; the topic or kind with the most bytes loses its oldest events first
     client_age: float = 120.0  # s: how long a broker keeps a roaming client's events, and its session while it is away
     handoff_wait: float = 2.0  # s: how long a new broker waits for previous brokers to hand over a roaming client's events
     roam_margin: float = 0.3  # how much better a roaming client must hear another broker before it moves, as a share of beacons

@@ -93,6 +93,7 @@ __all__ = [
     "RecAck",
     "Broken",
     "PathRefused",
+    "Burst",
     "Addressed",
     "StrategyControl",
     "StrategyEvent",
@@ -589,23 +590,24 @@ class Carried(Message):
 
 @final
 class ChannelEventFragment(Message):
-    """A CHANNEL_FRAGMENT of a message of the family events, so that records and captures count its bytes as such."""
+    """A fragment of a message that carries an event. Other messages and their fragments may come between two of them."""
 
-    __slots__ = ("recipients", "last", "data")
-    _fields: ClassVar = ("recipients", "last", "data")
+    __slots__ = ("recipients", "number", "last", "data")
+    _fields: ClassVar = ("recipients", "number", "last", "data")
     code: ClassVar = 206
     name: ClassVar = "CHANNEL_EVENT_FRAGMENT"
     family: ClassVar = "events"
     scope: ClassVar = "hop"
 
-    def __init__(self, recipients: tuple[tuple[NodeId, int, int], ...], last: bool, data: bytes) -> None:
+    def __init__(self, recipients: tuple[tuple[NodeId, int, int], ...], number: int, last: bool, data: bytes) -> None:
         self.recipients: Final = recipients  # as in DATA
+        self.number: Final = number  # message number, assigned by the sender; at most 16 messages of a channel are incomplete
         self.last: Final = last  # as in CHANNEL_FRAGMENT
         self.data: Final = data  # as in CHANNEL_FRAGMENT
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:
-        return (self.recipients, self.last, self.data)
+        return (self.recipients, self.number, self.last, self.data)
 
 
 @final
@@ -1764,6 +1766,28 @@ class PathRefused(Message):
 
     def astuple(self) -> tuple[Any, ...]:
         return (self.reconfiguration_id,)
+
+
+@final
+class Burst(Message):
+    """Begins each datagram of a burst. Channels stay silent during the burst and, except at its recipient, during the reply."""
+
+    __slots__ = ("recipient", "duration", "remaining", "reply")
+    _fields: ClassVar = ("recipient", "duration", "remaining", "reply")
+    code: ClassVar = 58
+    name: ClassVar = "BURST"
+    family: ClassVar = "links"
+    scope: ClassVar = "hop"
+
+    def __init__(self, recipient: NodeId, duration: int, remaining: int, reply: int) -> None:
+        self.recipient: Final = recipient  # the neighbor that sends next
+        self.duration: Final = duration  # 0.1 ms: airtime of the whole burst
+        self.remaining: Final = remaining  # 0.1 ms: airtime of the burst after this datagram
+        self.reply: Final = reply  # 0.1 ms: expected airtime of the recipient's acknowledgement and its own burst
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.recipient, self.duration, self.remaining, self.reply)
 
 
 @final

@@ -15,6 +15,7 @@ from roamcast.node import capacity, wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import AckListener, ChannelOwner
+from roamcast.node.link.airtime import broadcasts_are_fast
 from roamcast.node.link.congestion import (
     MIN_WINDOW_BYTES,
     TARGET_ROUND_TRIP,
@@ -22,8 +23,15 @@ from roamcast.node.link.congestion import (
     CongestionWindow,
     clamp,
 )
-from roamcast.node.link.reliable.backlog import Backlog
-from roamcast.node.link.reliable.segment import UNICAST_HEADER_BYTES, AnyFragment, DataMessage, Segment
+from roamcast.node.link.reliable.backlog import MAX_INTERLEAVED, Backlog
+from roamcast.node.link.reliable.segment import (
+    MAX_FRAGMENT_BYTES,
+    AnyFragment,
+    DataMessage,
+    QueuedMessage,
+    Segment,
+    fragment_room,
+)
 from roamcast.node.types import LinkId, NodeId
 
 MAX_WINDOW: Final = 64  # sequence numbers in flight: the width of an ACK's `sack`
@@ -33,7 +41,7 @@ FALSE_FAILURE_PROBABILITY: Final = 2e-4  # of giving up a working link, per segm
 MIN_TRIES, MAX_TRIES = 3, 10
 MAX_REORDERING: Final = 10.0  # s by which an ACK can arrive after a later one
 ACK_THRESHOLD: Final = 8  # unacknowledged segments that trigger an immediate ACK
-BACKFILL_WINDOW_BYTES: Final = 1800
+CONTIGUOUS: Final = -1  # in place of a message number, for fragments that are not interleaved
 CONTROL_ALLOWANCE: Final = 2400  # bytes by which control messages may exceed the congestion window
 # In bundles, loss is normal and the bundler controls the rate. So the window is fixed, and timeouts are short.
 BUNDLED_WINDOW_BYTES = 6000
@@ -89,8 +97,8 @@ class SentSegment:
 class Head(NamedTuple):
     """A channel's next segment."""
 
-    priority: tuple[int, float]  # lowest first: retransmissions, the queue, events, backfill; then by age
-    segment: Segment
+    priority: tuple[int, float]  # lowest first: retransmissions, the queue, the backlog; then by age
+    segment: Segment | None  # None for a fragment that has yet to be cut
 
 
 class Channel:
@@ -103,8 +111,8 @@ class Channel:
         "lossy", "_ack_delay", "_timeouts", "in_flight", "lost", "next_sequence", "acknowledged_position",
         "queued_bytes", "control_bytes", "transmissions", "broadcast_loss", "_unicast_success", "_sacked_events",
         "_newest_acked", "_timer_started_at", "progress_at", "retransmit_timer", "retransmit_at", "next_expected",
-        "reorder_buffer", "reassembly", "unacknowledged", "unacknowledged_bytes", "_received_at", "ack_now",
-        "ack_repeats", "ack_timer", "gap_timer", "idle_timer",
+        "reorder_buffer", "reassembly", "reassembly_bytes", "unacknowledged", "unacknowledged_bytes", "_received_at",
+        "ack_now", "ack_repeats", "ack_timer", "gap_timer", "idle_timer", "_fast_broadcasts",
     )  # fmt: skip
 
     def __init__(
@@ -134,6 +142,7 @@ class Channel:
         self._control_position = 0  # after the last control message
         self._bytes_in_flight = 0
         self.bundled = False  # sent by the bundler
+        self._fast_broadcasts = broadcasts_are_fast(config.base_rate, config.data_rate)
         self.lossy = False  # the link loses beacons although the radio channel is not busy
         self._ack_delay = config.ack_delay
         self._timeouts = 0  # since the last acknowledgement
@@ -154,7 +163,8 @@ class Channel:
         # Receiver
         self.next_expected = 0
         self.reorder_buffer: dict[int, AnyFragment] = {}  # encoded, to save memory
-        self.reassembly = bytearray()
+        self.reassembly: dict[int, bytearray] = {}  # by message number
+        self.reassembly_bytes = 0
         self.unacknowledged = 0  # segments received since our last ACK
         self.unacknowledged_bytes = 0
         self._received_at = 0.0
@@ -194,18 +204,25 @@ class Channel:
             self.control_bytes += size
             self._control_position = self.position
 
-    def make_room(self, size: int, backfill: bool) -> bool:
-        """Drop the oldest waiting events until `size` more bytes fit `channel_queue`. Return whether they do."""
-        limit = self._max_event_bytes - size - (self.queued_bytes - self.control_bytes)
+    def make_room(self, message: QueuedMessage) -> bool:
+        """Drop events of the longest flows until the message fits `channel_queue`. Return whether it does."""
+        limit = self._max_event_bytes - message.size - (self.queued_bytes - self.control_bytes)
         while self.backlog.bytes > limit:
-            if limit < 0 or not self.backlog.evict(backfill):
+            if limit < 0 or not self.backlog.evict(message):
                 return False
         return True
 
-    def advance_backlog(self, now: float) -> None:
-        """Move the backlog's next message to the queue."""
-        if waiting := self.backlog.pop(now):
-            self.enqueue(waiting.segments, waiting.size)
+    def advance_backlog(self, now: float, room: int = MAX_FRAGMENT_BYTES) -> None:
+        """Move the backlog's next message to the queue, or up to `room` bytes of a long event."""
+        message, segments = self.backlog.pop(now, room)
+        self.enqueue(segments, segments[0].size if message.interleaved else message.size)
+        if segments[-1].last:
+            message.end = self.position
+
+    @property
+    def is_broadcast(self) -> bool:
+        """Whether the bundler sends all segments as broadcasts."""
+        return self.bundled and self._fast_broadcasts
 
     @property
     def has_control(self) -> bool:
@@ -218,31 +235,32 @@ class Channel:
             return False
         if not self.in_flight:
             return True
-        window = BUNDLED_WINDOW_BYTES if self.bundled else self.congestion.size
+        window = BUNDLED_WINDOW_BYTES if self.is_broadcast else self.congestion.size
         if self.has_control:
             return self._bytes_in_flight < window + CONTROL_ALLOWANCE
-        if not self.queue and not self.backlog.events:  # backfill leaves the rest of the window to fresh events
-            window = min(window, BACKFILL_WINDOW_BYTES)
         return self._bytes_in_flight < window and self._timeouts < (QUICK_TRIES if self.bundled or self.lossy else 1)
 
-    def peek(self, backfill: bool = True) -> Head | None:
-        """Return the segment to send next, if any may be sent. `backfill` admits waiting backfill."""
+    def peek(self) -> Head | None:
+        """Return the segment to send next, if any may be sent."""
         if self.lost:
             return Head((0, self.lost[0].sent_at), self.lost[0].segment)
-        if not self.may_send() or not (backfill or self.queue or self.backlog.events):
+        if not self.may_send():
             return None
         if self.queue:
             return Head((1, 0.0), self.queue[0])
-        waiting = (self.backlog.events or self.backlog.backfill)[0]
-        return Head((2 if self.backlog.events else 3, waiting.queued_at), waiting.segments[0])
+        message, segment = self.backlog.peek()
+        return Head((2, message.queued_at), segment)
 
     def take_new(self, now: float, max_bytes: int) -> list[SentSegment]:
         """Number and return the next segment, and further ones up to `max_bytes`. Call `on_sent` for each."""
         taken: list[SentSegment] = []
         while self.queue or self.backlog.bytes:
             if not self.queue:
-                self.advance_backlog(now)  # never drops the last message
-            max_bytes -= self.queue[0].size + UNICAST_HEADER_BYTES
+                room = fragment_room(max_bytes) if taken else MAX_FRAGMENT_BYTES
+                if not room and self.backlog.peek()[1] is None:
+                    break
+                self.advance_backlog(now, room or MAX_FRAGMENT_BYTES)
+            max_bytes -= self.queue[0].max_size(1)
             if (taken and max_bytes < 0) or (sent := self.take_next()) is None:
                 break
             taken.append(sent)
@@ -325,7 +343,7 @@ class Channel:
             else:
                 self._unicast_success += ((sent.tries == 1) - self._unicast_success) / 16
             if sent.tries == 1:  # Karn's rule
-                rtt = now - sent.sent_at
+                rtt = max(now - sent.sent_at, 0.0)  # within a burst, `sent_at` is an estimate
             # The ACK may be for any transmission of the segment, so assume the first.
             if sent.first_transmission > self._newest_acked:
                 self._newest_acked = sent.first_transmission
@@ -406,7 +424,7 @@ class Channel:
         """Return the ids of the events that the peer may not have delivered, in order and without duplicates."""
         numbered = self._sacked_events | {n: sent.segment.event_id for n, sent in self.in_flight.items()}
         events = [numbered[n] for n in sorted(numbered)] + [segment.event_id for segment in self.queue]
-        events += [waiting.segments[0].event_id for waiting in (*self.backlog.events, *self.backlog.backfill)]
+        events += [message.event_id for message in self.backlog]
         return list(dict.fromkeys(event for event in events if event is not None))
 
     # ---- receiver ---------------------------------------------------------------------------
@@ -446,17 +464,22 @@ class Channel:
     def reassemble(self, content: DataMessage) -> wire.Message | None:
         """Return the message that this segment completes, if any. Raises wire.Malformed."""
         if isinstance(content, wire.Data):
-            if self.reassembly:
+            if CONTIGUOUS in self.reassembly:
                 raise wire.Malformed("message", "DATA between the fragments of another message")
             return content.message
-        if len(self.reassembly) + len(content.data) > wire.MAX_MESSAGE:
+        number = content.number if isinstance(content, wire.ChannelEventFragment) else CONTIGUOUS
+        received = self.reassembly.setdefault(number, bytearray())
+        if len(received) + len(content.data) > wire.MAX_MESSAGE:
             raise wire.Malformed("oversize", f"more than {wire.MAX_MESSAGE} bytes")
-        self.reassembly += content.data
-        if not content.last:
-            return None
-        encoded = bytes(self.reassembly)
-        self.reassembly.clear()
-        return wire.decode_message(encoded)
+        received += content.data
+        self.reassembly_bytes += len(content.data)
+        if content.last:
+            del self.reassembly[number]
+            self.reassembly_bytes -= len(received)
+            return wire.decode_message(bytes(received))
+        if len(self.reassembly) - (CONTIGUOUS in self.reassembly) > MAX_INTERLEAVED:
+            raise wire.Malformed("message", f"more than {MAX_INTERLEAVED} incomplete messages")
+        return None
 
     def take_ack(self, now: float) -> wire.Ack:
         """Return an ACK for everything received so far. The caller must send it."""

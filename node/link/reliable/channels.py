@@ -7,8 +7,8 @@ Messages queued in the same instant leave together, and share datagrams with eac
 for several neighbors is broadcast if that saves airtime. Retransmissions are unicast.
 
 Each flush gives every channel one datagram of new segments, as far as its congestion window and the node's pacer allow
-(congestion.py). Events wait in a backlog, from which the oldest are dropped under overload (backlog.py).
-On a busy channel, the bundler sends in place of the flush (bundler.py).
+(congestion.py). Events wait in a backlog, where flows take turns (backlog.py).
+On a busy channel and in bursts, the bundler sends in place of the flush (bundler.py).
 
 Flow control: control messages are never dropped, and the routing stops computing subscription changes while too many
 are queued (`accepts_control`).
@@ -29,21 +29,23 @@ from roamcast.node.component import Component
 from roamcast.node.interfaces import AckListener, ChannelOwner, LinkListener, Neighborhood, Radio
 from roamcast.node.link.airtime import broadcast_cost, broadcast_is_cheaper, unicast_cost
 from roamcast.node.link.congestion import CongestionMonitor, Pacer
-from roamcast.node.link.reliable.backlog import Backlog, Waiting
+from roamcast.node.link.fair_queue import flow_of_message
+from roamcast.node.link.reliable.backlog import BACKFILL_FLOW, Backlog
 from roamcast.node.link.reliable.bundler import Bundler
 from roamcast.node.link.reliable.channel import MAX_WINDOW, SEQUENCE_SPACE, Channel, SentSegment
 from roamcast.node.link.reliable.queue_stats import QueueStats
 from roamcast.node.link.reliable.segment import (
     ACK_BYTES,
+    BUFFERED,
     DROPPABLE,
     MAX_BATCH_BYTES,
     MAX_RECIPIENTS,
+    MIN_FRAGMENT_BYTES,
     RECIPIENT_BYTES,
-    UNICAST_HEADER_BYTES,
     DataMessage,
+    QueuedMessage,
     Segment,
     aggregate_bytes,
-    split,
 )
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.types import LinkId, NodeId, Peer
@@ -52,7 +54,6 @@ from roamcast.node.util.workqueue import Job, Lane
 from roamcast.node.wire.events import carried_event_id
 
 HEARD_GRACE, BUNDLED_GRACE = 0.5, 8.0  # s beyond `channel_give_up` for a peer that is still heard
-MAX_BROADCAST_PENALTY: Final = 1.5  # the rate ratio up to which bundling pays off on a busy channel
 LOSSY_ETX: Final = 1.2
 LONG_QUEUE_BYTES: Final = 2048
 DECODED_EVENT_BYTES: Final = 8192  # up to this length of a queue, its events stay decoded while they wait
@@ -86,7 +87,7 @@ class ChannelManager(Component):
         self._reordering = Lane(endpoint.work)  # delivers buffered segments once their gap is filled
         self._resets: BoundedDict[tuple[NodeId, int], float] = BoundedDict(MAX_RECENT_RESETS)
         self._monitor = monitor
-        self._bundler = Bundler(endpoint, self._links.values(), self._monitor, self._set_retransmit_timer)
+        self._bundler = Bundler(endpoint, self._links.values(), monitor, self._set_retransmit_timer)
         self.on_overheard: Callable[[NodeId, wire.Message], None] | None = None  # gets the sender and others' DATA
         self.on_timeout: Callable[[NodeId], None] = lambda node: None  # gets the destination of a lost unicast
         self._pacer = Pacer(monitor)
@@ -94,10 +95,10 @@ class ChannelManager(Component):
         self._aggregate_bytes = aggregate_bytes(self._config.data_rate)
         self._base_rate = self._config.base_rate
         self._data_rate = self._config.data_rate
-        self._may_bundle = self._data_rate <= MAX_BROADCAST_PENALTY * self._base_rate
         self._stats = QueueStats(
             self._env, self._config.traffic_interval, lambda: sum(len(one.backlog) for one in self._links.values())
         )
+        self._message_count = 0
         # Work for the next flush. Dicts serve as ordered sets.
         self._flush_scheduled = False
         self._ready: dict[Channel, None] = {}
@@ -110,6 +111,7 @@ class ChannelManager(Component):
             wire.ChannelFragment: self._on_data,
             wire.ChannelEventFragment: self._on_data,
             wire.Ack: self._on_ack,
+            wire.Burst: self._on_burst,
             wire.Reset: self._on_reset,
             wire.Once: self._on_once,
         }
@@ -145,49 +147,57 @@ class ChannelManager(Component):
         If a queue is full or the message too long, a DROPPABLE message is dropped, and any other fails the link.
         With `retransmission = false`, a DROPPABLE message that fits a datagram bypasses the channel, in a ONCE.
         """
+        self.enqueue(links, message)
+
+    def enqueue(self, links: Sequence[LinkId], message: wire.Message) -> QueuedMessage | None:
+        """Like `send`, but return the queued message, whose `end` tells which ACK covers it. None if it is too long."""
+        kind = type(message)
+        now = self._env.now()
+        backfill = kind in wire.BACKFILL
+        waits = backfill or kind in DROPPABLE or kind in BUFFERED
+        flow = flow_of_message(message, self._config) if waits and not backfill else BACKFILL_FLOW
+        self._message_count += 1
         try:
-            segments = split(message)
+            queued = QueuedMessage(message, self._message_count, flow, now, len(links))
         except wire.TooLong:
             for link in links:
                 if link in self._links:
                     self._overflow(self._links[link], message)
-            return
-        kind = type(message)
-        first = segments[0]
-        now = self._env.now()
-        waiting = Waiting(segments, now)
-        backfill = kind in wire.BACKFILL
-        size = waiting.size
-        last_position = SEQUENCE_SPACE - MAX_WINDOW - len(segments)
-        if self._may_bundle and first.droppable and not backfill:
-            self._bundler.count_fresh(size)
-        unreliable = not self._config.retransmission and first.droppable and not first.is_fragment
+            return None
+        size = queued.size
+        whole = queued.segments[0] if len(queued.segments) == 1 else None
+        last_position = SEQUENCE_SPACE - MAX_WINDOW - 1 - size // MIN_FRAGMENT_BYTES
+        unreliable = whole if queued.droppable and not self._config.retransmission else None
         for link in links:
             channel = self._links.get(link)
             if channel is None or channel.closed:
-                self._record_drop(link, first.event_id, "link_lost")
+                self._record_drop(link, queued.event_id, "link_lost")
                 continue
             if unreliable:
                 full = self._unreliable_bytes + size > self._config.channel_queue
-            elif first.droppable:
-                full = not channel.make_room(size, backfill)
+            elif queued.droppable:
+                full = not channel.make_room(queued)
             else:
                 full = channel.control_bytes + size > max(capacity.CONTROL_BYTES, self._config.channel_queue)
             if full or channel.next_sequence + len(channel.queue) > last_position:
                 self._overflow(channel, message)
                 continue
             if unreliable:
-                self._unreliable.setdefault(first, []).append(channel)
+                self._unreliable.setdefault(unreliable, []).append(channel)
                 self._unreliable_bytes += size
-            elif first.droppable or backfill:
-                channel.backlog.add(waiting, backfill)
+            elif waits:
+                channel.backlog.add(queued)
+                if kind in BUFFERED and whole and len(channel.backlog) == 1 and not channel.queue:
+                    channel.advance_backlog(now)  # with nothing to take turns with, it is sent like a control message
             else:
                 while kind not in wire.URGENT and channel.backlog.bytes:
                     channel.advance_backlog(now)
-                channel.enqueue(segments, size)
-            if first.event_id is None or channel.queued_bytes + channel.backlog.bytes > DECODED_EVENT_BYTES:
-                self._decoded.append(first)
+                channel.enqueue(queued.all_segments(), size)
+            is_long = channel.queued_bytes + channel.backlog.bytes > DECODED_EVENT_BYTES
+            if whole and (queued.event_id is None or is_long):
+                self._decoded.append(whole)
             self._schedule_flush(channel)
+        return queued
 
     def is_congested(self) -> bool:
         """Return whether a backlog is halfway to dropping events, by its delay or by its size."""
@@ -323,12 +333,11 @@ class ChannelManager(Component):
             if channel.queued_bytes + channel.backlog.bytes > LONG_QUEUE_BYTES:
                 self._limit_total_memory()
                 break
-        bundling = self._may_bundle and self._monitor.is_busy(now) and self._config.multicast
         ready: list[Channel] = []
         for channel in scheduled:
             if channel.closed:
                 continue
-            channel.bundled = bundling and channel.ack_listener is None
+            channel.bundled = self._bundler.serves(channel, now)
             if channel.bundled:
                 self._bundler.schedule()
                 self._set_retransmit_timer(channel)  # an ACK may leave the bundler nothing to send
@@ -424,8 +433,6 @@ class ChannelManager(Component):
 
     # ---- receiving --------------------------------------------------------------------------
     def _on_data(self, sender: Peer, message: DataMessage) -> None:
-        if self._may_bundle and type(message) is wire.Data and type(message.message) in wire.EVENTS:
-            self._bundler.count_fresh(wire.encoded_size(message))
         for node, link_token, sequence in message.recipients:
             if node != self._local:
                 continue
@@ -468,6 +475,11 @@ class ChannelManager(Component):
                 self._set_retransmit_timer(channel)
             if channel.ack_listener is not None:
                 channel.ack_listener.acknowledged()
+        if channel.bundled:
+            self._bundler.on_ack(channel)
+
+    def _on_burst(self, sender: Peer, burst: wire.Burst) -> None:
+        self._bundler.on_burst(sender.node, burst)
 
     def _on_reset(self, sender: Peer, message: wire.Reset) -> None:
         if channel := self._by_token.get((sender.node, message.link_token)):
@@ -507,7 +519,7 @@ class ChannelManager(Component):
             return
         if message is not None:
             channel.owner.link_message(channel.link, message)
-        elif sum([len(other.reassembly) for other in self._links.values()]) > capacity.REASSEMBLY_BYTES:
+        elif sum([other.reassembly_bytes for other in self._links.values()]) > capacity.REASSEMBLY_BYTES:
             self._endpoint.limiter.limit_reached("reassembly_bytes", capacity.REASSEMBLY_BYTES, f"link {channel.link}")
             self._fail(channel, "overflow")
 
@@ -558,7 +570,7 @@ class ChannelManager(Component):
             return 0.0
         grace = self._monitor.grace(now)
         heard = now - self._neighbors.heard_at(channel.peer) < self._config.channel_give_up + grace
-        return grace + (BUNDLED_GRACE if channel.bundled else HEARD_GRACE) if heard else grace
+        return grace + (BUNDLED_GRACE if channel.is_broadcast else HEARD_GRACE) if heard else grace
 
     def _schedule_ack(self, channel: Channel) -> None:
         if channel.closed:
@@ -578,7 +590,7 @@ class ChannelManager(Component):
         if channel.unacknowledged and not channel.closed:
             now = self._env.now()
             sending = self._flush_scheduled or channel.queued_bytes > 0 or channel.backlog.bytes > 0
-            if sending or channel.bundled or (self._may_bundle and self._monitor.is_busy(now)):
+            if sending or channel.bundled or self._bundler.serves(channel, now):
                 channel.ack_now = True
                 self._schedule_flush(channel)
             else:  # nothing could share the datagram
@@ -610,7 +622,7 @@ def _add_unicast(outbox: Outbox, sent: SentSegment) -> None:
     channel = sent.channel
     segment = sent.segment
     message = segment.to_message(((channel.peer, channel.link_token, sent.sequence),))
-    outbox.setdefault((channel.peer,), []).append((message, segment.size + UNICAST_HEADER_BYTES, [sent]))
+    outbox.setdefault((channel.peer,), []).append((message, segment.max_size(1), [sent]))
 
 
 def _add_broadcast(outbox: Outbox, segment: Segment, group: list[SentSegment]) -> None:

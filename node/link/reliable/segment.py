@@ -5,19 +5,23 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import Final
 
-from roamcast.node import wire
+from roamcast.node import schema, wire
 from roamcast.node.types import NodeId
 from roamcast.node.wire.events import carried_event_id
 
-MAX_SEGMENT_BYTES: Final = 1024
+MAX_SEGMENT_BYTES: Final = 1024  # leaves room for eight recipients
+MAX_FRAGMENT_BYTES: Final[int] = schema.bound("CHANNEL_EVENT_FRAGMENT", "data")  # of an event for a single link
+MIN_FRAGMENT_BYTES: Final = 100  # a shorter fragment is not worth its header
 MAX_BATCH_BYTES: Final = wire.MAX_BODY - 2  # more than 23 messages need a longer array header
 DATA_HEADER_BYTES, RECIPIENT_BYTES, ACK_BYTES = 7, 16, 30  # upper bounds of the encoded sizes
-UNICAST_HEADER_BYTES: Final = DATA_HEADER_BYTES + RECIPIENT_BYTES
+NUMBER_BYTES: Final = 6  # at most, by which the header of an event's fragment is longer
 MAX_RECIPIENTS: Final = 16  # of one DATA
 MAX_AGGREGATE_TIME: Final = 0.002  # s of airtime; longer frames rarely get past a hidden terminal
 MIN_AGGREGATE_BYTES: Final = 500  # at low rates, the headers of more frames would cost more than the collisions
 # Messages whose loss leaves the routing state consistent.
 DROPPABLE: Final = wire.EVENTS | {wire.Late, wire.Gray, wire.InColor, wire.PushGossip, wire.SubscriberPull}
+# Messages of a device's channel that carry an event. Their `Buffer` (roaming/buffer.py) decides which are dropped.
+BUFFERED: Final = frozenset({wire.HandOut, wire.Publish})
 
 AnyFragment = wire.ChannelFragment | wire.ChannelEventFragment
 DataMessage = wire.Data | AnyFragment
@@ -26,7 +30,7 @@ DataMessage = wire.Data | AnyFragment
 class Segment:
     """The content of one DATA or CHANNEL_FRAGMENT. All channels that queue a segment share one object."""
 
-    __slots__ = ("data", "droppable", "event_id", "is_fragment", "last", "message", "of_event", "size")
+    __slots__ = ("data", "droppable", "event_id", "is_fragment", "last", "message", "number", "size")
 
     def __init__(
         self,
@@ -35,12 +39,12 @@ class Segment:
         last: bool,
         droppable: bool,
         event_id: str | None,
-        of_event: bool = False,
+        number: int | None = None,
     ) -> None:
         """`message` is the decoded `data`, or None for a fragment of a larger message."""
         self.message = message  # may be cleared while the segment waits: it can take 100 times the memory
         self.is_fragment = message is None
-        self.of_event = of_event  # a fragment that counts as event traffic
+        self.number = number  # of the message, for a fragment of an event
         self.data = data
         self.last = last
         self.size = len(data)
@@ -49,16 +53,19 @@ class Segment:
 
     def max_size(self, recipients: int) -> int:
         """Return an upper bound of the size of the DATA or CHANNEL_FRAGMENT, in bytes."""
-        return self.size + DATA_HEADER_BYTES + RECIPIENT_BYTES * recipients
+        header = DATA_HEADER_BYTES if self.number is None else DATA_HEADER_BYTES + NUMBER_BYTES
+        return self.size + header + RECIPIENT_BYTES * recipients
 
     def to_message(self, recipients: tuple[tuple[NodeId, int, int], ...]) -> DataMessage:
         """Return the DATA or CHANNEL_FRAGMENT for these (node, link token, sequence number) triples."""
         if self.message is not None:
             return wire.Data(recipients, self.message)
+        if self.number is not None:
+            return wire.ChannelEventFragment(recipients, self.number, self.last, self.data)
         if not self.is_fragment:
             with suppress(wire.Malformed):  # then the peer rejects the fragment, and only the link fails
                 return wire.Data(recipients, wire.decode_message(self.data))
-        return (wire.ChannelEventFragment if self.of_event else wire.ChannelFragment)(recipients, self.last, self.data)
+        return wire.ChannelFragment(recipients, self.last, self.data)
 
 
 def aggregate_bytes(rate: float) -> int:
@@ -66,16 +73,62 @@ def aggregate_bytes(rate: float) -> int:
     return min(max(int(MAX_AGGREGATE_TIME * rate / 8), MIN_AGGREGATE_BYTES), MAX_BATCH_BYTES - ACK_BYTES)
 
 
-def split(message: wire.Message) -> list[Segment]:
-    """Encode a message as one segment or as several fragments. Raises wire.TooLong."""
-    event_id = carried_event_id(message)
-    encoded = wire.encode_message(message)
-    size = len(encoded)
-    droppable = type(message) in DROPPABLE
-    if size <= MAX_SEGMENT_BYTES:
-        return [Segment(message, encoded, True, droppable, event_id)]
-    of_event = event_id is not None or message.family == "events"
-    return [
-        Segment(None, encoded[i : i + MAX_SEGMENT_BYTES], i + MAX_SEGMENT_BYTES >= size, droppable, event_id, of_event)
-        for i in range(0, size, MAX_SEGMENT_BYTES)
-    ]
+def fragment_room(free_bytes: int) -> int:
+    """Return the bytes of an event that fit into what is left of a datagram, or 0 if they are too few."""
+    room = free_bytes - DATA_HEADER_BYTES - NUMBER_BYTES - RECIPIENT_BYTES
+    return room if room >= MIN_FRAGMENT_BYTES else 0
+
+
+class QueuedMessage:
+    """An encoded message and its segments. All channels that queue a message share one object.
+
+    A long event is cut only as it is sent, so that each fragment fills its datagram. The first channel to reach a
+    fragment decides its size.
+    """
+
+    __slots__ = (
+        "_data", "_max_fragment", "_offset", "droppable", "end", "event_id", "flow", "interleaved", "number",
+        "queued_at", "segments", "size",
+    )  # fmt: skip
+
+    def __init__(
+        self, message: wire.Message, number: int = 0, flow: int = 0, queued_at: float = 0.0, links: int = 1
+    ) -> None:
+        """`number` counts the node's messages, and `links` is the number of channels. Raises wire.TooLong."""
+        self._data = data = wire.encode_message(message)
+        self._max_fragment = MAX_FRAGMENT_BYTES if links == 1 else MAX_SEGMENT_BYTES
+        self._offset = 0  # bytes of an event that are cut
+        self.number = number
+        self.flow = flow
+        self.queued_at = queued_at  # s
+        self.size = size = len(data)
+        self.droppable = droppable = type(message) in DROPPABLE
+        event_id: str | None = carried_event_id(message)
+        self.event_id = event_id
+        self.end = 0  # for a single channel: its position after the message, once that has left the backlog
+        self.interleaved = False  # whether other messages may come between the fragments
+        self.segments: list[Segment] = []
+        if size <= MAX_SEGMENT_BYTES:
+            self.segments.append(Segment(message, data, True, droppable, event_id))
+        elif event_id is not None or message.family == "events" or type(message) in BUFFERED:
+            self.interleaved = True
+        else:
+            for start in range(0, size, MAX_SEGMENT_BYTES):
+                end = start + MAX_SEGMENT_BYTES
+                self.segments.append(Segment(None, data[start:end], end >= size, droppable, event_id))
+
+    def segment(self, index: int, room: int = MAX_FRAGMENT_BYTES) -> Segment:
+        """Return a segment. The one after the last that exists is cut now, with up to `room` bytes."""
+        if index == len(self.segments):
+            start = self._offset
+            self._offset = end = start + min(room, self._max_fragment)
+            number = self.number & 0xFFFFFFFF
+            data = self._data[start:end]
+            self.segments.append(Segment(None, data, end >= self.size, self.droppable, self.event_id, number))
+        return self.segments[index]
+
+    def all_segments(self) -> list[Segment]:
+        """Cut the rest of the message, and return all its segments."""
+        while not (self.segments and self.segments[-1].last):
+            self.segment(len(self.segments))
+        return self.segments

@@ -1,7 +1,8 @@
 """The fair queue's turns and drops, and the flows of events."""
 
 from roamcast.node import wire
-from roamcast.node.link.fair_queue import FLOWS_PER_PUBLISHER, QUANTUM, FairQueue, flow_of
+from roamcast.node.config import NodeConfig
+from roamcast.node.link.fair_queue import FLOWS_PER_PUBLISHER, NO_EVENT, QUANTUM, FairQueue, flow_of, flow_of_message
 
 
 def filled(**flows):
@@ -66,6 +67,14 @@ def test_the_oldest_item_of_the_flow_with_most_bytes_is_dropped():
     assert [queue.drop(), queue.drop(), queue.drop()] == ["b0", "a0", "b1"]
 
 
+def test_an_item_that_is_sent_in_parts_shares_the_turns():
+    queue = filled(a=[5 * QUANTUM], b=[10])
+    queue.charge(QUANTUM)
+    queue.shrink("a0", QUANTUM)
+    assert (queue.bytes, queue.bytes_by_flow()) == (4 * QUANTUM + 10, {"a": 4 * QUANTUM, "b": 10})
+    assert (queue.oldest(), list(queue.items_of("b")), drain(queue)) == ("a0", ["b0"], ["b0", "a0"])
+
+
 def event(source=1, **attributes):
     return wire.Event(source, 1, 1, 0.0, 0, attributes, b"")
 
@@ -75,6 +84,12 @@ def test_a_flow_is_a_publisher_and_a_topic_or_else_a_kind():
     assert flow_of(event(topic="a", kind="status")) == flow_of(event(topic="a", kind="picture"))
     events = [event(kind="status"), event(kind="picture"), event(2, kind="status"), event(topic="a"), event()]
     assert len({flow_of(one) for one in events}) == len(events)
+
+
+def test_a_message_is_in_the_flow_of_the_event_that_it_wraps():
+    status = event(kind="status")
+    messages = [wire.HandOut(1, False, wire.Late(0, status)), wire.Gray(7, status), wire.Reset(7)]
+    assert [flow_of_message(one, NodeConfig()) for one in messages] == [flow_of(status), flow_of(status), NO_EVENT]
 
 
 def test_a_publisher_has_a_bounded_number_of_flows():

@@ -7,7 +7,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcast.node import wire
-from roamcast.node.link.fragments import MAX_FRAGMENTS, MAX_REASSEMBLIES, REASSEMBLY_TIMEOUT, Fragmenter
+from roamcast.node.link.fragments import (
+    MAX_FRAGMENTS,
+    MAX_INTERLEAVED,
+    MAX_REASSEMBLIES,
+    REASSEMBLY_TIMEOUT,
+    Fragmenter,
+)
 from tests.node.support.lossy_air import event_of_size
 from tests.node.support.recovery_harness import Clock, tagged_event
 
@@ -32,8 +38,8 @@ def test_incomplete_messages_are_bounded_in_number_and_time():
     receiver = Fragmenter(clock, lambda: given_up.append(clock.time))
     for sender in range(100):
         receiver.put(sender, wire.RoutedFragment(1, 0, 2, b"x"))
-    assert len(receiver._waiting) == MAX_REASSEMBLIES
-    assert len(given_up) == 100 - MAX_REASSEMBLIES
+    assert len(receiver._waiting) == MAX_REASSEMBLIES * MAX_INTERLEAVED
+    assert len(given_up) == 100 - MAX_REASSEMBLIES * MAX_INTERLEAVED
     clock.time = REASSEMBLY_TIMEOUT + 1
     receiver.put(500, wire.RoutedFragment(1, 0, 2, b"x"))
     assert len(receiver._waiting) == 1
@@ -69,8 +75,8 @@ def test_a_fragment_holds_750_bytes(size, count):
     assert sum(type(part) is wire.RoutedFragment for part in Fragmenter(Clock()).split(event_of_size(size))) == count
 
 
-@pytest.mark.parametrize(("count", "delay", "complete"), [(16, 10, True), (17, 0, False), (1, 10.1, False)])
-def test_sixteen_messages_can_wait_ten_seconds_for_their_fragments(count, delay, complete):
+@pytest.mark.parametrize(("count", "delay", "complete"), [(64, 10, True), (65, 0, False), (1, 10.1, False)])
+def test_64_messages_can_wait_ten_seconds_for_their_fragments(count, delay, complete):
     clock = Clock()
     fragmenter = Fragmenter(clock)
     messages = [list(fragmenter.split(event_of_size(800 + n))) for n in range(count)]
@@ -78,6 +84,16 @@ def test_sixteen_messages_can_wait_ten_seconds_for_their_fragments(count, delay,
         fragmenter.put(7, first)
     clock.time += delay
     assert fragmenter.put(7, messages[0][1]) == (event_of_size(800) if complete else None)
+
+
+def test_incomplete_messages_are_bounded_in_size():
+    discarded = []
+    receiver = Fragmenter(Clock(), lambda: discarded.append(1), capacity=1)
+    for index in range(MAX_FRAGMENTS):
+        receiver.put(1, wire.RoutedFragment(index % 2, index, MAX_FRAGMENTS, b"x"))
+    assert not discarded
+    receiver.put(1, wire.RoutedFragment(2, 0, 2, b"x"))
+    assert len(discarded) == 1
 
 
 def test_an_index_equal_to_a_later_count_is_refused():

@@ -64,6 +64,40 @@ def test_a_queue_of_4096_fragments_refuses_further_messages():
     assert sender.drops == {"not_relayed": 1}
 
 
+def of_kind(kind, size):
+    return SHORT._replace(event=event(0, bytes(size))._replace(attributes={"kind": kind}))
+
+
+def test_small_events_pass_between_the_fragments_of_pictures():
+    air, sender, receiver = cell(2)
+    picture, thumbnail, status = of_kind("picture", 30_000), of_kind("thumbnail", 2000), of_kind("status", 10)
+    sender.transport.unicast(2, picture, True)
+    air.run(2.02)
+    for message in (thumbnail, status):
+        sender.transport.unicast(2, message, True)
+    air.run(3)
+    assert [message for _, message in receiver.inbox] == [status, thumbnail, picture]
+
+
+def test_at_most_four_messages_are_interleaved():
+    air, sender, receiver = cell(2)
+    for source in range(8):
+        sender.transport.unicast(2, SHORT._replace(event=event(0, bytes(4000), source)), True)
+    incomplete = []
+    air.run(3, stop=lambda: incomplete.append(len(receiver.router._fragmenter._waiting)))
+    assert (max(incomplete), len(receiver.inbox)) == (4, 8)
+
+
+def test_a_full_queue_drops_a_message_of_the_longest_flow(monkeypatch):
+    monkeypatch.setattr("roamcast.node.link.source_route.MAX_PACED_FRAGMENTS", 6)
+    air, sender, receiver = cell(2)
+    older, newer, status = of_kind("picture", 2000), of_kind("picture", 2001), of_kind("status", 10)
+    assert all(sender.transport.unicast(2, message, True) for message in (older, newer, status))
+    air.run(3)
+    assert [message for _, message in receiver.inbox] == [status, newer]
+    assert sender.drops == {"not_relayed": 1}
+
+
 def test_an_unacknowledged_broadcast_leaves_in_bursts_of_sixteen_fragments():
     air, sender, receiver = cell(2)
     receiver.handlers[wire.BroadcastFragment] = receiver.transport.fragment_received
@@ -84,7 +118,7 @@ def test_the_limit_counts_only_the_fragments_that_still_wait(monkeypatch):
 
 def test_invalid_foreign_and_abandoned_fragments_are_counted():
     _, station = cell(1)
-    fragments = [(0, 1, 1, b""), (0, 0, 1, wire.encode_message(event(0))), *((n, 0, 2, b"") for n in range(33))]
+    fragments = [(0, 1, 1, b""), (0, 0, 1, wire.encode_message(event(0))), *((n, 0, 2, b"") for n in range(129))]
     for fields in fragments:
         station.transport.fragment_received(station.local, wire.BroadcastFragment(*fields))
     assert station.drops == {"field": 1, "misplaced": 1, "incomplete": 1}

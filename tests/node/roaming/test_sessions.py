@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from roamcast.node import wire
-from roamcast.node.roaming.buffer import MIN_ENTRY_BYTES, WINDOW_BYTES, Buffer, Entry
+from roamcast.node.config import NodeConfig
+from roamcast.node.link.reliable.segment import QueuedMessage
+from roamcast.node.roaming.buffer import MAX_OVERTAKEN, MIN_ENTRY_BYTES, WINDOW_BYTES, Buffer, Entry
 from roamcast.node.roaming.device import MAX_PREVIOUS_BROKERS, Attachment, RemoteSession
 from roamcast.node.roaming.handoff import BATCH_EVENTS, Handoff, StoppedBuffer
 from roamcast.node.roaming.session import Phase
@@ -45,7 +47,7 @@ def test_own_events_are_skipped_and_delayed_events_marked():
     session.link = None
     assert not session.deliver(EVENT._replace(source=DEVICE))
     assert session.deliver(EVENT, published_at=5.0)
-    assert session.buffer._entries[-1].late
+    assert session.buffer.next().late
 
 
 def test_a_resumed_session_skips_received_events():
@@ -53,7 +55,7 @@ def test_a_resumed_session_skips_received_events():
     session = sessions.by_device[DEVICE]
     for serial in (1, 2):
         session.buffer.add(held(serial), 9.0)
-        session.buffer.sent(serial, serial)
+        send_next(session.buffer, serial, serial)
     sessions._resume(session, wire.Attach(7, 9, session.token, ((0, session.id, 1),), ()))
     assert numbers(session.buffer) == [2]
 
@@ -98,12 +100,19 @@ def test_a_repeated_attach_gets_the_same_reply():
     assert [(type(one), one.session, one.refused) for one in said] == [(wire.Attached, session.id, "")]
 
 
-def held(sequence, size=0):
-    return BufferedEvent(EVENT._replace(sequence=sequence, payload=bytes(size)))
+def held(sequence, size=0, **attributes):
+    return BufferedEvent(EVENT._replace(sequence=sequence, payload=bytes(size), attributes=attributes))
+
+
+def send_next(buffer, serial, end):
+    """Mark the next entry as sent up to this position of the channel; 0 if it is still in the backlog."""
+    message = QueuedMessage(EVENT)
+    message.end = end
+    buffer.sent(buffer.next(), serial, message)
 
 
 def waiting(*events):
-    buffer = Buffer(1 << 20, 60.0, lambda event, why: None)
+    buffer = Buffer(NodeConfig(client_buffer=1 << 20), lambda event, why: None)
     for one in events:
         buffer.add(one, 0.0)
     return buffer
@@ -117,9 +126,18 @@ def test_acknowledged_and_trimmed_events_are_removed():
     for end in (lambda buffer: buffer.acknowledged(12), lambda buffer: buffer.trim(2)):
         buffer = waiting(*map(held, (1, 2, 3)))
         for serial in (1, 2, 3):
-            buffer.sent(serial, 10 + serial)
+            send_next(buffer, serial, 10 + serial)
         end(buffer)
         assert numbers(buffer) == [3]
+
+
+def test_an_overtaken_event_stays_until_the_channel_has_delivered_it():
+    for end in (lambda buffer: buffer.acknowledged(12), lambda buffer: buffer.trim(3)):
+        buffer = waiting(*map(held, (1, 2, 3, 4)))
+        for serial, position in enumerate((0, 13, 12, 11), 1):
+            send_next(buffer, serial, position)
+        end(buffer)
+        assert numbers(buffer) == [1, 2]
 
 
 def test_events_of_one_publisher_are_merged_in_their_order():
@@ -130,16 +148,28 @@ def test_events_of_one_publisher_are_merged_in_their_order():
 
 def test_the_window_limits_bytes_in_flight():
     buffer = waiting(*[held(number, WINDOW_BYTES // 4) for number in range(8)])
-    while buffer.next() is not None:
-        buffer.sent(1, 1)
-    assert WINDOW_BYTES <= buffer.bytes_in_flight < WINDOW_BYTES * 5 / 4
+    for _ in range(4):
+        send_next(buffer, 1, 1)
+    assert buffer.next() is None
+
+
+def test_another_kind_passes_a_full_window_but_not_any_number_of_events():
+    for count, passes in ((MAX_OVERTAKEN - 1, True), (MAX_OVERTAKEN, False)):
+        buffer = waiting(held(0, WINDOW_BYTES), *map(held, range(count)), held(9999, kind="status"))
+        send_next(buffer, 1, 1)
+        assert [entry.event.sequence for entry in [buffer.next()] if entry] == [9999] * passes
 
 
 def test_the_byte_limit_bounds_the_number_of_small_events():
-    buffer = Buffer(10 * MIN_ENTRY_BYTES, 60.0, lambda entries, reason: None)
-    for number in range(20):
+    buffer = Buffer(NodeConfig(client_buffer=40 * MIN_ENTRY_BYTES), lambda entries, reason: None)
+    for number in range(50):
         buffer.add(held(number), 0.0)
-    assert numbers(buffer) == list(range(10, 20))
+    assert numbers(buffer) == list(range(10, 50))
+
+
+def test_a_full_buffer_drops_from_the_kind_with_the_most_bytes():
+    buffer = waiting(held(0, kind="status"), *[held(number, 250_000, kind="picture") for number in range(1, 6)])
+    assert numbers(buffer) == [0, 2, 3, 4, 5]
 
 
 # ---- the handoff

@@ -5,15 +5,15 @@ from __future__ import annotations
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.link.reliable.backlog import Backlog, DelayControl, Waiting
-from roamcast.node.link.reliable.segment import Segment
-from tests.node.support.lossy_air import Air, Host, event, linked
+from roamcast.node.link.reliable.backlog import BACKFILL_FLOW, MAX_INTERLEAVED, MAX_OVERTAKING, Backlog, DelayControl
+from roamcast.node.link.reliable.segment import QueuedMessage
+from tests.node.support.lossy_air import Air, Host, event, event_of_size, linked
 
 
-def slow_pair():
+def slow_pair(**config):
     """Return two hosts whose round trip of 40 ms limits their link to about 50 large events a second."""
     air = Air(delay=(0.02, 0.02))
-    a, b = Host(air, 1), Host(air, 2)
+    a, b = Host(air, 1, **config), Host(air, 2, **config)
     return air, a, b, linked(a, b)[0]
 
 
@@ -28,14 +28,59 @@ def test_urgent_messages_overtake_waiting_events_and_fences_do_not(control, inde
     assert b.received[link] == [*events[:index], control, *events[index:]]
 
 
-def test_backfill_waits_for_fresh_events():
+def test_backfill_takes_turns_with_fresh_events():
     air, a, b, link = slow_pair()
-    late = [wire.Late(5, event(n)) for n in range(5)]
-    fresh = [event(n) for n in range(5, 10)]
+    late = [wire.Late(5, event(n, bytes(900))) for n in range(15)]
+    fresh = [event(n, bytes(900)) for n in range(15, 30)]
     for message in late + fresh:
         a.links.send([link], message)
-    air.run(1.0)
-    assert b.received[link] == fresh + late
+    air.run(2.0)
+    assert [message for message in b.received[link] if message in late] == late
+    assert sum(message in fresh for message in b.received[link][:10]) in (4, 5, 6)
+
+
+PICTURE = event(1, bytes(20_000))._replace(attributes={"kind": "picture"})
+STATUS = event(2)._replace(attributes={"kind": "status"})
+FOREIGN = STATUS._replace(source=9)
+
+
+@pytest.mark.parametrize(
+    ("config", "expected"),
+    [
+        ({}, [STATUS, FOREIGN, PICTURE]),
+        ({"order": "fifo"}, [FOREIGN, PICTURE, STATUS]),
+        ({"order": "causal"}, [PICTURE, STATUS, FOREIGN]),
+        ({"preset": "published"}, [PICTURE, STATUS, FOREIGN]),
+    ],
+)
+def test_small_events_pass_between_the_fragments_of_a_picture_unless_the_settings_need_order(config, expected):
+    air, a, b, link = slow_pair(**config)
+    a.links.send([link], PICTURE)
+    air.run(0.01)
+    a.links.send([link], STATUS)
+    a.links.send([link], FOREIGN)
+    air.run(2.0)
+    assert b.received[link] == expected
+
+
+def test_a_fence_follows_the_rest_of_a_picture_and_an_urgent_message_does_not():
+    air, a, b, link = slow_pair()
+    urgent, fence = wire.Unsub((bytes(8),) * 200), wire.Separator(7, True)
+    a.links.send([link], PICTURE)
+    air.run(0.01)
+    for message in (urgent, fence, STATUS):
+        a.links.send([link], message)
+    air.run(2.0)
+    assert b.received[link] == [urgent, PICTURE, fence, STATUS]
+
+
+def test_the_long_events_of_many_flows_all_arrive():
+    air, a, b, link = slow_pair(queue_delay=60)
+    events = [event(0, bytes(4000), source) for source in range(2 * MAX_INTERLEAVED)]
+    for message in events:
+        a.links.send([link], message)
+    air.run(10.0)
+    assert sorted(b.received[link], key=lambda message: message.source) == events
 
 
 def test_a_burst_is_reported_but_loses_nothing():
@@ -106,41 +151,87 @@ def test_a_drained_queue_forgets_its_earlier_delay():
     assert first_drop(control, 1.0, start=10) == first_drop(DelayControl(0.5), 1.0)
 
 
-def backlog_of(events=(), backfill=(), size=1200):
-    """Return a backlog of messages queued at 1 s, and its drops. A name in upper case is not droppable."""
+def queued(name, number, size=1000, queued_at=1.0):
+    """Return a message whose flow is the name's letter. Flow x is backfill. Upper case is not droppable."""
+    flow = BACKFILL_FLOW if name[0] in "xX" else ord(name[0].lower())
+    message = QueuedMessage(event_of_size(size), number, flow, queued_at)
+    message.event_id = name
+    message.droppable = name.islower()
+    return message
+
+
+def backlog_of(names, size=1000):
+    """Return a backlog of messages queued at 1 s, and its drops."""
     drops = []
     backlog = Backlog(0.5, lambda delay: None, lambda name, reason: drops.append((name, reason)))
-    for name in (*events, *backfill):
-        backlog.add(Waiting([Segment(None, bytes(size), True, name.islower(), name)], 1.0), name in backfill)
+    for number, name in enumerate(names.split()):
+        backlog.add(queued(name, number, size))
     return backlog, drops
 
 
-@pytest.mark.parametrize(("events", "size", "sent"), [("abcd", 1200, "c"), ("abcd", 1199, "b"), ("aBcd", 1200, "B")])
-def test_overdue_events_are_dropped_only_while_two_datagrams_wait_behind_them(events, size, sent):
-    backlog, drops = backlog_of(events, size=size)
-    assert backlog.pop(20).segments[0].event_id == sent
-    assert drops == [(name, "congestion") for name in events.partition(sent)[0]]
+def drain(backlog, now=1.0):
+    return [backlog.pop(now)[0].event_id for _ in range(len(backlog))]
+
+
+def test_a_short_backlog_keeps_its_order():
+    names = "a1 b1 a2 b2 a3 b3"
+    backlog, _ = backlog_of(names)
+    assert drain(backlog) == names.split()
+
+
+def test_in_a_longer_backlog_flows_take_turns():
+    assert drain(backlog_of("a1 a2 a3 a4 a5 a6 a7 a8 b1")[0])[:4] == ["a1", "a2", "b1", "a3"]
+
+
+@pytest.mark.parametrize(("number", "third"), [(2 + MAX_OVERTAKING, "b1"), (3 + MAX_OVERTAKING, "a3")])
+def test_no_event_overtakes_more_than_a_duplicate_filter_tolerates(number, third):
+    backlog, _ = backlog_of("a1 a2 a3 a4 a5 a6 a7 a8")
+    backlog.add(queued("b1", number))
+    assert drain(backlog)[2] == third
+
+
+@pytest.mark.parametrize(
+    ("names", "size", "dropped"),
+    [
+        ("a1 a2 a3 a4 a5", 800, "a1 a2"),
+        ("a1 a2 a3 a4 a5", 799, "a1"),
+        ("a1 A2 a3 a4 a5 a6", 800, "a1 a3"),
+        ("x1 x2 x3 x4", 800, "x1"),
+        ("a1 b1 c1 d1 e1", 800, "a1 b1"),
+        ("b1 a1 a2 a3 a4 a5", 800, "a1 a2"),
+    ],
+)
+def test_overdue_events_are_dropped_unless_their_flow_is_short_or_little_waits_behind_them(names, size, dropped):
+    backlog, drops = backlog_of(names, size)
+    backlog.pop(20)
+    assert drops == [(name, "congestion") for name in dropped.split()]
     assert backlog.bytes == size * len(backlog)
 
 
-@pytest.mark.parametrize(("now", "dropped"), [(16, False), (17, True)])
-def test_backfill_may_wait_longer_than_events(now, dropped):
-    backlog, drops = backlog_of(backfill="abc")
-    assert backlog.delay(now) == 0
-    backlog.pop(now)
-    assert bool(drops) == dropped
+def test_an_event_is_not_dropped_once_its_first_fragment_has_left():
+    backlog, drops = backlog_of("a1 a2 a3", 3000)
+    backlog.pop(1)
+    assert backlog.evict(queued("a4", 4))
+    assert [backlog.pop(20)[0].event_id for _ in range(3)] == ["a1", "a1", "a3"]
+    assert drops == [("a2", "overflow")]
 
 
-@pytest.mark.parametrize(("backfill_only", "evicted"), [(True, "y"), (False, "yab")])
-def test_eviction_takes_backfill_first_and_spares_control_messages(backfill_only, evicted):
-    backlog, drops = backlog_of("ab", "Xy")
-    while backlog.evict(backfill_only):
-        assert backlog.bytes == 1200 * len(backlog)
-    assert drops == [(name, "overflow") for name in evicted]
+@pytest.mark.parametrize(
+    ("newcomer", "size", "evicted"), [("c1", 500, "a1 a3 b1"), ("b3", 1500, "b1 a1 b2 a3"), ("c1", 4000, "")]
+)
+def test_eviction_takes_from_the_longest_flow_and_spares_control_messages(newcomer, size, evicted):
+    backlog, drops = backlog_of("a1 b1 A2 b2 a3")
+    while backlog.evict(queued(newcomer, 9, size)):
+        assert backlog.bytes == 1000 * len(backlog)
+    assert drops == [(name, "overflow") for name in evicted.split()]
+
+
+def test_waiting_backfill_is_no_delay_of_fresh_events():
+    assert backlog_of("x1 x2")[0].delay(9) == 0
 
 
 def test_a_cleared_backlog_is_empty():
-    backlog, _ = backlog_of("a", "x")
+    backlog, _ = backlog_of("a1 x1")
     assert backlog.delay(3) == 2
     backlog.clear()
-    assert (len(backlog), backlog.bytes, backlog.pop(3)) == (0, 0, None)
+    assert (len(backlog), backlog.bytes, backlog.delay(3)) == (0, 0, 0)

@@ -77,7 +77,8 @@ def test_the_pause_between_bundles_grows_with_the_loss(loss, peers, airtimes):
         channel.broadcast_loss = loss
     for n in range(2):
         host.links.send(links[:1], event_of_size(977, n))
-    host.wait(0.05)
+        host.wait(0.003)  # together they would form a burst
+    host.wait(0.044)
     assert host.times(wire.Data) == [0.0025, round(0.0025 + airtimes * broadcast_cost(1000, 6e6), 6)]
     assert sizes == [1000, 1000]
 
@@ -120,26 +121,10 @@ def test_an_ack_is_broadcast_and_repeated_in_two_more_bundles():
     assert [sum(type(one) is wire.Ack for one in messages) for _, _, messages in host.sent] == [1, 1, 1, 0]
 
 
-@pytest.mark.parametrize(("fresh_events", "bundles"), [(20, (0.02 + 0.04 * 0.5) * 6e6 / 8000), (1, 50)])
-def test_backfill_gets_four_percent_of_the_airtime_only_beside_many_fresh_events(fresh_events, bundles):
-    host, links = busy_host()
-    for n in range(fresh_events):
-        host.receive(2, wire.Data(((9, 7, n),), event_of_size(1000, n)))
-    host.wait(0.5)
-    for n in range(50):
-        host.links.send(links, wire.Late(0, event_of_size(1000, n)))
-    for _ in range(100):
-        host.wait(0.005)
-        host.receive(2, wire.Ack(1, 7, len(host.sent), 0, 0))
-    assert len(host.sent) == pytest.approx(bundles, abs=1)
-
-
-def test_a_session_stays_out_of_bundles():
+def test_a_session_without_a_backlog_stays_out_of_bundles():
     host, links = busy_host()
     host.links.open(session := LinkId(1, 9, 7), ack_listener=host)
-    host.monitor.sample(0.5, 0)  # so that the session's second event still waits when the bundle leaves
-    for n in range(3):
-        host.links.send([*links, session], event_of_size(1000, n))
+    host.links.send([*links, session], event_of_size(1000))
     host.wait(0.03)
     assert {(node, data.recipients[0][0], len(data.recipients)) for _, node, (data,) in host.sent} == {
         (None, 2, 1),

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.link.congestion import CongestionMonitor
-from roamcast.node.link.reliable.backlog import Backlog, Waiting
+from roamcast.node.link.reliable.backlog import MAX_INTERLEAVED, Backlog
 from roamcast.node.link.reliable.channel import (
     ACK_THRESHOLD,
     MAX_TRIES,
@@ -18,9 +18,9 @@ from roamcast.node.link.reliable.channel import (
     Channel,
     RttEstimator,
 )
-from roamcast.node.link.reliable.segment import MAX_SEGMENT_BYTES, Segment
+from roamcast.node.link.reliable.segment import MAX_SEGMENT_BYTES, QueuedMessage, Segment
 from roamcast.node.types import LinkId
-from tests.node.support.lossy_air import event
+from tests.node.support.lossy_air import event, event_of_size
 
 CONFIG = NodeConfig()
 
@@ -203,6 +203,25 @@ def test_reassembly_is_bounded():
             assert end.reassemble(fragment) is None
 
 
+def test_the_fragments_of_events_may_be_interleaved_with_any_other_messages():
+    end = channel()
+    messages = [event_of_size(2000, 1), event_of_size(2000, 2), wire.Unsub((bytes(8),) * 200)]
+    first, second, control = [QueuedMessage(one, number).all_segments() for number, one in enumerate(messages)]
+    segments = [first[0], second[0], *control, *QueuedMessage(event(3)).segments, second[1], first[1]]
+    results = [end.reassemble(one.to_message(())) for one in segments]
+    assert [one for one in results if one] == [messages[2], event(3), messages[1], messages[0]]
+    assert (end.reassembly, end.reassembly_bytes) == ({}, 0)
+
+
+def test_the_number_of_incomplete_events_is_bounded():
+    end = channel()
+    for number in range(MAX_INTERLEAVED):
+        end.reassemble(wire.ChannelEventFragment((), number, False, b""))
+    end.reassemble(wire.ChannelFragment((), False, b""))
+    with pytest.raises(wire.Malformed, match="incomplete"):
+        end.reassemble(wire.ChannelEventFragment((), MAX_INTERLEAVED, False, b""))
+
+
 def test_undelivered_events_have_no_duplicates():
     end = channel(3)
     big = [Segment(None, b"x" * MAX_SEGMENT_BYTES, last, True, "1.1.99") for last in (False, False, True)]
@@ -236,6 +255,10 @@ def segment(size=600, droppable=True, name=None):
     return Segment(None, bytes(size), True, droppable, name)
 
 
+def waiting(size=600, number=0):
+    return QueuedMessage(event_of_size(size, number), number)
+
+
 def sending(*sizes, now=10.0, **config):
     """Return a channel with segments of these sizes in flight."""
     end = channel(**config)
@@ -246,16 +269,16 @@ def sending(*sizes, now=10.0, **config):
 
 @pytest.mark.parametrize(
     ("kind", "bundled", "window"),
-    [("event", False, 3600), ("event", True, 6000), ("control", False, 6000), ("backfill", False, 1800)],
+    [("event", False, 3600), ("event", True, 6000), ("control", False, 6000)],
 )
-def test_control_messages_get_a_larger_window_and_backfill_a_smaller_one(kind, bundled, window):
+def test_control_messages_get_a_larger_window(kind, bundled, window):
     for in_flight in (window - 1, window):
-        end = sending(in_flight)
+        end = sending(in_flight, data_rate=6e6)
         end.bundled = bundled
         if kind == "control":
             end.enqueue([segment(droppable=False)], 600)
         else:
-            end.backlog.add(Waiting([segment()], 0), kind == "backfill")
+            end.backlog.add(waiting())
         assert end.may_send() == (in_flight < window)
 
 
@@ -272,17 +295,22 @@ def test_after_timeouts_events_wait_for_an_ack(lossy, timeouts):
     assert end.may_send()
 
 
-def test_retransmissions_outrank_the_queue_which_outranks_events_and_backfill():
+def test_retransmissions_outrank_the_queue_which_outranks_the_backlog():
     end = sending(10)
-    end.backlog.add(Waiting([segment(1)], -2), True)
-    assert end.peek(backfill=False) is None
-    backfill = end.peek()
-    end.backlog.add(Waiting([segment(2)], -1), False)
-    fresh = end.peek(backfill=False)
+    end.backlog.add(waiting(400))
+    fresh = end.peek()
     end.enqueue([segment(3)], 3)
     queued = end.peek()
     end.on_timeout(10.1, 1000)
-    assert [head.segment.size for head in sorted([backfill, fresh, queued, end.peek()])] == [10, 3, 2, 1]
+    assert [head.segment.size for head in sorted([fresh, queued, end.peek()])] == [10, 3, 400]
+
+
+def test_the_next_event_is_cut_to_fill_the_datagram():
+    end = channel()
+    for number in range(2):
+        end.backlog.add(waiting(1500, number))
+    datagrams = [[sent.segment.size for sent in end.take_new(0, 1143)] for _ in range(3)]
+    assert datagrams == [[1100], [400, 685], [815]]
 
 
 @pytest.mark.parametrize(("max_bytes", "count"), [(1, 1), (145, 1), (146, 2)])
@@ -290,25 +318,23 @@ def test_new_segments_fill_a_datagram_including_their_headers(max_bytes, count):
     assert len(channel(queued=5).take_new(0, max_bytes)) == count
 
 
-@pytest.mark.parametrize(
-    ("size", "fits", "waiting"), [(200, True, 2), (201, True, 1), (1400, True, 0), (1401, False, 2)]
-)
-def test_waiting_events_are_evicted_only_if_that_makes_room(size, fits, waiting):
-    end = sending(8600, channel_queue=10000)
+@pytest.mark.parametrize(("size", "fits", "left"), [(400, True, 2), (401, True, 1), (1600, True, 0), (1601, False, 2)])
+def test_waiting_events_are_evicted_only_if_that_makes_room(size, fits, left):
+    end = sending(8400, channel_queue=10000)
     end.enqueue([segment(droppable=False)], 600)
-    for _ in range(2):
-        end.backlog.add(Waiting([segment()], 0), False)
-    assert (end.make_room(size, False), len(end.backlog)) == (fits, waiting)
+    for number in range(2):
+        end.backlog.add(waiting(number=number))
+    assert (end.make_room(waiting(size)), len(end.backlog)) == (fits, left)
 
 
 def test_memory_counts_each_segment_until_it_is_acknowledged():
     end = sending(100)
     end.enqueue([segment(20, droppable=False)], 20)
-    end.backlog.add(Waiting([segment(3)], 0), False)
-    assert (end.memory, end.control_bytes, end.has_control) == (723, 20, True)
+    end.backlog.add(waiting(303))
+    assert (end.memory, end.control_bytes, end.has_control) == (1023, 20, True)
     send(end, 10)
     end.on_ack(2, 0, 10)
-    assert (end.memory, end.control_bytes, end.has_control) == (203, 0, False)
+    assert (end.memory, end.control_bytes, end.has_control) == (503, 0, False)
     end.close()
     assert end.memory == 0
 

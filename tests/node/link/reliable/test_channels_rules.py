@@ -310,7 +310,7 @@ def test_only_the_events_of_a_short_queue_stay_decoded_while_they_wait(messages,
     host = opened(*messages, channel_window=1)
     host.wait()
     channel, _ = host.links.channels()
-    waiting = [*channel.queue, *(one.segments[0] for one in channel.backlog.events)]
+    waiting = [*channel.queue, *(one.segments[0] for one in channel.backlog)]
     assert [segment.message is not None for segment in waiting] == decoded
     assert waiting[-1].to_message(()) == wire.Data((), messages[-1])
 

@@ -1,0 +1,69 @@
+"""The fragments that wait for one neighbor outside the channels. Flows take turns (fair_queue.py)."""
+
+from __future__ import annotations
+
+from collections import deque
+from typing import Final
+
+from roamcast.node import wire
+from roamcast.node.link.fair_queue import NO_EVENT, FairQueue
+from roamcast.node.link.fragments import FRAGMENT_BYTES, MAX_INTERLEAVED
+
+COST: Final = FRAGMENT_BYTES  # bytes charged for any fragment: each takes a round trip, however short it is
+
+
+class Transfer:
+    """The unsent fragments of one message."""
+
+    def __init__(self, fragments: list[wire.Routed]) -> None:
+        self.fragments = deque(fragments)
+
+
+class FragmentQueue:
+    """Interleaves the fragments of up to MAX_INTERLEAVED messages. Lengths count fragments."""
+
+    def __init__(self) -> None:
+        self._queue: FairQueue[Transfer] = FairQueue()  # each is its own key
+        self._started: list[Transfer] = []
+
+    def __len__(self) -> int:
+        return self._queue.bytes // COST
+
+    def add(self, flow: int, fragments: list[wire.Routed]) -> None:
+        """Queue the fragments of one message."""
+        transfer = Transfer(fragments)
+        self._queue.add(flow, transfer, transfer, COST * len(fragments))
+
+    def pop(self) -> tuple[Transfer, wire.Routed]:
+        """Remove and return the next fragment, with its message. One must be waiting."""
+        transfer = self._queue.peek()
+        assert transfer is not None
+        if transfer not in self._started and len(transfer.fragments) > 1:
+            if len(self._started) < MAX_INTERLEAVED:
+                self._started.append(transfer)
+            else:
+                transfer = self._started[0]
+        fragment = transfer.fragments.popleft()
+        self._queue.charge(COST)
+        self._queue.shrink(transfer, COST)
+        if not transfer.fragments:
+            self.cancel(transfer)
+        return transfer, fragment
+
+    def cancel(self, transfer: Transfer) -> None:
+        """Remove what is left of a message."""
+        self._queue.remove(transfer)
+        if transfer in self._started:
+            self._started.remove(transfer)
+
+    def length_of(self, flow: int) -> int:
+        return self._queue.bytes_by_flow().get(flow, 0) // COST
+
+    def droppable(self) -> list[tuple[int, Transfer]]:
+        """Return the length of each flow of events, with its oldest message that has not started."""
+        found: list[tuple[int, Transfer]] = []
+        for flow, size in self._queue.bytes_by_flow().items():
+            unstarted = (transfer for transfer in self._queue.items_of(flow) if transfer not in self._started)
+            if flow != NO_EVENT and (transfer := next(unstarted, None)) is not None:
+                found.append((size // COST, transfer))
+        return found
