@@ -125,8 +125,10 @@ class Broker:
             seen=SeenEvents(env.now, config.signatures, endpoint.limiter),
             neighbors=self.neighbors,
             transport=OneHopTransport(endpoint, self.neighbors, self.source_router, self),
-            is_congested=self.links.is_congested,
+            is_busy=self.relay.is_busy,
+            is_congested=lambda: self.relay.is_congested() or self.source_router.has_backlog(),
             observe=self._observe,
+            signal=self.qualities.signal,
         )
         self.tree = core.tree
         self.routing = core.routing

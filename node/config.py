@@ -70,7 +70,8 @@ class NodeConfig(Keys, metaclass=_PresetMeta):
             yield from ((key, f"has no effect without {without}") for key in names if key in chosen)
         if (self.tree == "none" or not self.multicast) and self.optimize == "none":  # a scenario's radio uses them
             unused = ("data_rate",) if self.beacon_backoff else ("base_rate", "data_rate")
-            rates = (key for key in unused if values[key] != defaults[key] and self.strategy not in ("adaptive", "mpl"))
+            uses_rates = self.strategy in ("adaptive", "mpl", "shortest_path")
+            rates = (key for key in unused if values[key] != defaults[key] and not uses_rates)
             yield from ((key, "has no effect without multicast in a tree, or node.optimize") for key in rates)
         for key in (key for key in ("roam_margin", "roam_dwell") if values[key] != defaults[key]):
             yield key, "has no effect on a broker; give it to each RoamingClient, which decides when it moves"

@@ -42,7 +42,7 @@ from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.routing.tree_strategy import TreeStrategy
 from roamcast.node.store import EventStore
-from roamcast.node.types import LinkId, Route
+from roamcast.node.types import LinkId, NodeId, Route
 from roamcast.node.wire.events import AnyEvent, id_of, key_of
 
 if TYPE_CHECKING:
@@ -95,7 +95,9 @@ class RoutingCore:
         record_events: bool = True,
         neighbors: Neighborhood | None = None,
         transport: OneHopTransport | None = None,
+        is_busy: Callable[[], bool] = lambda: False,
         is_congested: Callable[[], bool] = lambda: False,
+        signal: Callable[[NodeId], float | None] = lambda node: None,
         observe: EventObserver = _ignore_event,
     ) -> None:
         config = endpoint.config
@@ -128,7 +130,9 @@ class RoutingCore:
             record_events=record_events,
             neighbors=neighbors,
             transport=transport,
+            signal=signal,
             has_room=channels.accepts_control,
+            is_busy=is_busy,
             is_congested=is_congested,
             announcements_may_wait=config.is_active("announcement_delay") and not exchanges,
             observe=observe,

@@ -86,6 +86,12 @@ class Neighborhood(Protocol):
     def heard_at(self, node: NodeId) -> float:
         """Return the arrival time (s) of the node's latest datagram, or minus infinity."""
 
+    def hears_us(self, node: NodeId) -> bool:
+        """Return whether a node's beacons arrive and have not shown the link to be one-way. The link may be new."""
+
+    def heard_within(self, intervals: float) -> list[NodeId]:
+        """Return the nodes of `hears_us` whose silence is shorter than this many of their beacon intervals."""
+
     def etx(self, node: NodeId) -> float:
         """Return the expected number of transmissions per datagram to the node, at least 1."""
 

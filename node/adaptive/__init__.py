@@ -1,11 +1,10 @@
-"""The default strategy: the tree where it keeps up, and broadcast with local repair elsewhere.
+"""The default strategy: the tree where it keeps up, and `shortest_path` elsewhere.
 
 Our addition; docs/concepts/adaptive.md describes it.
 
-    strategy      forwards events by the tree, by `mpl` or by both
-    handover      runs `mpl`, and floods the events that the tree may not have delivered
+    strategy      forwards events by the tree, by `shortest_path` or by both
+    handover      runs `shortest_path`, and sends again the events that the tree may not have delivered
     mode          selects the mode, and exchanges reports with the neighbors
-    trigger       decides that the tree cannot keep up here
-    conditions    the measurements behind that decision
+    conditions    the measurements behind that choice
     offered_load  the bytes that all hosts publish
 """

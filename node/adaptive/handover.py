@@ -1,84 +1,62 @@
-"""Runs `mpl` beside the tree, and hands it the events that the tree may not have delivered. Times are in seconds.
+"""Runs `shortest_path` beside the tree, and hands it the events that the tree may not have delivered.
 
-No node knows which subscribers still lack an event, so the stored events are flooded. Left to the summaries, they would
-all spread at once by requests, and crowd out the fresh events.
-
-A cursor moves back in time at each node, and pauses while the floods of old events exceed their budget. All nodes
-receive the same floods, so their cursors roughly agree, and the latest events of the whole region go first.
+No node knows which subscribers still lack an event, so a publisher that leaves the tree sends its stored events again.
+It replays them backwards at their original pace: the latest go first, and the load at most doubles. A busy channel
+has no room for that, so most replays are postponed there.
 """
 
 from __future__ import annotations
 
-from bisect import insort
+from functools import partial
 
-from roamcast.node.link.airtime import AirtimeBudget
-from roamcast.node.mesh.base import LATE_AFTER
+from roamcast.node.environment import Timer
 from roamcast.node.mesh.event import Event
 from roamcast.node.mesh.mpl.history import tag_of
-from roamcast.node.mesh.mpl.strategy import Deliver, Header, Mpl
-from roamcast.node.mesh.mpl.transmitter import wire_size
+from roamcast.node.mesh.mpl.strategy import Deliver
+from roamcast.node.mesh.shortest_path.strategy import ShortestPath
 from roamcast.node.routing.strategy import Context
 from roamcast.node.types import EventId, NodeId
 from roamcast.node.wire.events import AnyEvent, id_of, untagged
 
-HANDOVER_SHARE = 0.01  # Share of the airtime for one copy of each old event.
-MAX_WAITING = 256  # Most events that wait for the cursor.
-STEP_INTERVAL = 0.2  # Mean seconds between two steps of the cursor.
-CURSOR_STEP = 0.5  # Seconds by which one step moves the cursor back.
-RELAY_LAG = 1.5  # Seconds that a relay waits, so that the publisher sends first.
+MIN_DELAY = 0.1  # Seconds before a replay, at least.
+BUSY_SHARE = 0.2  # Share of the replays that a busy channel does not postpone.
+MAX_REPLAYED = 256  # Latest entries of the store among which a publisher's own events are sent again.
 
 
-class MplWithHandover(Mpl):
-    """`mpl` in a node that has used the tree so far. The arguments are those of `Mpl`."""
+class MeshWithHandover(ShortestPath):
+    """`shortest_path` in a node that has used the tree so far. The arguments are those of `Mpl`."""
 
     def __init__(self, ctx: Context, started_at: float, deliver: Deliver) -> None:
         super().__init__(ctx, started_at, deliver)
-        self._budget = AirtimeBudget(ctx.endpoint, HANDOVER_SHARE)
-        self._cursor = self.now()
-        self._waiting: list[tuple[float, EventId]] = []  # sorted by the cursor's position at which each is due
-        for stored in ctx.store.added_since(self.now() - self._summaries.window)[-MAX_WAITING:]:
-            self._enqueue(stored.event, stored.published_at)
+        self._is_busy = ctx.is_busy
+        self._replays: dict[EventId, Timer] = {}
+        for stored in ctx.store.added_since(self.now() - self._summaries.window)[-MAX_REPLAYED:]:
+            if stored.event.hop_count == 0:
+                self._schedule_replay(id_of(stored.event), stored.published_at)
 
     def inject(self, event: AnyEvent, sender: NodeId | None, published_at: float | None) -> None:
-        """Spread a new event from a local client or the tree. `published_at` is None unless the event is late."""
-        if published_at is None:
-            self.on_event(Event(untagged(event), self.now()), sender, None)
-        else:
-            self._enqueue(event, published_at)
+        """Spread a new event from a local client or the tree. `published_at` (s) is None unless the event is late."""
+        onward = Event(untagged(event), self.now() if published_at is None else published_at)
+        if sender is None:
+            self._publish(onward)
+        else:  # several nodes may get the event from the tree, and only floods merge
+            self._flood(onward, sender, None)
 
     def stop(self) -> None:
-        """Drop the waiting events."""
-        self._waiting.clear()
+        """Cancel the replay."""
+        for timer in self._replays.values():
+            timer.cancel()
 
-    def on_event(self, event: Event, sender: int | None, header: Header | None) -> None:
-        if event.published_at < self.now() - LATE_AFTER:
-            self._budget.sent(wire_size(event))
-        super().on_event(event, sender, header)
+    def _schedule_replay(self, event_id: EventId, published_at: float) -> None:
+        """Wait until the event's age has doubled."""
+        delay = max(self.now() - published_at, MIN_DELAY)
+        self._replays[event_id] = self.call_later(delay, partial(self._replay, event_id))
 
-    def on_duplicate(self, event: Event, sender: int, header: Header) -> None:
-        """Relay the first broadcast of an event, even if the tree has brought the event before."""
-        tag = tag_of(event)
-        stored = None if tag in self._history.by_tag else self.stored_event(event.id)
-        if stored is not None and tag_of(stored) == tag:
-            self.on_event(stored, sender, header)
+    def _replay(self, event_id: EventId) -> None:
+        event = self.stored_event(event_id)
+        if event is None or tag_of(event) in self._history.by_tag:
+            return
+        if self._is_busy() and self.random.random() > BUSY_SHARE:
+            self._schedule_replay(event_id, event.published_at)
         else:
-            super().on_duplicate(event, sender, header)
-
-    def _enqueue(self, event: AnyEvent, published_at: float) -> None:
-        if not self._waiting:
-            self._schedule_step()
-        insort(self._waiting, (published_at - (RELAY_LAG if event.hop_count else 0.0), id_of(event)))
-        del self._waiting[:-MAX_WAITING]
-
-    def _schedule_step(self) -> None:
-        self.call_later(STEP_INTERVAL * self.random.uniform(0.5, 1.5), self._step)
-
-    def _step(self) -> None:
-        if not self._budget.delay():
-            self._cursor -= CURSOR_STEP
-        while self._waiting and self._waiting[-1][0] >= self._cursor and not self._budget.delay():
-            event = self.stored_event(self._waiting.pop()[1])
-            if event is not None and tag_of(event) not in self._history.by_tag:
-                self.on_event(event, None, None)
-        if self._waiting:
-            self._schedule_step()
+            self._publish(event)

@@ -1,7 +1,8 @@
-"""Selects whether a node forwards events by the tree, by broadcast or both. Times are in seconds.
+"""Selects whether a node forwards events by the tree, without it, or both. Times are in seconds.
 
-Many small regions would cost more than either protocol alone. So all nodes within a few hops of a set trigger
-(trigger.py) broadcast. They learn their distance to the nearest one as in RIP (RFC 2453), with a small infinity.
+A node is *unstable* while its links break or lose too much (conditions.py). Many small regions would cost more than
+either protocol alone, so all nodes within a few hops of an unstable one leave the tree. They learn their distance to
+the nearest one as in RIP (RFC 2453), with a small infinity.
 """
 
 from __future__ import annotations
@@ -12,15 +13,16 @@ from enum import IntEnum
 from typing import NamedTuple
 
 from roamcast.node import wire
-from roamcast.node.adaptive.conditions import REPORT_LEVEL, ConditionEstimator, Conditions
-from roamcast.node.adaptive.trigger import HOLD_TIME, Trigger
+from roamcast.node.adaptive.conditions import MAX_LEVEL, REPORT_LEVEL, ConditionEstimator, Conditions
 from roamcast.node.interfaces import Broadcaster
 from roamcast.node.link.discovery.neighbors import MAX_NEIGHBORS
 from roamcast.node.types import NodeId, Peer
 from roamcast.node.util.containers import BoundedDict
 
-INFINITY = 5  # hops
-OVERLOAD_LEVEL = 1.3  # Load level at which a node stops broadcasting. A node starts only below level 1.
+INFINITY = 5  # Hops from which an unstable node does not matter.
+RELEASE_LEVEL = 0.75  # Instability below which a node is stable again. It becomes unstable at level 1.
+HOLD_TIME = 10.0  # Shortest time for which a node leaves the tree, in seconds.
+REPORT_LIFETIME = 5.0  # Seconds after which a neighbor's report expires, unless beacons are rarer.
 UPDATE_INTERVAL = 0.8  # Shortest time between two updates of the mode, in seconds.
 OVERLAP_TIME = 3.0  # Seconds for which a node goes on broadcasting while its tree forms.
 LEVEL_UNIT = 0.01  # Resolution of the levels in the message MODE.
@@ -42,14 +44,14 @@ class _Report(NamedTuple):
 
 
 class ModeSelector:
-    """Keeps `mode` and the `distance` to a set trigger, and calls `on_change` with the previous mode."""
+    """Keeps `mode` and the `distance` to an unstable node, and calls `on_change` with the previous mode."""
 
     def __init__(self, node: Broadcaster, estimator: ConditionEstimator, on_change: Callable[[Mode], None]) -> None:
         self._node = node
         self._env = node.env
         self._estimator = estimator
         self._on_change = on_change
-        self._trigger = Trigger()
+        self._is_unstable = False
         self._reports: BoundedDict[NodeId, _Report] = BoundedDict(MAX_NEIGHBORS)  # oldest first
         self._was_reporting = False
         self._held_until = -math.inf  # in broadcast or dual mode
@@ -62,7 +64,7 @@ class ModeSelector:
         return report is not None and report.mode != Mode.TREE
 
     def report_received(self, sender: Peer, message: wire.Mode) -> None:
-        conditions = Conditions(message.breaks * LEVEL_UNIT, message.stalls * LEVEL_UNIT, message.load * LEVEL_UNIT)
+        conditions = Conditions(message.breaks * LEVEL_UNIT, message.losses * LEVEL_UNIT, message.load * LEVEL_UNIT)
         self._reports.put(sender.node, _Report(message.mode, message.distance, conditions, self._env.now()))
         if message.mode == Mode.BROADCAST and self.mode is not Mode.BROADCAST:
             self._select()
@@ -85,15 +87,16 @@ class ModeSelector:
         return (self._report(),) if self.distance > previous else ()
 
     def _report(self) -> wire.Mode:
-        breaks, stalls, load = [min(round(level / LEVEL_UNIT), 0xFF) for level in self._estimator.estimate]
-        return wire.Mode(self.mode.value, self.distance, breaks, stalls, load)
+        breaks, losses, load = [min(round(level / LEVEL_UNIT), 0xFF) for level in self._estimator.estimate]
+        return wire.Mode(self.mode.value, self.distance, breaks, losses, load)
 
     def _update(self, now: float) -> None:
         reports = self._reports
-        while reports and now - next(iter(reports.values())).received_at > self._estimator.max_silence:
+        lifetime = max(REPORT_LIFETIME, 3 * (now - self._estimator.updated_at))
+        while reports and now - next(iter(reports.values())).received_at > lifetime:
             reports.popitem(last=False)
-        self._estimator.update([report.conditions for report in reports.values()], self._broadcasting_neighbors())
-        self._trigger.update(self._estimator.levels, self.mode is Mode.BROADCAST, now)
+        self._estimator.update([report.conditions for report in reports.values()])
+        self._is_unstable = self._estimator.levels.instability() >= (RELEASE_LEVEL if self._is_unstable else 1.0)
         self._select()
 
     def _broadcasting_neighbors(self) -> dict[NodeId, int]:
@@ -104,20 +107,24 @@ class ModeSelector:
         now = self._env.now()
         neighbors = self._broadcasting_neighbors()
         load = self._estimator.levels.load
-        self.distance = 0 if self._trigger.cause else min(1 + min(neighbors.values(), default=INFINITY), INFINITY)
+        self.distance = 0 if self._is_unstable else min(1 + min(neighbors.values(), default=INFINITY), INFINITY)
         if self.mode is Mode.BROADCAST:
-            if load >= OVERLOAD_LEVEL or (self.distance == INFINITY and now >= self._held_until):
+            if load >= MAX_LEVEL or (self.distance == INFINITY and now >= self._held_until):
                 self._held_until = now + OVERLAP_TIME
-                self._estimator.tree_started_at = now
-                self._change(Mode.DUAL, "load" if load >= OVERLOAD_LEVEL else "stable")
+                self._change(Mode.DUAL, "load" if load >= MAX_LEVEL else "stable")
         elif self.distance < INFINITY and load < 1 and now >= self._held_until:
             self._held_until = now + HOLD_TIME
-            self._estimator.tree_started_at = math.inf
-            self._change(Mode.BROADCAST, self._trigger.cause or "neighbor")
+            self._change(Mode.BROADCAST, self._cause())
         elif self.mode is Mode.TREE and neighbors:
             self._change(Mode.DUAL, "neighbor")
         elif self.mode is Mode.DUAL and not neighbors and now >= self._held_until:
             self._change(Mode.TREE, "stable")
+
+    def _cause(self) -> str:
+        levels = self._estimator.levels
+        if not self._is_unstable:
+            return "neighbor"
+        return "breaks" if levels.breaks >= levels.losses else "losses"
 
     def _change(self, mode: Mode, cause: str) -> None:
         previous = self.mode

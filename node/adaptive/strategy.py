@@ -1,32 +1,43 @@
-"""The strategy `adaptive`: subscription forwarding, with an instance of `mpl` beside it while the mode needs one.
+"""The strategy `adaptive`: subscription forwarding, with `shortest_path` beside it while the mode needs that.
 
 Both share the duplicate filter and the store, and every new event passes through `_route` once, however it arrived. So
 no change of mode can deliver an event twice, and each protocol can resend the events that the other has brought.
 
 A node in dual mode joins two regions, like a multicast border router (RFC 2715, section 3): it subscribes to all events
-of its tree and broadcasts them, and it passes the broadcast events to its tree.
+of both, floods those from its tree, and passes the others to its tree.
 """
 
 from __future__ import annotations
 
 import math
+from collections.abc import Collection, Iterable, Sequence
 
 from roamcast.node import wire
 from roamcast.node.adaptive.conditions import ConditionEstimator
-from roamcast.node.adaptive.handover import MplWithHandover
-from roamcast.node.adaptive.mode import INFINITY, Mode, ModeSelector
+from roamcast.node.adaptive.handover import MeshWithHandover
+from roamcast.node.adaptive.mode import REPORT_LIFETIME, Mode, ModeSelector
 from roamcast.node.adaptive.offered_load import OfferedLoad
 from roamcast.node.environment import Timer
+from roamcast.node.filters import Filter
 from roamcast.node.overlay.maodv.tree import Maodv
 from roamcast.node.routing.announcements.announced import WILDCARD
 from roamcast.node.routing.propagation import REPAIR_WINDOW
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
-from roamcast.node.types import LinkId, NodeId, Peer, Route
+from roamcast.node.routing.table import FilterHash
+from roamcast.node.types import LinkId, Peer, Route
 from roamcast.node.wire.events import AnyEvent
 
 BROADCAST_HOP = ""  # holds the wildcard in dual mode; no client can have this name
-MPL_MESSAGES = (wire.StrategyEvent, wire.BroadcastFragment, wire.MplSummary, wire.MplRequest)
+MESH_MESSAGES = (
+    wire.StrategyEvent,
+    wire.BroadcastFragment,
+    wire.Neighbors,
+    wire.Distances,
+    wire.HostFilters,
+    wire.MplSummary,
+    wire.MplRequest,
+)
 
 
 class AdaptiveForwarding(SubscriptionForwarding):
@@ -39,13 +50,14 @@ class AdaptiveForwarding(SubscriptionForwarding):
         self._started_at = -math.inf  # s
         self._tree = ctx.tree
         self._offered_load = OfferedLoad()
-        self._estimator = ConditionEstimator(ctx, self._offered_load)
+        assert ctx.neighbors is not None, "the strategy needs a radio"
+        self._estimator = ConditionEstimator(ctx.endpoint, ctx.neighbors, self._offered_load, ctx.is_busy)
         self.modes = ModeSelector(ctx.endpoint, self._estimator, self._mode_changed)
-        self._mpl: MplWithHandover | None = None
-        self._mpl_timer: Timer | None = None
+        self._mesh: MeshWithHandover | None = None
+        self._mesh_timer: Timer | None = None
         self.hop_handlers[wire.Mode] = self.modes.report_received
-        for kind in MPL_MESSAGES:
-            self.hop_handlers[kind] = self._mpl_message_received
+        for kind in MESH_MESSAGES:
+            self.hop_handlers[kind] = self._mesh_message_received
         self.routed_handlers[wire.StrategyEvent] = self._routed_event_received
 
     def start(self) -> None:
@@ -58,24 +70,43 @@ class AdaptiveForwarding(SubscriptionForwarding):
 
     # ---- neighbors
     def beacon_messages(self) -> tuple[wire.Message, ...]:
-        return () if self._mpl is None else self._mpl.beacon_messages() + self.modes.triggered_update()
+        return self.modes.triggered_update()
 
     def beacon_status(self) -> tuple[wire.Message, ...]:
-        return self.modes.for_beacon()
+        report = self.modes.for_beacon()
+        return report if self._mesh is None or self.modes.mode is Mode.TREE else report + self._mesh.beacon_status()
 
     def tracks_links(self) -> bool:
-        may_need_tree = self.modes.mode is not Mode.BROADCAST or self.modes.distance >= INFINITY - 2
-        return may_need_tree or self._mpl is None or self._mpl.tracks_links()
-
-    def hello_received(self, neighbor: NodeId, hello: wire.Hello) -> None:
-        self._estimator.hello_received(neighbor, hello)
+        return self.modes.mode is not Mode.BROADCAST
 
     def neighbor_up(self, peer: Peer) -> None:
-        if self._mpl is not None:
-            self._mpl.neighbor_up(peer)
+        if self._mesh is not None:
+            self._mesh.neighbor_up(peer)
 
     def neighbor_down(self, peer: Peer, reason: str) -> None:
-        self._estimator.neighbor_down(peer.node)
+        self._estimator.count_break()
+
+    # ---- local clients
+    def refresh(self, subscriptions: Iterable[tuple[str, Filter]]) -> None:
+        super().refresh(subscriptions)
+        self._announce_filters(self._env.now())
+
+    def unsubscribe_all(self, client: str, keys: Sequence[FilterHash]) -> None:
+        super().unsubscribe_all(client, keys)
+        self._announce_filters(self._env.now())
+
+    def _announce_filters(self, since: float) -> None:
+        """Tell the nodes without a tree which events to send here. New filters count from `since` (s)."""
+        if self._mesh is None:
+            return
+        filters: list[Filter] = []
+        if self.modes.mode is Mode.DUAL:
+            filters.append(WILDCARD)
+        if self.modes.mode is not Mode.TREE:
+            for hop, of_hop in self.table.by_hop().items():
+                if type(hop) is str and hop != BROADCAST_HOP:
+                    filters += of_hop.values()
+        self._mesh.announce(filters, since)
 
     # ---- changes of mode
     def _mode_changed(self, previous: Mode) -> None:
@@ -85,34 +116,42 @@ class AdaptiveForwarding(SubscriptionForwarding):
         elif previous is Mode.BROADCAST:
             self._tree.resume()
         if previous is Mode.TREE:
-            self._start_mpl()
+            self._start_mesh()
             self.add_entry(BROADCAST_HOP, WILDCARD, self._env.now() - REPAIR_WINDOW)
         elif mode is Mode.TREE:
             self.remove_entry(BROADCAST_HOP, WILDCARD.hash)
-            # Neighbors rely on their broadcasts until they learn of the change.
-            self._mpl_timer = self._env.call_later(self._estimator.max_silence, self._stop_mpl)
+            self._stop_mesh_later()
+        self._announce_filters(self._started_at if previous is Mode.TREE else self._env.now())
         self.flush()
 
-    def _start_mpl(self) -> None:
-        if self._mpl_timer is not None:
-            self._mpl_timer.cancel()
-        if self._mpl is None:
-            self._mpl = MplWithHandover(self._ctx, self._started_at, self._broadcast_received)
+    def _start_mesh(self) -> MeshWithHandover:
+        if self._mesh_timer is not None:
+            self._mesh_timer.cancel()
+        if self._mesh is None:
+            self._mesh = MeshWithHandover(self._ctx, self._started_at, self._mesh_event_received)
+        return self._mesh
 
-    def _stop_mpl(self) -> None:
-        if self._mpl is not None:
-            self._mpl.stop()
-        self._mpl = None
+    def _stop_mesh_later(self) -> None:
+        """Go on for a while, because neighbors rely on this node until they learn of its mode."""
+        self._mesh_timer = self._env.call_later(REPORT_LIFETIME, self._stop_mesh)
+
+    def _stop_mesh(self) -> None:
+        if self._mesh is not None:
+            self._mesh.stop()
+        self._mesh = None
 
     # ---- events
 
-    def _mpl_message_received(self, sender: Peer, message: wire.Message) -> None:
-        if self._mpl is not None:
-            self._mpl.hop_handlers[type(message)](sender, message)
+    def _mesh_message_received(self, sender: Peer, message: wire.Message) -> None:
+        if self._mesh is not None:
+            self._mesh.hop_handlers[type(message)](sender, message)
 
     def _routed_event_received(self, route: Route, message: wire.StrategyEvent) -> None:
-        if self._mpl is not None:
-            self._mpl.routed_handlers[wire.StrategyEvent](route, message)
+        mesh = self._mesh
+        if mesh is None:  # the sender has its acknowledgement, so the event must go on
+            mesh = self._start_mesh()
+            self._stop_mesh_later()
+        mesh.routed_handlers[wire.StrategyEvent](route, message)
 
     def next_hops(self, event: AnyEvent, in_link: LinkId | None) -> tuple[list[LinkId], list[str]]:
         links, clients = self.table.match(event.attributes)
@@ -121,14 +160,22 @@ class AdaptiveForwarding(SubscriptionForwarding):
             clients = [client for client in clients if client != BROADCAST_HOP]
         return links, clients
 
+    def backfill(self, link: LinkId, filters: Collection[Filter], since: float | None) -> None:
+        """Backfill only where the tree carries the events.
+
+        Few nodes have seen a routed event, so a tree that forms again would carry its whole window a second time.
+        """
+        if self.modes.mode is Mode.TREE or not self.modes.takes_broadcasts(link.other_end(self._local)):
+            super().backfill(link, filters, since)
+
     def _route(self, event: AnyEvent, in_link: LinkId | None, published_at: float | None = None) -> None:
         """Route an event from a local client or a tree link."""
         self._route_in_order(event, in_link, published_at)
-        if self._mpl is not None:
+        if self._mesh is not None:
             sender = None if in_link is None else in_link.other_end(self._local)
-            self._mpl.inject(event, sender, published_at)
+            self._mesh.inject(event, sender, published_at)
 
-    def _broadcast_received(self, event: AnyEvent, published_at: float | None) -> None:
+    def _mesh_event_received(self, event: AnyEvent, published_at: float | None) -> None:
         self._route_in_order(event, None, published_at)
 
     def _route_in_order(self, event: AnyEvent, in_link: LinkId | None, published_at: float | None) -> None:

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import math
 from collections import deque
+from collections.abc import Callable
 from typing import Final
 
 from roamcast.node import wire
@@ -11,12 +13,17 @@ from roamcast.node.link.fragments import FRAGMENT_BYTES, MAX_INTERLEAVED
 
 COST: Final = FRAGMENT_BYTES  # bytes charged for any fragment: each takes a round trip, however short it is
 
+OnFailure = Callable[[bool], None]  # takes True if the recipient seems to have left, and False for a full queue
+
 
 class Transfer:
     """The unsent fragments of one message."""
 
-    def __init__(self, fragments: list[wire.Routed]) -> None:
+    def __init__(self, fragments: list[wire.Routed], queued_at: float, on_failure: OnFailure | None) -> None:
+        self.queued_at = queued_at  # s
         self.fragments = deque(fragments)
+        self.is_fragmented = len(fragments) > 1
+        self.on_failure = on_failure
 
 
 class FragmentQueue:
@@ -25,14 +32,13 @@ class FragmentQueue:
     def __init__(self) -> None:
         self._queue: FairQueue[Transfer] = FairQueue()  # each is its own key
         self._started: list[Transfer] = []
+        self.resume_at = -math.inf  # s; the end of the pause after a fragment
 
     def __len__(self) -> int:
         return self._queue.bytes // COST
 
-    def add(self, flow: int, fragments: list[wire.Routed]) -> None:
-        """Queue the fragments of one message."""
-        transfer = Transfer(fragments)
-        self._queue.add(flow, transfer, transfer, COST * len(fragments))
+    def add(self, flow: int, transfer: Transfer) -> None:
+        self._queue.add(flow, transfer, transfer, COST * len(transfer.fragments))
 
     def pop(self) -> tuple[Transfer, wire.Routed]:
         """Remove and return the next fragment, with its message. One must be waiting."""
@@ -55,6 +61,25 @@ class FragmentQueue:
         self._queue.remove(transfer)
         if transfer in self._started:
             self._started.remove(transfer)
+
+    def is_interleaving(self) -> bool:
+        """Return whether any message is partly sent."""
+        return bool(self._started)
+
+    def reroutable(self) -> list[Transfer]:
+        """Return the messages whose senders can choose another neighbor, oldest first."""
+        return [transfer for transfer in self._queue if transfer.on_failure is not None]
+
+    def waiting_since(self) -> float:
+        """Return the time (s) at which the oldest message was queued, or infinity."""
+        oldest = self._queue.oldest()
+        return math.inf if oldest is None else oldest.queued_at
+
+    def overdue(self, queued_before: float) -> list[Transfer]:
+        """Return those of `reroutable` that were queued before this time (s), and have not started."""
+        if self.waiting_since() >= queued_before:
+            return []
+        return [one for one in self.reroutable() if one.queued_at < queued_before and one not in self._started]
 
     def length_of(self, flow: int) -> int:
         return self._queue.bytes_by_flow().get(flow, 0) // COST

@@ -6,11 +6,12 @@ import math
 from collections import OrderedDict
 from collections.abc import Callable, Iterator
 
-from roamcast.node import wire
+from roamcast.node import schema, wire
 from roamcast.node.types import NodeId, Peer
 
-FRAGMENT_BYTES = 750  # fits a datagram together with the longest route
-MAX_FRAGMENTS = math.ceil(wire.MAX_MESSAGE / FRAGMENT_BYTES)  # of one message
+FRAGMENT_BYTES = schema.bound("ROUTED_FRAGMENT", "data")  # Bytes of data that fit a datagram over one hop.
+MIN_FRAGMENT_BYTES = 750  # Bytes of data that fit a datagram together with the longest route.
+MAX_FRAGMENTS = math.ceil(wire.MAX_MESSAGE / MIN_FRAGMENT_BYTES)  # of one message
 MAX_REASSEMBLIES = 16  # messages of the greatest length
 MAX_INTERLEAVED = 4  # messages whose fragments one sender mixes
 REASSEMBLY_TIMEOUT = 10.0  # s without a further fragment
@@ -41,16 +42,20 @@ class Fragmenter:
         # (sender, message number) -> (time of the latest fragment, data by index)
         self._waiting: OrderedDict[tuple[NodeId | Peer, int], tuple[float, dict[int, bytes]]] = OrderedDict()
 
-    def split(self, message: wire.Message) -> Iterator[wire.Message]:
-        """Yield the message itself if it is short enough, or else its fragments. Raises wire.TooLong."""
+    def split(self, message: wire.Message, reserved: int = 0) -> Iterator[wire.Message]:
+        """Yield the message itself if it is short enough, or else its fragments. Raises wire.TooLong.
+
+        Each leaves `reserved` further bytes of the datagram free.
+        """
+        size = self._size - reserved
         encoded = wire.encode_message(message)
-        if len(encoded) <= self._size:
+        if len(encoded) <= size:
             yield message
             return
         self._number = (self._number + 1) & 0xFFFFFFFF
-        offsets = range(0, len(encoded), self._size)
+        offsets = range(0, len(encoded), size)
         for index, offset in enumerate(offsets):
-            yield self._kind(self._number, index, len(offsets), encoded[offset : offset + self._size])
+            yield self._kind(self._number, index, len(offsets), encoded[offset : offset + size])
 
     def put(self, sender: NodeId | Peer, fragment: wire.RoutedFragment | wire.BroadcastFragment) -> wire.Message | None:
         """Store a received fragment. Return the message that it completes, if any. Raises wire.Malformed."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from roamcast.node import schema, wire
 from roamcast.node.interfaces import Neighborhood, Radio, SourceRouteListener
+from roamcast.node.link.fragment_queue import OnFailure
 from roamcast.node.link.fragments import Fragmenter
 from roamcast.node.link.source_route import SourceRouter
 from roamcast.node.types import NodeId, Peer
@@ -50,13 +51,18 @@ class OneHopTransport:
         self._endpoint.broadcast(message)
         return True
 
-    def unicast(self, neighbor: NodeId, message: wire.Message, retransmit: bool) -> bool:
-        """Send a message, and return whether it was accepted. Fragments are always retransmitted."""
-        if neighbor not in self._neighbors.two_way:
+    def unicast(
+        self, neighbor: NodeId, message: wire.Message, retransmit: bool, on_failure: OnFailure | None = None
+    ) -> bool:
+        """Send a message, and return whether it was accepted. Fragments are always retransmitted.
+
+        For `on_failure`, see `SourceRouter.send_paced`.
+        """
+        if neighbor not in self._neighbors.two_way and on_failure is None:
             self._endpoint.dropped("not_relayed")
             return False
         if retransmit or not wire.fits(message):
-            return self._router.send_paced((self._endpoint.local.node, neighbor), message)
+            return self._router.send_paced((self._endpoint.local.node, neighbor), message, on_failure)
         self._endpoint.unicast(neighbor, message)
         return True
 

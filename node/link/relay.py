@@ -14,7 +14,7 @@ from roamcast.node import wire
 from roamcast.node.component import Component
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import HopHandlers, Neighborhood, Radio
-from roamcast.node.link.congestion import CongestionMonitor
+from roamcast.node.link.congestion import MAX_SLOWDOWN, CongestionMonitor
 from roamcast.node.types import Epoch, NodeId, Peer
 from roamcast.node.util.containers import BoundedDict, ExpiringSet
 
@@ -36,6 +36,7 @@ class _SentMessage:
     failed: Callable[[], None] | None
     timeouts: tuple[float, ...]
     first_sent_at: float
+    may_broadcast: bool
     sent_at: float = 0.0
     tries: int = 0
     timer: Timer | None = None
@@ -73,15 +74,18 @@ class Relay(Component):
         failed: Callable[[], None] | None = None,
         force: bool = False,
         tries: int = len(ACK_TIMEOUTS),
+        may_broadcast: bool = False,
     ) -> None:
         """Send a message to a two-way neighbor or, with `force`, to any node that may still hear us.
 
         `failed` is called later if the destination is unreachable. It is not called for a message that is dropped as
         too long or beyond MAX_IN_FLIGHT, because the caller might then close a working link.
+
+        With `may_broadcast`, a busy channel gets a broadcast, which the radio does not retry (reliable/bundler.py).
         """
         self._number = (self._number + 1) & 0xFFFFFFFF
         sent = _SentMessage(
-            destination, wire.Relay(self._number, message), failed, ACK_TIMEOUTS[:tries], self._env.now()
+            destination, wire.Relay(self._number, message), failed, ACK_TIMEOUTS[:tries], self._env.now(), may_broadcast
         )
         if not wire.fits(sent.envelope):
             self._endpoint.dropped("oversize")
@@ -106,6 +110,10 @@ class Relay(Component):
         """Return the factor by which congestion lengthens a handshake."""
         return self._monitor.slowdown(self._env.now())
 
+    def is_congested(self) -> bool:
+        """Return whether round trips are so long that congestion may explain lost beacons and acknowledgements."""
+        return self.slowdown() >= MAX_SLOWDOWN
+
     def has_in_flight(self, neighbor: NodeId) -> bool:
         """Return whether a message to this neighbor awaits its acknowledgement."""
         return any(sent.destination == neighbor for sent in self._in_flight.values())
@@ -125,7 +133,11 @@ class Relay(Component):
         sent.timer = self._env.call_later(timeout, lambda: self._on_timeout(sent))
         responsive = self._timeouts.get(sent.destination, 0) <= UNRESPONSIVE_AFTER
         if responsive or self._endpoint.limiter.allow("relay_retries", sent.destination):
-            self._endpoint.unicast(sent.destination, sent.envelope)
+            if sent.may_broadcast and self.is_busy():
+                self._endpoint.broadcast(sent.envelope, wire.Addressed(sent.destination, False))
+            else:
+                self._endpoint.unicast(sent.destination, sent.envelope)
+            self._monitor.count(wire.encoded_size(sent.envelope))
 
     def _on_timeout(self, sent: _SentMessage) -> None:
         self._timeouts.put(sent.destination, self._timeouts.get(sent.destination, 0) + 1)
@@ -171,7 +183,8 @@ class Relay(Component):
             self._monitor.sample(self._env.now() - sent_at, self._env.now())
 
     def _on_relay(self, sender: Peer, envelope: wire.Relay) -> None:
-        if sender.node not in self._neighbors.two_way:
+        # A route may use a link that has just appeared. The tree's messages need both ends to know the link.
+        if sender.node not in self._neighbors.two_way and type(envelope.message) is not wire.Routed:
             self._endpoint.dropped("not_neighbor")  # no ACK: the link may be two-way by the next try
             return
         handler = self._handlers.get(type(envelope.message))

@@ -13,13 +13,20 @@ from functools import partial
 from roamcast.node import wire
 from roamcast.node.component import Component
 from roamcast.node.interfaces import LocalNode, SourceRouteListener
+from roamcast.node.link.airtime import broadcasts_are_fast, unicast_cost
 from roamcast.node.link.fair_queue import flow_of_message
-from roamcast.node.link.fragment_queue import FragmentQueue, Transfer
+from roamcast.node.link.fragment_queue import FragmentQueue, OnFailure, Transfer
 from roamcast.node.link.fragments import Fragmenter
-from roamcast.node.link.relay import Relay
+from roamcast.node.link.relay import ACK_TIMEOUTS, Relay
 from roamcast.node.types import NodeId, Peer, Route, route_index
 
 POLL_INTERVAL = 0.002  # s between checks whether the next fragment may be sent
+# Airtimes of a fragment from one to the next, in a message that is routed hop by hop. The next hop needs the pause to
+# pass the previous message on, and to hear the acknowledgements of a node that is hidden from this one.
+FRAGMENT_SPACING = 3
+BACKLOG_DELAY = 0.1  # Seconds of waiting from which a queue counts as a backlog.
+MAX_WAIT = 1.0  # Seconds after which a waiting message is handed back, so that fresh ones need not wait as long.
+NODE_BYTES = 6  # Bytes by which a further node lengthens an encoded route, at most.
 MAX_QUEUED_FRAGMENTS = 512  # for all neighbors together
 MAX_PACED_FRAGMENTS = 4096  # likewise for `send_paced`: the largest event, to ten neighbors
 
@@ -35,6 +42,9 @@ class SourceRouter(Component):
         self._listener = listener
         self._fragmenter = Fragmenter(endpoint.env.now, lambda: endpoint.dropped("incomplete"))
         self._waiting: dict[NodeId, FragmentQueue] = {}  # by first hop
+        config = endpoint.config
+        self._may_broadcast = config.multicast and broadcasts_are_fast(config.base_rate, config.data_rate)
+        self._fragment_spacing = FRAGMENT_SPACING * unicast_cost(wire.MAX_BODY, config.base_rate, config.data_rate)  # s
         self.last_fragment_at = -math.inf  # s; when a fragment for this node last arrived
         self.relay_handlers = {wire.Routed: self._on_routed}
 
@@ -46,23 +56,39 @@ class SourceRouter(Component):
         elif fragments:
             self._enqueue(message, fragments, MAX_QUEUED_FRAGMENTS)
 
-    def send_paced(self, route: Route, message: wire.Message) -> bool:
-        """Like `send`, but a short message also waits for its turn. Return whether the message was queued."""
+    def send_paced(self, route: Route, message: wire.Message, on_failure: OnFailure | None = None) -> bool:
+        """Like `send`, but a short message also waits for its turn. Return whether the message was queued.
+
+        With `on_failure`, the first hop may be any node in range. The message is handed back if that node seems to
+        have left, or if the queue is too long.
+        """
         fragments = self._split(route, message)
-        return bool(fragments) and self._enqueue(message, fragments, MAX_PACED_FRAGMENTS)
+        return bool(fragments) and self._enqueue(message, fragments, MAX_PACED_FRAGMENTS, on_failure)
 
     def is_sending(self, neighbor: NodeId) -> bool:
         """Return whether fragments are waiting for this first hop."""
         return neighbor in self._waiting
 
+    def has_backlog(self) -> bool:
+        """Return whether any message has been waiting for long."""
+        since = self._endpoint.env.now() - BACKLOG_DELAY
+        return any(queue.waiting_since() < since for queue in self._waiting.values())
+
     def _split(self, route: Route, message: wire.Message) -> list[wire.Routed]:
         try:
-            return [wire.Routed(route, fragment) for fragment in self._fragmenter.split(message)]
+            fragments = self._fragmenter.split(message, reserved=NODE_BYTES * max(len(route) - 2, 0))
+            return [wire.Routed(route, fragment) for fragment in fragments]
         except wire.TooLong:
             self._endpoint.dropped("oversize")
             return []
 
-    def _enqueue(self, message: wire.Message, fragments: list[wire.Routed], limit: int) -> bool:
+    def _enqueue(
+        self,
+        message: wire.Message,
+        fragments: list[wire.Routed],
+        limit: int,
+        on_failure: OnFailure | None = None,
+    ) -> bool:
         neighbor = fragments[0].route[1]
         flow = flow_of_message(message, self._endpoint.config)
         while len(fragments) + sum(map(len, self._waiting.values())) > limit:
@@ -70,10 +96,13 @@ class SourceRouter(Component):
             self._endpoint.dropped("not_relayed")
             waiting = self._waiting[neighbor].length_of(flow) if neighbor in self._waiting else 0
             if not self._drop_from_longest(waiting + len(fragments)):
+                self._hand_back(Transfer(fragments, 0.0, on_failure), has_left=False)
                 return False
         if not self._waiting:
             self._endpoint.env.call_later(0.0, self._send_fragments)
-        self._waiting.setdefault(neighbor, FragmentQueue()).add(flow, fragments)
+        self._waiting.setdefault(neighbor, FragmentQueue()).add(
+            flow, Transfer(fragments, self._endpoint.env.now(), on_failure)
+        )
         return True
 
     def _drop_from_longest(self, length: int) -> bool:
@@ -85,21 +114,47 @@ class SourceRouter(Component):
                     length, longest = candidate_length, (queue, transfer)
         if longest is not None:
             longest[0].cancel(longest[1])
+            self._hand_back(longest[1], has_left=False)
         return longest is not None
 
     def _send_fragments(self) -> None:
+        now = self._endpoint.env.now()
         for neighbor, queue in list(self._waiting.items()):
+            for transfer in queue.overdue(now - MAX_WAIT):
+                queue.cancel(transfer)
+                self._hand_back(transfer, has_left=False)
             if not queue:
                 del self._waiting[neighbor]
-            elif not self._relay.has_in_flight(neighbor):
+            elif now >= queue.resume_at and not self._relay.has_in_flight(neighbor):
                 transfer, fragment = queue.pop()
-                self._relay.send(neighbor, fragment, partial(self._on_fragment_failed, queue, transfer))
+                self._send_fragment(neighbor, transfer, fragment, transfer.is_fragmented or queue.is_interleaving())
+                if transfer.fragments and transfer.on_failure is not None:
+                    queue.resume_at = now + self._fragment_spacing
         if self._waiting:
             self._endpoint.env.call_later(POLL_INTERVAL, self._send_fragments)
 
-    def _on_fragment_failed(self, queue: FragmentQueue, transfer: Transfer) -> None:
+    def _send_fragment(self, neighbor: NodeId, transfer: Transfer, fragment: wire.Routed, is_paced: bool) -> None:
+        failed = partial(self._on_fragment_failed, neighbor, transfer)
+        is_reroutable = transfer.on_failure is not None
+        # The radio has retried already, and the relay goes on while it hears the neighbor. Another path costs less.
+        tries = 1 if is_reroutable and not transfer.is_fragmented else len(ACK_TIMEOUTS)
+        # Among paced fragments, the radio's retries find a pause much sooner than the relay's.
+        may_broadcast = is_reroutable and self._may_broadcast and not is_paced
+        self._relay.send(neighbor, fragment, failed, is_reroutable, tries, may_broadcast)
+
+    def _on_fragment_failed(self, neighbor: NodeId, transfer: Transfer) -> None:
+        queue = self._waiting.get(neighbor) or FragmentQueue()
         queue.cancel(transfer)
-        self._endpoint.dropped("not_relayed")
+        if transfer.on_failure is None:
+            self._endpoint.dropped("not_relayed")
+            return
+        for failed in (transfer, *queue.reroutable()):
+            queue.cancel(failed)
+            self._hand_back(failed, has_left=True)
+
+    def _hand_back(self, transfer: Transfer, has_left: bool) -> None:
+        if transfer.on_failure is not None:
+            self._endpoint.env.call_later(0.0, partial(transfer.on_failure, has_left))
 
     def _forward(self, index: int, message: wire.Routed) -> None:
         self._relay.send(message.route[index], message, lambda: self._endpoint.dropped("not_relayed"))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Any, ClassVar
 
 from roamcast.node import wire
@@ -83,9 +83,22 @@ class MeshStrategy(BaseStrategy):
         if (envelope := self.__wrap(event, header)) and broadcast(envelope):
             self._env.record("event_sent", **record_fields(event.message), recipient=None)
 
-    def send_event(self, neighbor: int, event: Event, header: Any = None, retransmit: bool = True) -> None:
-        """Send an event to a neighbor, like `send`. Raises ValueError unless `header` has the declared class."""
-        if (envelope := self.__wrap(event, header)) and self.__transport.unicast(neighbor, envelope, retransmit):
+    def send_event(
+        self,
+        neighbor: int,
+        event: Event,
+        header: Any = None,
+        retransmit: bool = True,
+        on_failure: Callable[[bool], None] | None = None,
+    ) -> None:
+        """Send an event to a neighbor, like `send`. Raises ValueError unless `header` has the declared class.
+
+        With `retransmit` and `on_failure`, any node in range may be the recipient. If that node seems to have left,
+        the attempts end early, and `on_failure(True)` is called so that the strategy can choose another. If the queue
+        is too long, the event leaves the queue with `on_failure(False)`.
+        """
+        envelope = self.__wrap(event, header)
+        if envelope and self.__transport.unicast(neighbor, envelope, retransmit, on_failure):
             self._env.record("event_sent", **record_fields(event.message), recipient=neighbor)
 
     def store_event(self, event: Event, lifetime: float | None = None) -> bool:

@@ -18,6 +18,8 @@ MAX_CANDIDATES = 256
 WINDOW = 16  # beacons that determine the quality
 MIN_SLOTS = 8  # a shorter history is padded with losses
 RECENT_WINDOW = 4
+SIGNAL_GAIN = 0.2  # Weight of a datagram's signal in the moving average.
+SIGNAL_RANGE = 20.0  # Decibels from a useless signal to one that carries the fastest unicasts.
 MIN_BACKOFF, MAX_BACKOFF = 2.0, 32.0  # s for which a broker that refused or did not answer is avoided
 
 
@@ -27,6 +29,8 @@ class Candidate:
     def __init__(self, entry: Neighbor, now: float) -> None:
         self.entry = entry
         self.beacon_at = now
+        self.signal_quality = 1.0
+        self._signal: float | None = None  # dBm, smoothed
         self.slots = 0  # beacons sent since the first one received
         self.avoid_until = -math.inf
         self.backoff = MIN_BACKOFF
@@ -40,7 +44,12 @@ class Candidate:
         """Return the share of the last `window` beacons that arrived. Overdue beacons count as lost."""
         overdue = min(max(int((now - self.beacon_at) / self.entry.interval - 0.25), 0), WINDOW)
         slots = min(max(self.slots + overdue, min_slots), window)
-        return ((self.entry.beacons << overdue) & (1 << window) - 1).bit_count() / slots
+        return ((self.entry.beacons << overdue) & (1 << window) - 1).bit_count() / slots * self.signal_quality
+
+    def add_signal(self, signal: int, weak_signal: float) -> None:
+        """Update `signal_quality` with the signal (dBm) of a datagram. At `weak_signal`, the quality is a half."""
+        self._signal = signal if self._signal is None else self._signal + SIGNAL_GAIN * (signal - self._signal)
+        self.signal_quality = min(max(0.5 + (self._signal - weak_signal) / SIGNAL_RANGE, 0.1), 1.0)
 
     def rank(self, now: float) -> tuple[float, float, int]:
         """Return a sort key that favors a broker coming into range over one that is about to leave it."""
@@ -83,6 +92,10 @@ class BrokerSelector:
             del self._candidates[min(self._candidates, key=lambda node: self._candidates[node].entry.heard_at)]
         self._candidates[sender.node] = Candidate(entry, now)
         return True
+
+    def on_signal(self, sender: Peer, signal: int) -> None:
+        """Note the signal (dBm) of an accepted datagram. Beacons cross links on which unicasts are slow and costly."""
+        self._candidates[sender.node].add_signal(signal, self._config.weak_signal)
 
     def on_hello(self, sender: Peer, hello: wire.Hello) -> None:
         if not self._binding.is_stale_hello(self._candidates[sender.node].entry, hello.sequence):

@@ -99,6 +99,12 @@ class NoNeighbors:
     def heard_at(self, node: NodeId) -> float:
         return -math.inf
 
+    def hears_us(self, node: NodeId) -> bool:
+        return False
+
+    def heard_within(self, intervals: float) -> list[NodeId]:
+        return []
+
     def is_fading(self, node: NodeId) -> bool:
         return False
 
@@ -209,6 +215,8 @@ class Device:
         if opened is None:
             return False
         sender, _, messages = opened
+        if signal is not None:
+            self._selector.on_signal(sender, signal)
         for message in messages:
             handler = self._hop_handlers.get(type(message))
             if handler is not None:

@@ -95,14 +95,16 @@ def last_serial(message: wire.Attach | wire.Stop, broker: NodeId, session_id: in
     return next((entry[2] for entry in message.previous_brokers if entry[:2] == (broker, session_id)), 0)
 
 
-def event_batch(entries: Sequence[Entry], start: int, now: float) -> tuple[wire.Event | wire.Late, ...]:
+def event_batch(
+    entries: Sequence[Entry], start: int, now: float, max_bytes: int = BATCH_BYTES
+) -> tuple[wire.Event | wire.Late, ...]:
     """Return the events from index `start` on that fit into one message."""
     events: list[wire.Event | wire.Late] = []
     size = 0
     for entry in entries[start : start + BATCH_EVENTS]:
         event = entry.buffered.to_message(now)
         size += len(wire.encode_message(event))
-        if events and size > BATCH_BYTES:
+        if events and size > max_bytes:
             break
         events.append(event)
     return tuple(events)
@@ -193,7 +195,7 @@ class Handoffs:
         message = handoff.stop._replace(request=self._request_id, route=(self._local,))
         if not paths:
             handoff.flooded = True
-            self._flood(message, None)
+            self._flood(message, None, is_nearby=len(handoff.requests) == 1 and bool(handoff.transfers))
         for path in paths:
             self._forward_stop(message._replace(tree_path=path), 0)
 
@@ -362,7 +364,7 @@ class Handoffs:
         )
 
     # ---- relaying STOP
-    def _on_stop(self, previous_hop: NodeId, message: wire.Stop) -> None:
+    def _on_stop(self, previous_hop: NodeId, message: wire.Stop, is_nearby: bool = False) -> None:
         route = message.route
         path = message.tree_path
         traveled = (*route, self._local)
@@ -384,11 +386,14 @@ class Handoffs:
                 self._send_status(message, "astray")
             return
         if len(traveled) < MAX_ROUTE:
-            self._flood(message._replace(route=traveled), previous_hop)
+            self._flood(message._replace(route=traveled), previous_hop, is_nearby)
         self._apply_stop(message)
 
-    def _flood(self, message: wire.Stop, previous_hop: NodeId | None) -> None:
-        """Pass STOP to all other neighbors. `previous_hop` is None at the new broker."""
+    def _flood(self, message: wire.Stop, previous_hop: NodeId | None, is_nearby: bool) -> None:
+        """Pass STOP to all other neighbors. `previous_hop` is None at the new broker.
+
+        `is_nearby` marks a first attempt, which may assume that the previous brokers are a few radio hops away.
+        """
         links = self._routing.synchronized_links
         if previous_hop is None:
             self._routing.after_announcements(lambda: self._channels.send(links(), message))
@@ -455,9 +460,12 @@ class Handoffs:
 
     def _send_batch(self, stopped: StoppedBuffer, device: NodeId, request: int, serial: int, route: Route) -> None:
         """Send the batch that starts at `serial` back along `route`."""
-        events = event_batch(stopped.events, serial, self._env.now())
+        events = event_batch(stopped.events, serial, self._env.now(), self._batch_bytes())
         last = serial + len(events) >= len(stopped.events)
         self._forward(wire.Handed(device, request, "events", serial, last, events, route[::-1]), 0)
+
+    def _batch_bytes(self) -> int:
+        return BATCH_BYTES
 
     def _send_status(self, message: wire.Stop, status: str, serial: int = 0) -> None:
         route = self._local, *reversed(message.route)

@@ -2,7 +2,8 @@
 
 STOP is flooded by broadcasts and records its route, like a route request of DSR (RFC 4728). HANDED and FETCH follow
 that route with per-hop acknowledgements. No FIFO channel keeps STOP behind the subscriptions and the events in transit,
-so the new broker gives them a head start.
+so the new broker gives them a head start. The device has heard both brokers, so the first STOP travels only three
+hops, as in an expanding ring search (RFC 3561, section 6.4).
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ from roamcast.node.roaming.handoff import Handoffs
 from roamcast.node.types import NodeId, Peer, Route
 
 HEAD_START = 0.25  # of `handoff_wait`
+MESH_BATCH_BYTES = 640  # Bytes of the events in one HANDED, which then needs no fragments. Each STOP repeats one batch.
 JITTER = 0.01  # s before a rebroadcast, at most
 
 
@@ -38,7 +40,7 @@ class MeshHandoffs(Handoffs):
         if type(message) is not wire.Stop or message.tree_path:
             self._endpoint.dropped("misplaced")
         elif self._broadcasts() and sender.node in self._neighbors.two_way and self._local not in message.route:
-            self._on_stop(sender.node, message)
+            self._on_stop(sender.node, message, envelope.is_nearby)
 
     def _on_routed(self, handler: Callable[[NodeId, Any], None], route: Route, message: Any) -> None:
         handler(route[-2], message)
@@ -46,13 +48,23 @@ class MeshHandoffs(Handoffs):
     def _broadcasts(self) -> bool:
         return self._routing.mode() != "tree"
 
-    def _flood(self, message: wire.Stop, previous_hop: NodeId | None) -> None:
+    def _flood(self, message: wire.Stop, previous_hop: NodeId | None, is_nearby: bool) -> None:
         if self._routing.mode() != "broadcast":
-            super()._flood(message, previous_hop)
-        if self._broadcasts():
+            super()._flood(message, previous_hop, is_nearby)
+        if self._broadcasts() and (not is_nearby or self._is_on_the_way(message)):
             head_start = HEAD_START * self._config.handoff_wait
             delay = head_start if previous_hop is None else JITTER * self._env.random.random()
-            self._env.call_later(delay, lambda: self._endpoint.broadcast(wire.StopFlood(message)))
+            self._env.call_later(delay, lambda: self._endpoint.broadcast(wire.StopFlood(message, is_nearby)))
+
+    def _is_on_the_way(self, message: wire.Stop) -> bool:
+        """Return whether this is the new broker, or a neighbor that may be needed to reach a previous broker."""
+        previous = [node for node, _, _ in message.previous_brokers if node != self._local]
+        if len(message.route) == 1:
+            return True
+        return bool(previous) and (len(message.route) == 2 or any(node in self._neighbors.two_way for node in previous))
+
+    def _batch_bytes(self) -> int:
+        return MESH_BATCH_BYTES if self._broadcasts() else super()._batch_bytes()
 
     def _forward(self, message: wire.Handed | wire.Fetch, index: int) -> None:
         hop = message.route[index : index + 2]

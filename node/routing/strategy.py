@@ -55,8 +55,10 @@ class Context:
     record_events: bool  # False for studies that count messages themselves
     neighbors: Neighborhood | None  # in a world with a radio
     transport: OneHopTransport | None  # likewise
+    signal: Callable[[NodeId], float | None]  # a neighbor's smoothed signal strength (dBm), if the radio reports it
     has_room: Callable[[LinkId], bool]  # the channels' flow control for subscription changes
-    is_congested: Callable[[], bool]  # whether events wait long for a tree link
+    is_busy: Callable[[], bool]  # whether traffic takes much of the airtime
+    is_congested: Callable[[], bool]  # whether round trips to the neighbors are long, or unicasts wait
     # True if all messages that must follow subscriptions use `after_announcements`. Otherwise deferred work
     # triggers the wildcard at once.
     announcements_may_wait: bool

@@ -21,7 +21,7 @@ class Keys:
     signatures: bool = False  # publishers sign their events, and every node drops events without a valid signature; needs a group key
     time_scale: float = 1.0  # for slow radios, about 1 Mbit/s divided by their rate: multiplies all timers, and all durations here except traffic_interval, lease, refresh and the hop delays
     hello_interval: float = 0.5  # s: shortest beacon interval, +-10%
-    beacon_backoff: bool = True  # lengthen the beacon interval if beacons would take over 5% of the airtime; with mpl, among many or unchanging neighbors; with carry, while nobody is in range; not in a fixed or colored tree
+    beacon_backoff: bool = True  # lengthen the beacon interval if beacons would take over 5% of the airtime; with mpl and shortest_path, always; with carry, while nobody is in range; not in a fixed or colored tree
     hello_losses: int = 3  # minimum number of missed beacons in a row before a neighbor is dropped; up to 10 on a new or lossy link. The tree probes its links sooner
     hello_up: int = 3  # beacons needed, out of the last hello_window, to accept a neighbor
     hello_window: int = 8  # beacons remembered per neighbor
@@ -58,7 +58,7 @@ class Keys:
     flush: str = "broadcast"  # how FLUSH spreads: to all brokers, piggybacked on subscriptions, or along the path
     order: str = "none"  # the order of events that queues and planned exchanges of links keep
     make_before_break: str = "off"  # whether a tree link that fades is exchanged while it still works
-    weak_signal: float = -85.0  # dBm: a link is exchanged if its signal is about to fall below this; about 3 dB above the radio's sensitivity
+    weak_signal: float = -85.0  # dBm: links with a weaker signal are avoided, or exchanged before they get there; about 3 dB above the radio's sensitivity
     exchange_wait: float = 3.0  # s: how long a broker that is locked for an exchange waits for the next step before it falls back
     gossip_interval: float = 1.0  # s: interval between gossip rounds, +-10%
     gossip_adaptive: bool = False  # idle rounds lengthen the interval, by a factor of up to 16

@@ -76,7 +76,7 @@ GAP_REASONS = {
 LINK_LOST = {
     "silent": "the neighbor was silent for hello_losses intervals",
     "idle": "on a fixed network, the tree no longer uses the neighbor",
-    "suspended": "this node left the tree to broadcast its events",
+    "suspended": "this node left the tree to route without it",
     "one_way": "the neighbor reports that it no longer hears this node",
     "restarted": "the neighbor's node restarted and lost its tables",
     "channel": "the reliable channel gave up: too many retransmissions, or too long without an acknowledgement",
@@ -199,7 +199,7 @@ def enumerations() -> dict[str, dict[str, frozenset[str]]]:
         "event_rejected": {"reason": REJECTIONS},
         "gap": {"reason": GAP_REASONS},
         "neighbor_down": {"reason": _NEIGHBOR},
-        "mode_changed": {"mode": "tree dual broadcast", "cause": "breaks stalls neighbor stable load"},
+        "mode_changed": {"mode": "tree dual broadcast", "cause": "breaks losses neighbor stable load"},
         "link_lost": {"reason": LINK_LOST},
         "link_replaced": {"role": "old_near old_far new_near new_far on_path"},
         "repair_started": {"cause": "repair merge"},

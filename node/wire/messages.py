@@ -98,6 +98,9 @@ __all__ = [
     "StrategyControl",
     "StrategyEvent",
     "BroadcastFragment",
+    "Neighbors",
+    "Distances",
+    "HostFilters",
     "MplSummary",
     "MplRequest",
     "Mode",
@@ -1874,6 +1877,69 @@ class BroadcastFragment(Message):
 
 
 @final
+class Neighbors(Message):
+    """Follows a beacon, with the strategies mpl and shortest_path: the neighbors that the sender's broadcasts will probably reach."""
+
+    __slots__ = ("nodes",)
+    _fields: ClassVar = ("nodes",)
+    code: ClassVar = 14
+    name: ClassVar = "NEIGHBORS"
+    family: ClassVar = "neighbors"
+    scope: ClassVar = "hop"
+
+    def __init__(self, nodes: tuple[tuple[NodeId, bytes], ...]) -> None:
+        self.nodes: Final = nodes  # blocks of a first id and a bitmap of the ids after it, lowest bit first
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.nodes,)
+
+
+@final
+class Distances(Message):
+    """Follows a beacon, with the strategy shortest_path: how far each host is, and which of their filters the sender has."""
+
+    __slots__ = ("hosts", "distances", "checksum", "hashes")
+    _fields: ClassVar = ("hosts", "distances", "checksum", "hashes")
+    code: ClassVar = 15
+    name: ClassVar = "DISTANCES"
+    family: ClassVar = "neighbors"
+    scope: ClassVar = "hop"
+
+    def __init__(self, hosts: tuple[tuple[NodeId, bytes], ...], distances: bytes, checksum: int, hashes: bytes = b"") -> None:
+        self.hosts: Final = hosts  # as in NEIGHBORS; the message fits a datagram even if each host needs a block
+        self.distances: Final = distances  # 0.25 s: one byte for each host: the age of its latest news, plus the cost of the links
+        self.checksum: Final = checksum  # of the hosts that have filters, and the hashes of those filters
+        self.hashes: Final = hashes  # if a neighbor's checksum differs: two bytes for each host's filters
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.hosts, self.distances, self.checksum, self.hashes)
+
+
+@final
+class HostFilters(Message):
+    """All filters of one host, flooded with the strategy shortest_path."""
+
+    __slots__ = ("host", "version", "age", "filters")
+    _fields: ClassVar = ("host", "version", "age", "filters")
+    code: ClassVar = 16
+    name: ClassVar = "HOST_FILTERS"
+    family: ClassVar = "subscriptions"
+    scope: ClassVar = "hop"
+
+    def __init__(self, host: NodeId, version: tuple[int, int], age: int, filters: tuple[tuple[Filter, int], ...]) -> None:
+        self.host: Final = host  # the subscribers' broker
+        self.version: Final = version  # a random generation, and a sequence number within it
+        self.age: Final = age  # ms: time since the host announced these filters
+        self.filters: Final = filters  # each with the seconds for which the host had had it by then
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.host, self.version, self.age, self.filters)
+
+
+@final
 class MplSummary(Message):
     """Events that the sender has, with the strategy mpl. Follows a beacon, or offers events that a neighbor probably lacks."""
 
@@ -1887,7 +1953,7 @@ class MplSummary(Message):
     def __init__(self, span: int, tags: bytes, ages: bytes) -> None:
         self.span: Final = span  # ms: all events that the sender received within this time are listed; 0 in an offer
         self.tags: Final = tags  # a 3-byte hash of each event's id and publication time
-        self.ages: Final = ages  # s: one byte for each event, rounded up
+        self.ages: Final = ages  # s: one byte for each event: 7 bits of its age, rounded up; the highest bit is set if the event exceeds a datagram
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:
@@ -1918,23 +1984,23 @@ class MplRequest(Message):
 class Mode(Message):
     """Follows a beacon, with the strategy adaptive: the sender's mode and its estimates, each relative to its limit. Omitted while the tree is stable."""
 
-    __slots__ = ("mode", "distance", "breaks", "stalls", "load")
-    _fields: ClassVar = ("mode", "distance", "breaks", "stalls", "load")
+    __slots__ = ("mode", "distance", "breaks", "losses", "load")
+    _fields: ClassVar = ("mode", "distance", "breaks", "losses", "load")
     code: ClassVar = 19
     name: ClassVar = "MODE"
     family: ClassVar = "neighbors"
     scope: ClassVar = "hop"
 
-    def __init__(self, mode: int, distance: int, breaks: int, stalls: int, load: int) -> None:
+    def __init__(self, mode: int, distance: int, breaks: int, losses: int, load: int) -> None:
         self.mode: Final = mode  # 0: tree, 1: dual, 2: broadcast
         self.distance: Final = distance  # hops to the nearest node at which the tree cannot keep up; 5 for none
         self.breaks: Final = breaks  # %: rate at which radio links break
-        self.stalls: Final = stalls  # %: how often the tree is split, or has a backlog at a light load
+        self.losses: Final = losses  # %: share of the neighbors' beacons that are lost
         self.load: Final = load  # %: airtime of one broadcast of every event
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:
-        return (self.mode, self.distance, self.breaks, self.stalls, self.load)
+        return (self.mode, self.distance, self.breaks, self.losses, self.load)
 
 
 @final
@@ -2142,7 +2208,7 @@ class RoutedFragment(Message):
         self.number: Final = number  # message number, assigned by the first node on the route
         self.index: Final = index  # counts from 0
         self.count: Final = count  # total number of parts
-        self.data: Final = data  # a slice of the encoded message
+        self.data: Final = data  # a slice of the encoded message; the longer the route, the shorter
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:
@@ -2495,21 +2561,22 @@ class Stop(Message):
 
 @final
 class StopFlood(Message):
-    """A STOP that every broker rebroadcasts once, in a network without a tree."""
+    """A STOP that brokers rebroadcast once, in a network without a tree."""
 
-    __slots__ = ("message",)
-    _fields: ClassVar = ("message",)
+    __slots__ = ("message", "is_nearby")
+    _fields: ClassVar = ("message", "is_nearby")
     code: ClassVar = 76
     name: ClassVar = "STOP_FLOOD"
     family: ClassVar = "handoff"
     scope: ClassVar = "hop"
 
-    def __init__(self, message: Message) -> None:
+    def __init__(self, message: Message, is_nearby: bool) -> None:
         self.message: Final = message  # STOP
+        self.is_nearby: Final = is_nearby  # only the neighbors of the new broker and of a previous one rebroadcast it
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:
-        return (self.message,)
+        return (self.message, self.is_nearby)
 
 
 @final

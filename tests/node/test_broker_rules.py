@@ -10,6 +10,7 @@ from roamcast.node.auth.keys import Keyring
 from roamcast.node.auth.signing import SigningKeys
 from roamcast.node.faults import Injection
 from roamcast.node.filters import parse
+from roamcast.node.link.congestion import LOAD_INTERVAL
 from roamcast.node.location.geometry import Position
 from roamcast.node.types import LinkId, Peer
 from roamcast.node.wire.options import EventOptions
@@ -63,6 +64,7 @@ def test_an_attaching_device_gets_retained_values_and_half_a_buffer_of_carried_e
 def test_a_datagram_counts_as_load_and_gives_a_signal_even_if_its_message_has_no_handler():
     world, broker = subscriber(data_rate=1e5)
     broker.datagram_received(wire.encode(PEER, 1, (wire.StrategyEvent(b"", 0, event(1, bytes(1000))),)), signal=-60)
+    world.run(LOAD_INTERVAL)
     assert (broker.qualities.signal(1), broker.relay.was_quiet()) == (-60, False)
     broker.flush_records()
     assert world.records[-1]["dropped"] == [{"reason": "misplaced", "datagrams": 1}]

@@ -26,7 +26,7 @@ def test_case_20_the_format_is_detected_from_the_content(tmp_path, form, compres
 
 
 def test_round2_case_09_a_capture_of_all_interfaces_is_read(tmp_path):
-    path = CASES / "any.pcap"  # a real capture, whose four LEADER messages were given the field `height` later
+    path = CASES / "any.pcap"  # a real capture, edited later for the version and the field `height` of LEADER
     frames = Counter((row["sender"], row["link"]) for row in build.decode_file(path).to_pylist())
     assert frames == {(0, "cooked"): 13, (2, "cooked"): 12, (1, "cooked outgoing"): 15}
     result = here("capture", "dissect", path, cwd=tmp_path)

@@ -64,7 +64,7 @@ def test_a_constant_bit_rate_flow_has_the_usual_metrics():
     assert numbers["energy"] - numbers["energy_above_idle"] == pytest.approx(4 * 20 * 0.82)
 
 
-@pytest.mark.parametrize("strategy, copies", [("subscription", 2), ("mpl", 3), ("flood", 3)])
+@pytest.mark.parametrize("strategy, copies", [("subscription", 2), ("mpl", 2), ("flood", 3)])
 def test_the_routing_load_counts_all_packets_but_the_copies_of_events(strategy, copies):
     overrides = {"node.strategy": strategy, "run.duration": 22, "run.warm_up": 9, "run.deadline": 1}
     flow = {"hosts": [0], "at": 10.1, "every": 0.25, "event": {"flow": 1}}

@@ -1,4 +1,4 @@
-"""Reported cases about heavy flows on the tree, as whole simulations."""
+"""Reported cases about heavy flows, as whole simulations."""
 
 from __future__ import annotations
 
@@ -33,13 +33,17 @@ def deliveries(name, overrides):
     return found
 
 
-@pytest.mark.parametrize("roaming", [[], [0], [2]], ids=["brokers", "roaming publisher", "roaming subscriber"])
-def test_status_events_arrive_promptly_beside_pictures_that_overload_the_path(roaming):
-    found = deliveries("robot.toml", {"workload.roam": roaming} if roaming else {})
+@pytest.mark.parametrize(
+    ("overrides", "min_pictures"),
+    [({}, 20), ({"workload.roam": [0]}, 20), ({"workload.roam": [2]}, 20), ({"node.strategy": "shortest_path"}, 15)],
+    ids=["brokers", "roaming publisher", "roaming subscriber", "without the tree"],
+)
+def test_status_events_arrive_promptly_beside_pictures_that_overload_the_path(overrides, min_pictures):
+    found = deliveries("robot.toml", overrides)
     status, pictures = ([end - start for start, end in found[size] if 10 <= start <= 22] for size in (32, 100_000))
     assert len(status) == 121
     assert sorted(status)[114] < 0.1
-    assert len(pictures) >= 20
+    assert len(pictures) >= min_pictures
 
 
 class PlainUdp(Air):

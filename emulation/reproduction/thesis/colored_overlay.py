@@ -85,6 +85,12 @@ class Broker(OverlayEndpoint):
     def heard_at(self, node: NodeId) -> float:
         return self.now()
 
+    def hears_us(self, node: NodeId) -> bool:
+        return node in self.two_way
+
+    def heard_within(self, intervals: float) -> list[NodeId]:
+        return list(self.two_way)
+
     def is_fading(self, node: NodeId) -> bool:
         return False
 

@@ -83,7 +83,7 @@ class Simulation:
         self.recorders = recorders
         self._record = world_record
         self._make_broker = make_broker
-        self._signals = config.make_before_break == "on"  # they cost time, and nothing else uses them
+        self._signals = "signals" in config.features()  # they cost time
         self._decode = wire.DecodeCache()
         self.brokers: list[Broker | Device | None] = [None] * len(movement.names)
         self.stopping: dict[int, Broker | Device] = {}  # the nodes that are handing over, by host

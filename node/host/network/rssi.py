@@ -27,6 +27,7 @@ RTM_GETNEIGH, NDA_DST, NDA_LLADDR = 30, 1, 2  # linux/rtnetlink.h, linux/neighbo
 NEIGHBOR = struct.Struct("=BxxxiHBB")  # family, interface, state, flags, type
 
 CACHE_TIME = 0.1  # s for which the kernel's answers are reused
+RETRY_TIME = 1.0  # Seconds until the kernel is asked again after an error.
 RESOLVE_INTERVAL = 5.0  # s between two attempts to learn the Ethernet address of one sender
 MAX_ADDRESSES = 1024  # senders that are remembered
 
@@ -77,8 +78,9 @@ class SignalMonitor:
             self._stations = stations(interface, max_idle)
             for address, ethernet in neighbors(interface) if self._stations else ():
                 self._ethernet.put(address, ethernet)
-        except (OSError, ValueError):  # the interface has gone
+        except (OSError, ValueError):  # the interface has gone, or is no radio
             self._stations = {}
+            self._refreshed_at += RETRY_TIME
 
 
 def stations(interface: int, max_idle: float = math.inf) -> dict[bytes, int]:

@@ -100,8 +100,10 @@ class UdpTransport:
         self._addresses: BoundedDict[NodeId, str] = BoundedDict(MAX_ADDRESSES)
         self._queue: deque[tuple[str, int, bytes]] = deque()  # source address, source port, datagram
         self._echoes: dict[int, None] = {}  # by their hashes
+        self._makes_before_break = settings.config.make_before_break == "on"
+        uses_signals = "signals" in settings.config.features() and has_signal_per_station(self.interface)
         self._signals = (
-            SignalMonitor(self._resolve, enter_namespace) if settings.config.make_before_break == "on" else None
+            SignalMonitor(self._resolve, enter_namespace) if uses_signals or self._makes_before_break else None
         )
         self._buffer_guard = SendBufferGuard(enter_namespace)
         self._scope: tuple[int, ...] = ()
@@ -258,7 +260,7 @@ class UdpTransport:
                 f"broadcast: {self._broadcast} is not a broadcast address of {self.interface}, so neighbors will "
                 "not hear this node; leave it out, or use 255.255.255.255"
             )
-        if self._signals is not None and self._state is not None:
+        if self._makes_before_break and self._state is not None:
             try:
                 stations(self._state.number)
             except OSError:

@@ -3,8 +3,7 @@
 The interval grows with the number of neighbors and the size of the beacons, like that of RTCP (RFC 3550, section 6.2).
 Beacons announce an upper bound for the time to the next one, as in Babel (RFC 8966, section 3.4.1).
 
-A node is *idle* if no protocol needs to learn quickly of a broken link. An idle node also backs off within the budget:
-among many neighbors, where a single link matters little, and while its neighbors stay the same.
+A node is *idle* if no protocol needs to learn quickly of a broken link. An idle node at least doubles the interval.
 
 A node that carries events may spend most of its time alone. After a long silence it enters *sparse mode*, and uses
 the longest interval. No neighbor is there to need an announcement first. Any datagram ends that mode, as in Trickle
@@ -25,9 +24,7 @@ from roamcast.node.schema.record_values import MAX_BEACON_INTERVAL
 
 BEACON_SHARE: Final = 0.05  # of the airtime, for the beacons of a node and its neighbors
 MAX_FACTOR: Final = 8
-MAX_IDLE_FACTOR: Final = 4
-NEIGHBORS_PER_STEP: Final = 4  # of an idle node's factor
-STABLE_TIME_PER_STEP: Final = 16  # likewise, in units of `hello_interval` without a change of neighbors
+IDLE_FACTOR: Final = 2
 ISOLATION_TIME: Final = 16  # in units of `hello_interval` without a neighbor or a datagram
 BRIEF_CONTACT: Final = 240  # in units of `hello_interval`; having neighbors for longer ends sparse mode
 MAX_SPARSE_NEIGHBORS: Final = 4
@@ -49,7 +46,6 @@ class BeaconBackoff:
         self._announced = deque([1], maxlen=ANNOUNCEMENTS)
         self._neighbors = 0
         self._since_beacon = 0
-        self._since_change = 0
         self._has_sparse_mode = "sparse_mode" in config.features() and self._max_factor > 1
         self._stays_sparse = "brief_contacts" in config.features() and config.tree == "maodv"
         self._hello_up = config.hello_up
@@ -60,10 +56,6 @@ class BeaconBackoff:
         self.step = 1  # units of `hello_interval` until the next tick
         self.budget_factor = 1  # the lowest that keeps to BEACON_SHARE
         self.factor = 1  # for the next beacon to announce
-
-    def neighbors_changed(self) -> None:
-        """Note that a node has come into range, or that a neighbor has gone."""
-        self._since_change = 0
 
     def wake(self, end_sparse_mode: bool) -> None:
         """Return to ticks of `hello_interval`, at least until a new link can be up."""
@@ -92,11 +84,9 @@ class BeaconBackoff:
             return True
         self.step = 1
         self._since_beacon += 1
-        self._since_change += 1
         wanted = self.budget_factor
         if idle:
-            steps = max(self._neighbors // NEIGHBORS_PER_STEP, self._since_change // STABLE_TIME_PER_STEP)
-            wanted = max(wanted, min(steps, MAX_IDLE_FACTOR, self._max_factor))
+            wanted = max(wanted, min(IDLE_FACTOR, self._max_factor))
         promised = min(self._announced)
         self.factor = min(wanted, 2 * promised)
         return self._since_beacon >= min(wanted, promised)

@@ -43,7 +43,8 @@ MOVEMENT_TIME: Final = 5.0  # s after a neighbor's departure for which hosts are
 BEACON_DECAY: Final = 0.8  # the weight of a beacon relative to the next one, while hosts move
 ENTRY_LIFETIME: Final = 600.0  # s of silence
 MAX_UNDECODED: Final = 16  # consecutive undecodable beacons after which they count as not listing us
-UNHEARD_BEACONS: Final = 32  # Consecutive beacons that do not list us, after which their sender surely cannot hear us.
+UNHEARD_BEACONS: Final = 8  # Consecutive beacons that do not list us, after which their sender surely cannot hear us.
+UNHEARD_TIME: Final = 16.0  # Seconds without a two-way neighbor after which that is worth a report.
 MAX_HEARD, MAX_DIGESTS, MAX_MISSED = 64, 16, 16  # list entries in one beacon
 MIN_HEARD: Final = 32  # list entries that extensions cannot displace
 HEARD_BYTES, DIGEST_BYTES, MISSED_BYTES = 11, 35, 5  # upper bounds for one entry of each list
@@ -94,7 +95,7 @@ class Neighbors(Component):
         self._silence_timer: Timer | None = None
         self._silence_due = math.inf
         self._departure_at = -math.inf  # s; when a neighbor last fell silent
-        self._down_at = -math.inf  # s; when a two-way neighbor was last lost
+        self._down_at = self._env.now()  # s; when a two-way neighbor was last lost, or else the start
         self._monitored: tuple[Neighbor, ...] = ()  # the two-way entries
         self._schedule = DriftFreeSchedule(self._env)
         self._early_beacons = 0  # still to be sent
@@ -152,6 +153,20 @@ class Neighbors(Component):
         entry = self._table.get(node)
         return -math.inf if entry is None else entry.heard_at
 
+    def hears_us(self, node: NodeId) -> bool:
+        """Return whether a node's beacons arrive and have not shown the link to be one-way. The link may be new."""
+        entry = self._table.get(node)
+        return entry is not None and entry.unlisted < entry.max_unlisted
+
+    def heard_within(self, intervals: float) -> list[NodeId]:
+        """Return the nodes of `hears_us` whose silence is shorter than this many of their beacon intervals."""
+        now = self._env.now()
+        return [
+            node
+            for node, entry in self._table.items()
+            if now - entry.heard_at < intervals * entry.interval and entry.unlisted < entry.max_unlisted
+        ]
+
     def etx(self, node: NodeId) -> float:
         """Return the expected transmission count of the link to a node, from 1 to MAX_ETX.
 
@@ -189,16 +204,13 @@ class Neighbors(Component):
         return entry.beacons << min(overdue, BEACON_HISTORY) if overdue else entry.beacons
 
     def unheard_by(self) -> list[NodeId]:
-        """Return the nodes whose beacons arrive well, if no node at all has heard this one for UNHEARD_BEACONS."""
-        if self.two_way:
+        """Return the nodes whose beacons arrive well, if no node at all has heard this one for UNHEARD_TIME."""
+        if self.two_way or self._env.now() - self._down_at < UNHEARD_TIME:
             return []
-        alone_for = self._env.now() - self._down_at
         return [
             node
             for node, entry in self._table.items()
-            if entry.unlisted >= UNHEARD_BEACONS
-            and alone_for >= UNHEARD_BEACONS * entry.interval
-            and not self.is_fading(node)
+            if entry.unlisted >= UNHEARD_BEACONS and not self.is_fading(node)
         ]
 
     def channel_failed(self, node: NodeId) -> None:
@@ -269,10 +281,12 @@ class Neighbors(Component):
         self._sequence += 1
         digests = tuple(self._listener.digests())[:MAX_DIGESTS]
         free_bytes = wire.MAX_BODY - FIXED_BYTES - DIGEST_BYTES * len(digests) - MISSED_BYTES * len(self._missed)
-        extensions = self.periodic_extensions + self.beacon_extensions
-        extra = self._extension_messages(extensions, free_bytes - MIN_HEARD * HEARD_BYTES)
-        for message in extra:
-            free_bytes -= wire.encoded_size(message)
+        extra = self._extension_messages(self.periodic_extensions, free_bytes - MIN_HEARD * HEARD_BYTES)
+        free_bytes -= sum(map(wire.encoded_size, extra))
+        status = self._extension_messages(self.beacon_extensions, free_bytes - MIN_HEARD * HEARD_BYTES)
+        status_bytes = sum([wire.encoded_size(message) for message in status if message.family == "neighbors"])
+        free_bytes -= sum(map(wire.encoded_size, status))
+        extra += status
         if self._missed:
             extra.insert(0, wire.Missed(tuple(self._missed)))
             self._missed.clear()
@@ -283,7 +297,7 @@ class Neighbors(Component):
         interval_ms = min(round(self._backoff.factor * self._interval * 1000), MAX_INTERVAL_MS)
         hello = wire.Hello(self._sequence, interval_ms, listed, len(heard), leader, depth, seeking, digests)
         beacon = self._encoder.encode(hello, self._backoff.factor > 1)
-        self._backoff.sent(wire.encoded_size(beacon), len(heard))
+        self._backoff.sent(wire.encoded_size(beacon) + status_bytes, len(heard))
         self._endpoint.broadcast(beacon, *extra)
 
     def _heard_peers(self) -> list[tuple[NodeId, Epoch]]:
@@ -360,8 +374,6 @@ class Neighbors(Component):
 
     def _on_beacon(self, entry: Neighbor, sequence: int, interval: float, heard: HeardList | None) -> None:
         """Handle a beacon of any form. `heard` is None if the sender's list could not be decoded."""
-        if not entry.beacons or self._env.now() - entry.beacon_at > entry.timeout:
-            self._backoff.neighbors_changed()
         shortened = interval < entry.interval
         entry.count_beacon(sequence, interval, self._min_missed)
         entry.beacon_at = self._env.now()
@@ -462,7 +474,6 @@ class Neighbors(Component):
         entry.two_way = False
         self._down_at = self._env.now()
         entry.reset_beacons()
-        self._backoff.neighbors_changed()
         self._monitored = tuple(other for other in self._monitored if other is not entry)
         del self.two_way[entry.peer.node]
         self._env.record("neighbor_down", neighbor=entry.peer.node, epoch=entry.peer.epoch, reason=reason)

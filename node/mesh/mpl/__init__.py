@@ -1,6 +1,6 @@
 """Broadcast with local repair, after MPL (RFC 7731) and Trickle (RFC 6206). The messages are our own.
 
-An event first spreads by counter-based flooding, MPL's proactive forwarding. Beacons then list the recent events, and
+An event first spreads by a pruned flood, MPL's proactive forwarding. Beacons then list the recent events, and
 a node requests those that it lacks. No step depends on a route or on a particular neighbor.
 
     strategy     connects the other modules to `MeshStrategy`
@@ -8,6 +8,7 @@ a node requests those that it lacks. No step depends on a route or on a particul
     transmitter  broadcasts fresh events, and behind them repairs, unless neighbors have done so
     summaries    tells the neighbors which events this node has
     requests     asks for the missing events
+    restart      finds the events from before this node's start that a neighbor lacks
     trickle      decides which beacons carry a summary
 
 In MPL, every neighbor that reads a summary sends the missing events. Those neighbors often cannot hear each other, so

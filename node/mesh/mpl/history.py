@@ -15,15 +15,21 @@ from hashlib import blake2s
 from itertools import islice
 from operator import attrgetter
 
-from roamcast.node import schema
+from roamcast.node import schema, wire
 from roamcast.node.mesh.event import Event
 from roamcast.node.wire.events import EventVersion, version_of
 
 TAG_BYTES = 3  # in a full history, a collision hides one missing event in 4,096
 MAX_TAGS = schema.bound("MPL_SUMMARY", "ages")
 MAX_ENTRIES = 4096
+ENVELOPE_BYTES = 16  # Bytes around an event in a broadcast, at most.
 
 Tag = bytes
+
+
+def wire_size(event: Event) -> int:
+    """Return an upper bound for the bytes that an event takes in a broadcast."""
+    return len(wire.encode_message(event.message)) + ENVELOPE_BYTES
 
 
 def tag_of(event: Event) -> Tag:
@@ -45,12 +51,13 @@ def split_tags(data: bytes) -> Sequence[Tag]:
 class Entry:
     """One received event. Times are in seconds on the local clock."""
 
-    __slots__ = ("heard_at", "id", "offered_at", "published_at", "received_at", "tag")
+    __slots__ = ("heard_at", "id", "is_large", "offered_at", "published_at", "received_at", "tag")
 
     def __init__(self, event: Event, now: float) -> None:
         self.tag = tag_of(event)
         self.id = event.id
         self.published_at = event.published_at
+        self.is_large = wire_size(event) > wire.MAX_BODY
         self.received_at = now
         self.heard_at = now  # of the latest copy
         self.offered_at = -math.inf  # by this node or a neighbor

@@ -9,6 +9,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from roamcast.node import schema, wire
 from roamcast.node.environment import Timer
@@ -17,17 +18,23 @@ from roamcast.node.link.airtime import AirtimeBudget
 from roamcast.node.mesh.mpl.history import MAX_ENTRIES, TAG_BYTES, Tag
 from roamcast.node.types import NodeId
 
-REQUEST_SHARE = 0.01  # Share of the airtime for requests.
 JITTER = 0.04  # Longest random delay of a request, in seconds.
 RETRY_TIMEOUT = 0.15  # Seconds until the first retry; each attempt doubles the time.
 MAX_ATTEMPTS = 5
 MAX_REQUESTED = schema.bound("MPL_REQUEST", "tags") // TAG_BYTES
 
 
+class Listing(NamedTuple):
+    """The facts about an event that a summary gives."""
+
+    published_at: float
+    is_large: bool  # exceeds a datagram
+
+
 @dataclass(slots=True)
 class _Missing:
     holder: NodeId  # the latest neighbor that listed the event
-    published_at: float
+    listing: Listing
     due: float
     attempts: int = 0
 
@@ -37,25 +44,28 @@ class _Missing:
 
 
 class Requests:
-    """Sends requests within a budget. `busy_for()` returns the time for which no further repairs are wanted."""
+    """Sends requests while the replies have room in their budget.
 
-    def __init__(self, node: Broadcaster, busy_for: Callable[[], float]) -> None:
+    `is_receiving()` returns whether a large event is arriving, which may be one of the missing ones.
+    """
+
+    def __init__(self, node: Broadcaster, repair_budget: AirtimeBudget, is_receiving: Callable[[], bool]) -> None:
         self._node = node
         self._env = node.env
-        self._budget = AirtimeBudget(node, REQUEST_SHARE)
-        self._busy_for = busy_for
+        self._repair_budget = repair_budget
+        self._is_receiving = is_receiving
         self._missing: dict[Tag, _Missing] = {}
         self._timer: Timer | None = None
         self._due = math.inf  # of the timer, before its jitter
 
-    def add(self, holder: NodeId, ages: Mapping[Tag, float], delay: float) -> None:
-        """Request the events with these tags and ages after `delay`, unless they arrive in the meantime."""
+    def add(self, holder: NodeId, listings: Mapping[Tag, Listing], delay: float) -> None:
+        """Request these events after `delay`, unless they arrive by then."""
         due = self._env.now() + delay
-        for tag, age in ages.items():
+        for tag, listing in listings.items():
             if missing := self._missing.get(tag):
                 missing.holder = holder
             elif len(self._missing) < MAX_ENTRIES:
-                self._missing[tag] = _Missing(holder, self._env.now() - age, due)
+                self._missing[tag] = _Missing(holder, listing, due)
                 self._schedule(due)
 
     def remove(self, tag: Tag) -> None:
@@ -64,7 +74,6 @@ class Requests:
 
     def overheard(self, tags: Sequence[Tag]) -> None:
         """Postpone the requests for events that a neighbor has just requested."""
-        self._budget.overheard(TAG_BYTES * len(tags))
         for tag in tags:
             if missing := self._missing.get(tag):
                 missing.due = max(missing.due, self._env.now() + RETRY_TIMEOUT)
@@ -80,7 +89,7 @@ class Requests:
     def _on_timer(self) -> None:
         self._due = math.inf
         now = self._env.now()
-        if delay := max(self._budget.delay(), self._busy_for()):
+        if delay := self._repair_budget.delay():
             self._schedule(now + delay)
             return
         self._send(now)
@@ -91,8 +100,8 @@ class Requests:
         """Send one request, for the latest of the events that are due."""
         tags: list[Tag] = []
         recipient = None
-        for tag, missing in sorted(self._missing.items(), key=lambda item: -item[1].published_at):
-            if missing.due > now:
+        for tag, missing in sorted(self._missing.items(), key=lambda item: -item[1].listing.published_at):
+            if missing.due > now or (missing.listing.is_large and self._is_receiving()):
                 continue
             if missing.attempts == MAX_ATTEMPTS:
                 del self._missing[tag]
@@ -102,6 +111,4 @@ class Requests:
                 missing.due = now + RETRY_TIMEOUT * 2**missing.attempts
                 missing.attempts += 1
         if tags:
-            request = wire.MplRequest(recipient, b"".join(tags))
-            self._budget.sent(len(request.tags))
-            self._node.broadcast(request)
+            self._node.broadcast(wire.MplRequest(recipient, b"".join(tags)))

@@ -7,20 +7,23 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from roamcast.node import wire
+from roamcast.node.link.discovery.neighbors import MAX_NEIGHBORS
 from roamcast.node.mesh.base import LATE_AFTER, MeshStrategy
 from roamcast.node.mesh.event import Event
-from roamcast.node.mesh.mpl.history import History, split_tags, tag_of
-from roamcast.node.mesh.mpl.requests import Requests
-from roamcast.node.mesh.mpl.summaries import SETTLING_TIME, Summaries
-from roamcast.node.mesh.mpl.transmitter import Transmitter, wire_size
+from roamcast.node.mesh.mpl.history import History, split_tags, tag_of, wire_size
+from roamcast.node.mesh.mpl.requests import Listing, Requests
+from roamcast.node.mesh.mpl.restart import Summary, SummaryComparison
+from roamcast.node.mesh.mpl.summaries import LARGE, SETTLING_TIME, SPAN_MARGIN, Summaries
+from roamcast.node.mesh.mpl.transmitter import Transmitter
+from roamcast.node.mesh.two_hop import TwoHopNeighbors
 from roamcast.node.routing.strategy import Context
-from roamcast.node.types import AGE_ERROR, Peer
+from roamcast.node.types import AGE_ERROR, NodeId, Peer
+from roamcast.node.util.containers import BoundedDict
 from roamcast.node.wire.events import AnyEvent
 
 MAX_FLOODED_BYTES = 4400  # a larger event rarely keeps all its broadcast fragments, so neighbors fetch it
 SPREADING_TIME = 5.0  # s after its publication for which fetching such an event replaces the flood, and is no repair
-UNICAST_HOLD = 30.0  # s after an event that exceeds a datagram, for which unicasts need a current neighbor table
-AGE_RESOLUTION = 1.0  # s, of the ages in a summary
+GREETING_INTERVAL = 4.0  # Seconds between two early summaries for the same node.
 REPLY_JITTERS = 3  # times the usual jitter, for a request that all neighbors may answer
 FRAGMENT_GAP = 0.2  # s without a fragment, after which the transfer of a large event has ended
 
@@ -28,7 +31,8 @@ Deliver = Callable[[AnyEvent, float | None], None]
 
 
 class Header(NamedTuple):
-    is_repair: bool
+    is_repair: bool  # or, with targets, any late copy
+    targets: tuple[int, ...] = ()  # of a unicast of the strategy `shortest_path`
 
 
 class Mpl(MeshStrategy):
@@ -44,35 +48,42 @@ class Mpl(MeshStrategy):
     def __init__(self, ctx: Context, started_at: float | None = None, deliver: Deliver | None = None) -> None:
         super().__init__(ctx)
         assert ctx.transport is not None
+        assert ctx.neighbors is not None
         self._transport = ctx.transport
         self._started_at = self.now() if started_at is None else started_at
         self._deliver: Deliver = deliver or self._deliver_locally
-        self._unicasts_until = -math.inf
+        self._wanted_since = self._started_at  # s; older events are not requested
+        self._comparison = SummaryComparison()
+        self._greeted_at: BoundedDict[NodeId, float] = BoundedDict(MAX_NEIGHBORS)
         self._history = History()
-        self._transmitter = Transmitter(ctx.endpoint, self._broadcast)
+        self._two_hop = TwoHopNeighbors(ctx.endpoint, ctx.neighbors, ctx.signal)
+        self._transmitter = Transmitter(ctx.endpoint, self._two_hop, self._broadcast)
         self._summaries = Summaries(ctx.endpoint, self._history, ctx.store, self._started_at)
-        self._requests = Requests(ctx.endpoint, self._busy_for)
+        self._requests = Requests(ctx.endpoint, self._transmitter.repair_budget, self._is_receiving)
+        self.hop_handlers[wire.Neighbors] = self._neighbors_received
         self.hop_handlers[wire.MplSummary] = self._summary_received
         self.hop_handlers[wire.MplRequest] = self._request_received
 
     # ---- events
     def on_event(self, event: Event, sender: int | None, header: Header | None) -> None:
+        self._flood(event, sender, header)
+
+    def _flood(self, event: Event, sender: int | None, header: Header | None) -> None:
         entry = self._history.add(event, self.now())
         self.store_event(event, self._summaries.window)
         self._requests.remove(entry.tag)
         self._summaries.trickle.reset()
         size = wire_size(event)
-        if size > wire.MAX_BODY:
-            self._unicasts_until = self.now() + UNICAST_HOLD
         if header is not None and header.is_repair:
             self._repair_overheard(event)
             self._summaries.offer([entry])
             self._summaries.note_missing(entry)
         elif size > MAX_FLOODED_BYTES:
             self._summaries.offer([entry])
+        elif sender is None:
+            self._transmitter.originate(entry.tag, event, size)
         else:
-            delay = 0.0 if sender is None else self._transmitter.jitter(size)
-            self._transmitter.add_fresh(entry.tag, event, size, delay, self.parameters.flood_copies - 1)
+            self._transmitter.relay(entry.tag, event, size, sender)
 
     def on_duplicate(self, event: Event, sender: int, header: Header) -> None:
         tag = tag_of(event)
@@ -81,7 +92,7 @@ class Mpl(MeshStrategy):
             entry = self._history.add(event, self.now())
             self._requests.remove(tag)
         entry.heard_at = self._env.now()
-        self._transmitter.overheard(tag)
+        self._transmitter.overheard(tag, sender)
         if header.is_repair:
             self._repair_overheard(event)
 
@@ -102,19 +113,46 @@ class Mpl(MeshStrategy):
         self._summaries.trickle.reset()
 
     def tracks_links(self) -> bool:
-        return self.now() < self._unicasts_until
+        return False
 
-    def beacon_messages(self) -> tuple[wire.Message, ...]:
-        return self._summaries.for_beacon()
+    def _neighbors_received(self, sender: Peer, message: wire.Neighbors) -> None:
+        self._greet(sender.node)
+        self._two_hop.received(sender.node, message)
+
+    def _greet(self, node: NodeId) -> None:
+        """Send a summary at once to a node that may come from another partition, because the contact may be brief."""
+        if node not in self._two_hop.nearby and self.now() - self._greeted_at.get(node, -math.inf) > GREETING_INTERVAL:
+            self._greeted_at.put(node, self.now())
+            self._summaries.send_soon()
+
+    def beacon_status(self) -> tuple[wire.Message, ...]:
+        return (self._two_hop.for_beacon(), *self._summaries.for_beacon())
 
     def _summary_received(self, sender: Peer, summary: wire.MplSummary) -> None:
+        now = self.now()
+        span = summary.span / 1000
         tags = split_tags(summary.tags)
-        self._summaries.received(summary.span / 1000, tags)
-        max_age = self.now() - self._started_at
+        self._summaries.received(span, tags)
         known = self._history.by_tag
         listed = zip(tags, summary.ages, strict=False)
-        missing = {tag: age for tag, age in listed if tag not in known and age <= max_age}
-        self._requests.add(sender.node, missing, SETTLING_TIME if summary.span else 0.0)
+        unknown = {tag: Listing(now - age % LARGE, age >= LARGE) for tag, age in listed if tag not in known}
+        skipped = {tag: one for tag, one in unknown.items() if one.published_at < self._wanted_since}
+        missing = {tag: one for tag, one in unknown.items() if tag not in skipped}
+        self._requests.add(sender.node, missing, SETTLING_TIME if span else 0.0)
+        if span and now - self._summaries.window < self._wanted_since:
+            self._fetch_for_neighbors(sender.node, Summary(now - span + SPAN_MARGIN, frozenset(tags), skipped))
+        self._greet(sender.node)
+
+    def _fetch_for_neighbors(self, neighbor: NodeId, summary: Summary) -> None:
+        for holder, tag, listing in self._comparison.add(neighbor, summary):
+            if tag not in self._history.by_tag:
+                self._requests.add(holder, {tag: listing}, 0.0)
+                self._extend_wanted(listing.published_at)
+
+    def _extend_wanted(self, lacked_at: float) -> None:
+        """Fetch events of up to twice the age of one that a neighbor lacks, since those are offered next."""
+        if lacked_at < self._started_at:
+            self._wanted_since = min(self._wanted_since, 2 * lacked_at - self.now())
 
     def _request_received(self, sender: Peer, request: wire.MplRequest) -> None:
         tags = split_tags(request.tags)
@@ -128,9 +166,10 @@ class Mpl(MeshStrategy):
             size = wire_size(event)
             if is_asked:
                 self._summaries.note_missing(entry)
+                self._extend_wanted(entry.published_at)
             if is_asked and size <= wire.MAX_BODY:
-                delay = REPLY_JITTERS * self._transmitter.jitter(size) if request.recipient is None else 0.0
-                self._transmitter.add_repair(tag, event, size, delay)
+                max_delay = REPLY_JITTERS * self._transmitter.max_jitter(size) if request.recipient is None else 0.0
+                self._transmitter.repair(tag, event, size, max_delay * self.random.random())
             elif size > wire.MAX_BODY and may_unicast and self._reserve_unicast(event) and is_asked:
                 self.send_event(sender.node, event, Header(is_repair=True))
 
@@ -150,7 +189,5 @@ class Mpl(MeshStrategy):
     def _is_spreading(self, event: Event) -> bool:
         return wire_size(event) > MAX_FLOODED_BYTES and self.now() - event.published_at < SPREADING_TIME
 
-    def _busy_for(self) -> float:
-        """Return the seconds for which the repairs that are under way leave no room for further ones."""
-        transfer_end = self._transport.last_fragment_at + FRAGMENT_GAP
-        return max(self._transmitter.repair_budget.delay(), transfer_end - self.now())
+    def _is_receiving(self) -> bool:
+        return self.now() < self._transport.last_fragment_at + FRAGMENT_GAP

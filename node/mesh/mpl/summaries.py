@@ -12,17 +12,14 @@ from itertools import islice
 
 from roamcast.node import wire
 from roamcast.node.interfaces import Broadcaster
-from roamcast.node.link.airtime import AirtimeBudget
-from roamcast.node.mesh.mpl.history import MAX_ENTRIES, MAX_TAGS, TAG_BYTES, Entry, History, Tag
+from roamcast.node.mesh.mpl.history import MAX_ENTRIES, MAX_TAGS, Entry, History, Tag
 from roamcast.node.mesh.mpl.trickle import Trickle
 from roamcast.node.store import EventStore
 from roamcast.node.wire.events import age_of
 
-# Of the airtime. Larger shares collide with the floods, and a common one would let long summaries starve the offers.
-SUMMARY_SHARE = 0.02
-OFFER_SHARE = 0.01
 MIN_WINDOW = 10.0  # Seconds for which events are repaired even if the tree's backfill is off.
 SPAN = 4.0  # Seconds that a summary covers per beacon of Trickle's interval: rare summaries can be longer.
+GREETING_SPAN = 10.0  # Seconds that a summary for a node from another partition covers.
 OLDER_SAMPLES = 8  # older events in each summary, which reveal an earlier outage
 REDUNDANCY = 2  # Consistent summaries that suppress this node's own (Trickle's k).
 MAX_INTERVAL = 16  # Trickle's longest interval, in beacons.
@@ -32,6 +29,7 @@ SETTLING_TIME = 0.1  # Seconds after a copy in which the flood may still reach a
 SPAN_MARGIN = 0.5
 OFFER_JITTER = 0.05  # Longest random delay of an offer, in seconds.
 OFFER_INTERVAL = 2.0  # Seconds between two offers of an event after an outage.
+LARGE = 0x80  # The bit of an age that marks an event that exceeds a datagram.
 MIN_OUTAGE = SPAN / 2  # the age of a missing event from which older ones are probably missing too
 
 
@@ -43,33 +41,45 @@ class Summaries:
         self._env = node.env
         self._history = history
         self._store = store
-        self._summary_budget = AirtimeBudget(node, SUMMARY_SHARE)
-        self._offer_budget = AirtimeBudget(node, OFFER_SHARE)
         self._wanted_since = wanted_since  # no client here is subscribed to older events
         self._offers: dict[Tag, Entry] = {}
         self._outage_start = math.inf  # of the events to add to the next offer
         self._scheduled = False
+        self._is_summary_scheduled = False
         self.window = max(node.config.backfill_window, MIN_WINDOW)  # for which events are repaired
         self.trickle = Trickle(REDUNDANCY, MAX_INTERVAL)
 
     def for_beacon(self) -> tuple[wire.Message, ...]:
-        """Return the summary for the next beacon, or nothing if Trickle or the budget suppresses the summary."""
+        """Return the summary for the next beacon, or nothing if Trickle suppresses the summary."""
         span = SPAN * self.trickle.interval
-        if not self.trickle.tick() or self._summary_budget.delay():
+        if not self.trickle.tick():
             return ()
+        return (self._summary_of(span),)
+
+    def send_soon(self) -> None:
+        """Send a long summary outside the beacons, if there are any events."""
+        if not self._is_summary_scheduled:
+            self._is_summary_scheduled = True
+            self._env.call_later(OFFER_JITTER * self._env.random.random(), self._send_summary)
+
+    def _send_summary(self) -> None:
+        self._is_summary_scheduled = False
+        if self._history.entries:
+            self._node.broadcast(self._summary_of(GREETING_SPAN))
+
+    def _summary_of(self, span: float) -> wire.MplSummary:
         now = self._env.now()
         entries = self._history.received_since(now - self.window)
         recent = [entry for entry in entries[: MAX_TAGS - OLDER_SAMPLES] if entry.received_at >= now - span]
         older = entries[len(recent) :]
         since = older[0].received_at if older else max(self._wanted_since, now - self.window)
         samples = self._env.random.sample(older, min(len(older), OLDER_SAMPLES))
-        return (self._summary(age_of(since, now), [*recent, *filter(self._is_stored, samples)]),)
+        return self._summary(age_of(since, now), [*recent, *filter(self._is_stored, samples)])
 
     def received(self, span: float, tags: Sequence[Tag]) -> None:
         """Offer the events that a neighbor's summary lacks. A `span` of 0 marks an offer."""
         now = self._env.now()
         by_tag = self._history.by_tag
-        self._budget(span).overheard((TAG_BYTES + 1) * len(tags))
         if not span:
             for tag in tags:
                 if entry := by_tag.get(tag):
@@ -106,25 +116,20 @@ class Summaries:
             self._outage_start = min(self._outage_start, entry.published_at - age)
             self._schedule()
 
-    def _budget(self, span: float) -> AirtimeBudget:
-        return self._summary_budget if span else self._offer_budget
-
     def _is_stored(self, entry: Entry) -> bool:
         return self._store.get(entry.id) is not None
 
     def _schedule(self) -> None:
         if not self._scheduled:
             self._scheduled = True
-            self._env.call_later(
-                self._offer_budget.delay() + OFFER_JITTER * self._env.random.random(), self._send_offer
-            )
+            self._env.call_later(OFFER_JITTER * self._env.random.random(), self._send_offer)
 
     def _send_offer(self) -> None:
         now = self._env.now()
         during_outage = self._history.received_since(self._outage_start)
         self.offer(entry for entry in during_outage if entry.offered_at < now - OFFER_INTERVAL)
         self._outage_start = math.inf
-        if self._offers and not self._offer_budget.delay():
+        if self._offers:
             entries = list(islice(self._offers.values(), MAX_TAGS))
             for entry in entries:
                 entry.offered_at = now
@@ -137,6 +142,5 @@ class Summaries:
     def _summary(self, span_ms: int, entries: list[Entry]) -> wire.MplSummary:
         tags = b"".join([entry.tag for entry in entries])
         now = self._env.now()
-        ages = bytes(min(math.ceil(now - entry.published_at), 0xFF) for entry in entries)
-        self._budget(span_ms).sent(len(tags) + len(ages))
+        ages = bytes(min(math.ceil(now - entry.published_at), LARGE - 1) | LARGE * entry.is_large for entry in entries)
         return wire.MplSummary(span_ms, tags, ages)

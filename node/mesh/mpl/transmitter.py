@@ -1,7 +1,8 @@
 """The queue of events that wait for their broadcast (RFC 7731, section 9).
 
 Events wait here and not in the radio, so that overheard copies can still cancel them, and so that several small events
-share a frame. Fresh events go first. Repairs also need room in their airtime budget.
+share a frame. After its random delay, a fresh event joins a fair queue. Repairs are sent only while that queue is
+empty, and within their airtime budget.
 """
 
 from __future__ import annotations
@@ -9,97 +10,112 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 
 from roamcast.node import wire
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import LocalNode
 from roamcast.node.link.airtime import AirtimeBudget, broadcast_cost
+from roamcast.node.link.fair_queue import FairQueue, flow_of
 from roamcast.node.mesh.event import Event
 from roamcast.node.mesh.mpl.history import Tag
+from roamcast.node.mesh.two_hop import TwoHopNeighbors
+from roamcast.node.types import NodeId
 
-MIN_JITTER = 0.015  # s
-JITTER_FRAMES = 10  # the jitter must span several frames, or neighbors send before they hear each other
-# With many events, a longer jitter packs more of them into a frame, and so avoids collisions.
-LOADED_JITTER = 0.1  # s, at FULL_LOAD and above
-FULL_LOAD = 0.08  # the share of the airtime that one copy of each event takes
-LOAD_TIME_CONSTANT = 2.0  # s
-REPAIR_SHARE = 0.18  # of the airtime
-ENVELOPE_BYTES = 14  # at most, around an event
-MAX_BATCH = 16  # events in a datagram
-MAX_QUEUED = 512  # events in each of the two queues
-
-
-def wire_size(event: Event) -> int:
-    """Return an upper bound for the bytes that an event takes in a datagram."""
-    return len(wire.encode_message(event.message)) + ENVELOPE_BYTES
+MIN_JITTER = 0.03  # Shortest range of the random delay, in seconds.
+JITTER_FRAMES = 10  # Frames that the range spans at least, or neighbors send before they hear each other.
+# The share of its neighbors that a relay at the edge of the sender's range adds (Ni et al., MobiCom 1999, section 2.2).
+MAX_NEW_SHARE = 0.6
+REPAIR_SHARE = 0.18  # Share of the airtime for repairs.
+SMALL_BYTES = 400  # Bytes up to which an event leaves early with another, since a frame of its own would cost more.
+MAX_BATCH = 16  # Events in a datagram, at most.
+MAX_QUEUED = 512  # Events in each queue, at most.
 
 
 @dataclass(slots=True)
 class _Queued:
+    tag: Tag
     event: Event
     size: int  # bytes
     copies: int  # further overheard copies that cancel the broadcast
+    lacking: frozenset[NodeId] | None = None  # the neighbors that no copy has reached; None to send in any case
 
 
 class Transmitter:
     """Calls `broadcast(events, is_repair)` with one datagram's events at a time."""
 
-    def __init__(self, node: LocalNode, broadcast: Callable[[list[Event], bool], None]) -> None:
+    def __init__(
+        self, node: LocalNode, two_hop: TwoHopNeighbors, broadcast: Callable[[list[Event], bool], None]
+    ) -> None:
         self._node = node
         self._env = node.env
+        self._two_hop = two_hop
         self._broadcast = broadcast
-        self._fresh: dict[Tag, _Queued] = {}
+        self._delayed: dict[Tag, _Queued] = {}
+        self._fresh: FairQueue[_Queued] = FairQueue()
         self._repairs: dict[Tag, _Queued] = {}
         self._timer: Timer | None = None
         self._due = math.inf  # s, of the timer
-        self._idle_at = -math.inf  # s; the end of the pause after the last frame
-        self._load = 0.0
-        self._load_at = node.env.now()
+        self._idle_at = -math.inf  # s; the end of the last frame
         self.repair_budget = AirtimeBudget(node, REPAIR_SHARE)
 
-    def jitter(self, size: int) -> float:
-        """Return a random delay (s) that lets the neighbors take turns with messages of `size` bytes."""
-        can_share = 2 * size <= wire.MAX_BODY
-        for_load = LOADED_JITTER * min(self._current_load() / FULL_LOAD, 1.0) if can_share else 0.0
-        return max(MIN_JITTER, JITTER_FRAMES * self._airtime(size), for_load) * self._env.random.random()
+    def max_jitter(self, size: int) -> float:
+        """Return the range (s) of a random delay that lets the neighbors take turns with messages of `size` bytes."""
+        return max(MIN_JITTER, JITTER_FRAMES * self._airtime(size))
 
-    def add_fresh(self, tag: Tag, event: Event, size: int, delay: float, copies: int) -> None:
-        """Broadcast an event after `delay` s or with earlier events, unless `copies` further copies are heard.
+    def originate(self, tag: Tag, event: Event, size: int) -> None:
+        """Start the flood of an event, whose `wire_size` is `size`."""
+        self._enqueue(_Queued(tag, event, size, self._node.config.flood_copies))
 
-        `size` is the event's `wire_size`.
-        """
-        self._load = self._current_load() + self._airtime(size) / LOAD_TIME_CONSTANT
-        self._load_at = self._env.now()
-        if not self._fresh:
-            self._schedule(delay)
-        self._enqueue(self._fresh, tag, _Queued(event, size, copies))
-
-    def add_repair(self, tag: Tag, event: Event, size: int, delay: float) -> None:
-        """Broadcast a requested event, likewise, unless a neighbor does so first."""
-        if not self._fresh and not self._repairs:
-            self._schedule(delay)
-        self._enqueue(self._repairs, tag, _Queued(event, size, 1))
-
-    def overheard(self, tag: Tag) -> None:
-        """Count a neighbor's copy of an event."""
-        for queue in (self._fresh, self._repairs):
-            if queued := queue.get(tag):
-                queued.copies -= 1
-                if queued.copies <= 0:
-                    del queue[tag]
-        if self._timer is not None and not self._fresh and not self._repairs:
-            self._timer.cancel()
-            self._timer = None
-            self._due = math.inf
-
-    def _enqueue(self, queue: dict[Tag, _Queued], tag: Tag, queued: _Queued) -> None:
-        if len(queue) < MAX_QUEUED:
-            queue.setdefault(tag, queued)
-        else:  # the summaries still list the event
+    def relay(self, tag: Tag, event: Event, size: int, sender: NodeId) -> None:
+        """Pass a neighbor's event on if other neighbors lack it: the more of them, the sooner."""
+        neighbors = self._two_hop.dependents()
+        lacking = self._two_hop.not_reached(neighbors, sender)
+        if not lacking or tag in self._delayed:
+            return
+        if len(self._delayed) >= MAX_QUEUED:  # the summaries still list the event
             self._node.limiter.limit_reached("broadcast_queue", MAX_QUEUED)
+            return
+        self._delayed[tag] = _Queued(tag, event, size, self._node.config.flood_copies - 1, lacking)
+        rank = max(1 - len(lacking) / len(neighbors) / MAX_NEW_SHARE, 0.0)
+        delay = self.max_jitter(size) * (rank + self._env.random.random() / 2)
+        self._env.call_later(delay, partial(self._end_delay, tag))
 
-    def _current_load(self) -> float:
-        return self._load * math.exp((self._load_at - self._env.now()) / LOAD_TIME_CONSTANT)
+    def repair(self, tag: Tag, event: Event, size: int, delay: float) -> None:
+        """Broadcast a requested event after `delay` s, unless a neighbor does so first."""
+        if len(self._repairs) >= MAX_QUEUED:
+            self._node.limiter.limit_reached("broadcast_queue", MAX_QUEUED)
+            return
+        if not self._repairs:
+            self._schedule(delay)
+        self._repairs.setdefault(tag, _Queued(tag, event, size, 1))
+
+    def overheard(self, tag: Tag, sender: NodeId) -> None:
+        """Count a neighbor's copy of an event, and cancel a broadcast that has become needless."""
+        self._repairs.pop(tag, None)
+        queued = self._delayed.get(tag) or self._fresh.get(tag)
+        if queued is None:
+            return
+        queued.copies -= 1
+        if queued.lacking is not None:
+            queued.lacking = self._two_hop.not_reached(queued.lacking, sender)
+        if queued.copies <= 0 or queued.lacking == frozenset():
+            self._delayed.pop(tag, None)
+            self._fresh.remove(tag)
+
+    def _end_delay(self, tag: Tag) -> None:
+        if queued := self._delayed.pop(tag, None):
+            self._enqueue(queued)
+            if queued.size <= SMALL_BYTES:
+                for other in [one for one in self._delayed.values() if one.size <= SMALL_BYTES]:
+                    self._enqueue(self._delayed.pop(other.tag))
+
+    def _enqueue(self, queued: _Queued) -> None:
+        self._fresh.add(flow_of(queued.event.message), queued.tag, queued, queued.size)
+        if len(self._fresh) > MAX_QUEUED:
+            self._node.limiter.limit_reached("broadcast_queue", MAX_QUEUED)
+            self._fresh.drop()
+        self._schedule(0.0)
 
     def _airtime(self, size: int) -> float:
         return broadcast_cost(size, self._node.config.base_rate)
@@ -117,29 +133,42 @@ class Transmitter:
         self._due = math.inf
         size = 0
         if self._fresh:
-            size = self._send_datagram(self._fresh)
+            size = self._send_datagram(self._take_fresh(), is_repair=False)
         elif self._repairs and not self.repair_budget.delay():
-            # Latest first, or the backlog of one overload would delay all later repairs.
-            self._repairs = dict(sorted(self._repairs.items(), key=lambda item: -item[1].event.published_at))
-            size = self._send_datagram(self._repairs)
+            size = self._send_datagram(self._take_repairs(), is_repair=True)
             self.repair_budget.sent(size)
+        jitter = self.max_jitter(size) * self._env.random.random()
         if self._fresh:
-            datagrams = math.ceil(sum(queued.size for queued in self._fresh.values()) / wire.MAX_BODY)
-            self._schedule(self.jitter(size) / datagrams)  # or the jitter would limit the throughput
+            self._schedule(jitter / math.ceil(self._fresh.bytes / wire.MAX_BODY))  # or it would limit the throughput
         elif self._repairs:
-            self._schedule(self.jitter(size) + self.repair_budget.delay())
+            self._schedule(jitter + self.repair_budget.delay())
 
-    def _send_datagram(self, queue: dict[Tag, _Queued]) -> int:
-        """Send the first events of a queue, and return their size in bytes."""
-        events: list[Event] = []
-        size = 0
-        for tag, queued in list(queue.items()):
-            if events and (size + queued.size > wire.MAX_BODY or len(events) == MAX_BATCH):
+    def _take_fresh(self) -> list[_Queued]:
+        batch: list[_Queued] = []
+        while (queued := self._fresh.peek()) is not None and _fits(batch, queued):
+            self._fresh.pop()
+            batch.append(queued)
+        return batch
+
+    def _take_repairs(self) -> list[_Queued]:
+        """Return the latest events, or the backlog of one overload would delay all later repairs."""
+        batch: list[_Queued] = []
+        for queued in sorted(self._repairs.values(), key=lambda one: -one.event.published_at):
+            if not _fits(batch, queued):
                 break
-            events.append(queued.event)
-            size += queued.size
-            self._fresh.pop(tag, None)
-            self._repairs.pop(tag, None)
-        self._broadcast(events, queue is self._repairs)
+            batch.append(queued)
+        return batch
+
+    def _send_datagram(self, batch: list[_Queued], is_repair: bool) -> int:
+        """Send the events, and return their size in bytes."""
+        for queued in batch:
+            self._repairs.pop(queued.tag, None)
+        self._broadcast([queued.event for queued in batch], is_repair)
+        size = sum(queued.size for queued in batch)
         self._idle_at = self._env.now() + self._airtime(size)
         return size
+
+
+def _fits(batch: list[_Queued], queued: _Queued) -> bool:
+    """Return whether a datagram has room for one more event. An event that needs fragments goes alone."""
+    return not batch or (len(batch) < MAX_BATCH and sum(one.size for one in batch) + queued.size <= wire.MAX_BODY)

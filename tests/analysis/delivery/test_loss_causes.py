@@ -256,7 +256,9 @@ def test_every_drop_reason_of_the_node_has_a_cause():
     reasons += [call.args[-1] for call in calls if ast.unparse(call.func) == "self._record_drop"]
     backlog = ast.walk(ast.parse((ROOT / "node/link/reliable/backlog.py").read_text()))
     reasons += [
-        call.args[-1] for call in backlog if isinstance(call, ast.Call) and "_on_drop" in ast.unparse(call.func)
+        call.args[-1]
+        for call in backlog
+        if isinstance(call, ast.Call) and ast.unparse(call.func) in ("self._drop", "self._on_drop")
     ]
     assert {reason.value for reason in reasons if isinstance(reason, ast.Constant)} == set(DROPS)
 

@@ -1,31 +1,56 @@
-"""The flooding of stored events when a node leaves the tree."""
+"""The replay of a publisher's stored events when its node leaves the tree."""
 
-from roamcast.node import wire
 from roamcast.node.adaptive import handover
-from tests.node.support.adaptive_world import AdaptiveChain, set_trigger
+from tests.node.support.adaptive_world import AdaptiveChain, destabilize
 
 
-def broadcast_events(network):
-    return [record["event"] for record in network.of_kind("event_sent", 0)]
+def replayed(network, host=0):
+    return [(record["event"], record["t"]) for record in network.of_kind("event_sent", host)]
 
 
-def test_stored_events_are_flooded_once_and_the_latest_first():
-    network = AdaptiveChain(1)
+def test_own_events_are_sent_again_backwards_at_their_original_pace():
+    network = AdaptiveChain(2)
+    for _ in range(3):
+        network.publish(0)
+        network.run(3)
+    destabilize(network.brokers[0])
+    network.run(15)
+    events, times = zip(*replayed(network), strict=True)
+    assert events == ("0.1.3", "0.1.2", "0.1.1")
+    assert [round(time - times[0]) for time in times] == [0, 3, 6]
+    assert not replayed(network, host=1)
+
+
+def test_only_the_latest_events_are_sent_again(monkeypatch):
+    monkeypatch.setattr(handover, "MAX_REPLAYED", 2)
+    network = AdaptiveChain(2)
     for _ in range(3):
         network.publish(0)
         network.run(1)
-    set_trigger(network.brokers[0])
+    destabilize(network.brokers[0])
     network.run(10)
-    assert broadcast_events(network) == ["0.1.3", "0.1.2", "0.1.1"]
+    assert [event for event, _ in replayed(network)] == ["0.1.3", "0.1.2"]
 
 
-def test_a_full_queue_keeps_the_latest_events(monkeypatch):
-    monkeypatch.setattr(handover, "MAX_WAITING", 2)
-    network = AdaptiveChain(1)
-    broker = network.brokers[0]
-    set_trigger(broker)
-    network.run(2)
-    for sequence in (1, 2, 3):
-        broker.routing._route(wire.Event(7, 1, sequence, 0.0, 1, {}, b""), None, published_at=sequence)
-    network.run(10)
-    assert broadcast_events(network) == ["7.1.3", "7.1.2"]
+def test_the_replay_ends_when_the_tree_has_returned():
+    network = AdaptiveChain(2)
+    network.publish(0)
+    network.run(50)
+    destabilize(network.brokers[0], 2.0)
+    network.run(60)
+    assert network.modes() == "tt"
+    assert not replayed(network)
+
+
+def test_a_busy_channel_postpones_most_replays():
+    network = AdaptiveChain(2)
+    for _ in range(40):
+        network.publish(0)
+    network.run(4)
+    network.brokers[0]._monitor.is_busy = lambda now: True
+    destabilize(network.brokers[0], 100.0)
+    network.run(7)
+    assert 0 < len(replayed(network)) < 20
+    del network.brokers[0]._monitor.is_busy
+    network.run(15)
+    assert len(replayed(network)) == 40

@@ -1,4 +1,4 @@
-"""Changes of mode and borders between the modes, on whole brokers whose triggers the tests set."""
+"""Changes of mode and borders between the modes, on whole brokers whose modes the tests set."""
 
 from __future__ import annotations
 
@@ -9,8 +9,10 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.adaptive import mode
+from roamcast.node.mesh.mpl.strategy import Header
+from roamcast.node.routing import message_codec
 from roamcast.node.types import Peer
-from tests.node.support.adaptive_world import AdaptiveChain, set_trigger
+from tests.node.support.adaptive_world import AdaptiveChain, destabilize
 from tests.node.support.roaming_world import World
 
 SIGNED = {"secret": "emulated", "signatures": True}
@@ -29,7 +31,7 @@ def test_a_stable_network_runs_exactly_like_the_tree_alone():
 @pytest.mark.parametrize(("config", "size"), [({}, 0), (SIGNED, 3000), ({}, 20_000)])
 def test_events_cross_the_border_in_both_directions(config, size):
     network = AdaptiveChain(8, **config)
-    set_trigger(network.brokers[0])
+    destabilize(network.brokers[0])
     network.run(5)
     assert network.modes() == "bbbbbdtt"
     assert [len(links) for links in network.tree_links().values()] == [0, 0, 0, 0, 0, 1, 2, 1]
@@ -47,7 +49,7 @@ def test_events_that_the_tree_has_lost_are_handed_over_to_the_broadcasts():
     network.unlink(1, 2)
     network.publish(0)
     for host in (0, 2):
-        set_trigger(network.brokers[host])
+        destabilize(network.brokers[host])
     network.run(3)
     assert network.missing()
     network.link(1, 2)
@@ -59,7 +61,7 @@ def test_events_that_the_tree_has_lost_are_handed_over_to_the_broadcasts():
 def test_the_tree_returns_and_backfills_the_events_that_were_broadcast():
     network = AdaptiveChain(4)
     network.unlink(2, 3)
-    set_trigger(network.brokers[0], "breaks")
+    destabilize(network.brokers[0], 10.0)
     network.run(3)
     network.publish(0)
     network.run(0.5)
@@ -76,6 +78,17 @@ def test_the_tree_returns_and_backfills_the_events_that_were_broadcast():
     assert not network.of_kind("forwarded", 3)
 
 
+def test_a_tree_that_forms_again_does_not_carry_the_routed_events_a_second_time():
+    network = AdaptiveChain(4)
+    destabilize(network.brokers[0], 12.0)
+    network.run(8)
+    for _ in range(5):
+        network.publish(0, kind=1)  # without subscribers, so no other node sees the event
+    network.run(30)
+    assert network.modes() == "tttt"
+    assert not network.of_kind("forwarded")
+
+
 def test_a_node_that_returns_to_the_tree_only_briefly_goes_on_broadcasting():
     network = AdaptiveChain(2)
     passing_host = Peer(9, 1)
@@ -83,16 +96,45 @@ def test_a_node_that_returns_to_the_tree_only_briefly_goes_on_broadcasting():
     assert network.modes() == "dt"
     network.run(7)
     assert network.modes() == "tt"
-    set_trigger(network.brokers[0])
+    destabilize(network.brokers[0])
     network.run(10)
     network.publish(0)
     network.run(5)
     assert network.delivered[1] == [0]
 
 
+def test_a_node_without_the_tree_asks_only_for_the_events_of_its_clients():
+    network = AdaptiveChain(2)
+    destabilize(network.brokers[0])
+    network.run(8)
+    network.publish(0, kind=1)
+    network.run(2)
+    assert not network.of_kind("event_sent")
+    for _ in range(2):
+        network.toggle_subscription(1, 1)
+        network.run(4)
+        network.publish(0, kind=1)
+    network.run(2)
+    assert [record["event"] for record in network.of_kind("event_sent")] == ["0.1.2"]
+
+
+def test_a_node_on_the_tree_takes_an_event_that_is_routed_to_it():
+    network = AdaptiveChain(2)
+    header = message_codec.encode(Header(False, (1,)))
+    event = wire.Event(9, 1, 1, 0.0, 1, {"n": 0, "kind": 0}, b"")
+    network.brokers[0].source_router.send((0, 1), wire.StrategyEvent(header, 0, event))
+    network.run(6)
+    assert network.delivered[1] == [0]
+    assert network.brokers[1].routing._mesh is None
+
+
+def test_a_subscription_keeps_its_start_while_its_node_is_a_border(monkeypatch):
+    check_history(8, monkeypatch)
+
+
 def test_a_load_that_is_too_high_for_broadcasts_brings_the_tree_back():
     network = AdaptiveChain(3, base_rate=2e5)
-    set_trigger(network.brokers[0])
+    destabilize(network.brokers[0])
     network.run(2)
     assert network.modes() == "bbb"
     for _ in range(120):
@@ -110,7 +152,7 @@ def test_a_roaming_client_fetches_its_buffer_across_the_border(old, new):
     [device] = world.devices
     world.subscribe(device, "n exists")
     world.run(8)
-    set_trigger(world.sim.brokers[0])
+    destabilize(world.sim.brokers[0])
     world.hear(device, [old])
     world.run(8)
     world.hear(device, [])
@@ -139,7 +181,7 @@ def check_history(seed, monkeypatch):
         elif action == "subscribe":
             network.toggle_subscription(host, rng.choice(KINDS))
         elif action == "trigger":
-            set_trigger(network.brokers[host], "breaks")
+            destabilize(network.brokers[host], 10.0)
         elif action in ("crash", "stop"):
             getattr(network, action)(host)
             network.run(0.2)
@@ -152,7 +194,7 @@ def check_history(seed, monkeypatch):
         network.link(*pair)
     network.run(3)
     for broker in network.brokers.values():  # unlike backfill, the summaries find every event that a store holds
-        set_trigger(broker)
+        destabilize(broker)
     for _ in range(8):
         network.run(5)
         if not network.missing():

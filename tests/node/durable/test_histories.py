@@ -6,7 +6,7 @@ from typing import NamedTuple
 import pytest
 
 from roamcast.node.durable.participant import HEARTBEAT_INTERVAL
-from tests.node.support.adaptive_world import set_trigger
+from tests.node.support.adaptive_world import destabilize
 from tests.node.support.durable_world import DurableWorld
 
 FILTERS = {"n = 1": {1}, "n = 2": {2}, "n > 3": {4, 5}, "n < 3": {0, 1, 2}, "n exists": set(range(6))}
@@ -109,7 +109,7 @@ class History:
 
     def broadcast(self, host):
         if host != self.device:
-            set_trigger(self.world.brokers[host], "breaks")
+            destabilize(self.world.brokers[host], 10.0)
 
     # ---- the oracle
     def rank(self, event):

@@ -9,12 +9,13 @@ from roamcast.node.durable.participant import HEARTBEAT_INTERVAL
 from roamcast.node.durable.scheduler import FetchScheduler
 from roamcast.node.durable.stream import MAX_WAIT
 from roamcast.node.local_clients import RequestError
-from tests.node.support.adaptive_world import set_trigger
+from tests.node.support.adaptive_world import destabilize
 from tests.node.support.durable_world import READER, DurableWorld, chain
 
 OTHER_CONFIGS = [
     {"secret": "emulated", "signatures": True},
     {"strategy": "mpl", "secret": "emulated"},
+    {"strategy": "shortest_path", "secret": "emulated", "signatures": True},
     {"strategy": "subscription", "forwarding": "covering", "recovery": "combined"},
     {"strategy": "subscription", "advertisements": "on"},
     {"strategy": "hierarchical"},
@@ -86,7 +87,7 @@ def test_the_default_node_catches_up_in_every_mode(trigger, mode):
     world = chain(7, secret="emulated")
     host = 6 if trigger < 6 else 5
     program = world.subscribe(host)
-    set_trigger(world.brokers[trigger])
+    destabilize(world.brokers[trigger])
     world.run(6)
     world.crash(host)
     expected = [world.publish()]

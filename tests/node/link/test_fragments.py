@@ -70,8 +70,8 @@ def test_inconsistent_fragments_are_refused():
     assert not receiver._waiting
 
 
-@pytest.mark.parametrize(("size", "count"), [(750, 0), (751, 2), (1500, 2), (1501, 3)])
-def test_a_fragment_holds_750_bytes(size, count):
+@pytest.mark.parametrize(("size", "count"), [(1128, 0), (1129, 2), (2256, 2), (2257, 3)])
+def test_a_fragment_holds_1128_bytes(size, count):
     assert sum(type(part) is wire.RoutedFragment for part in Fragmenter(Clock()).split(event_of_size(size))) == count
 
 
@@ -79,11 +79,11 @@ def test_a_fragment_holds_750_bytes(size, count):
 def test_64_messages_can_wait_ten_seconds_for_their_fragments(count, delay, complete):
     clock = Clock()
     fragmenter = Fragmenter(clock)
-    messages = [list(fragmenter.split(event_of_size(800 + n))) for n in range(count)]
+    messages = [list(fragmenter.split(event_of_size(1200 + n))) for n in range(count)]
     for first, _ in messages:
         fragmenter.put(7, first)
     clock.time += delay
-    assert fragmenter.put(7, messages[0][1]) == (event_of_size(800) if complete else None)
+    assert fragmenter.put(7, messages[0][1]) == (event_of_size(1200) if complete else None)
 
 
 def test_incomplete_messages_are_bounded_in_size():

@@ -3,6 +3,7 @@
 import pytest
 
 from roamcast.node import wire
+from roamcast.node.link.fragments import MAX_FRAGMENTS
 from roamcast.node.link.one_hop import OneHopTransport
 from roamcast.node.link.relay import Relay
 from roamcast.node.link.source_route import SourceRouter
@@ -57,8 +58,8 @@ def test_a_long_broadcast_goes_to_each_neighbor(count):
 
 def test_a_queue_of_4096_fragments_refuses_further_messages():
     _, sender, _ = cell(2)
-    large = event_of_size(256 * 750)
-    assert all(sender.transport.unicast(2, large, True) for _ in range(16))
+    large = event_of_size(128 * 1128)
+    assert all(sender.transport.unicast(2, large, True) for _ in range(32))
     assert not sender.transport.unicast(2, SHORT, True)
     assert [record["name"] for record in sender.recorded("limit_reached")] == ["source_route_queue"]
     assert sender.drops == {"not_relayed": 1}
@@ -70,7 +71,7 @@ def of_kind(kind, size):
 
 def test_small_events_pass_between_the_fragments_of_pictures():
     air, sender, receiver = cell(2)
-    picture, thumbnail, status = of_kind("picture", 30_000), of_kind("thumbnail", 2000), of_kind("status", 10)
+    picture, thumbnail, status = of_kind("picture", 30_000), of_kind("thumbnail", 3000), of_kind("status", 10)
     sender.transport.unicast(2, picture, True)
     air.run(2.02)
     for message in (thumbnail, status):
@@ -91,7 +92,7 @@ def test_at_most_four_messages_are_interleaved():
 def test_a_full_queue_drops_a_message_of_the_longest_flow(monkeypatch):
     monkeypatch.setattr("roamcast.node.link.source_route.MAX_PACED_FRAGMENTS", 6)
     air, sender, receiver = cell(2)
-    older, newer, status = of_kind("picture", 2000), of_kind("picture", 2001), of_kind("status", 10)
+    older, newer, status = of_kind("picture", 3000), of_kind("picture", 3001), of_kind("status", 10)
     assert all(sender.transport.unicast(2, message, True) for message in (older, newer, status))
     air.run(3)
     assert [message for _, message in receiver.inbox] == [status, newer]
@@ -140,3 +141,56 @@ def test_a_short_unacknowledged_broadcast_is_one_datagram():
     assert sender.transport.broadcast_once(SHORT)
     air.run(2.01)
     assert receiver.inbox == [(None, SHORT)]
+
+
+@pytest.mark.parametrize("hops", [1, 2, 30, 63])
+def test_the_longest_fragments_fit_a_datagram_on_any_route(hops):
+    _, station = cell(1)
+    station.router._fragmenter._number = 2**32 - 2
+    route = tuple(range(2**32 - 1 - hops, 2**32))
+    fragments = station.router._split(route, event(0, bytes(262_144)))
+    assert len(fragments) <= MAX_FRAGMENTS
+    marker_bytes = wire.encoded_size(wire.Addressed(2**32 - 1, False))
+    assert max(wire.encoded_size(wire.Relay(2**32 - 1, one)) for one in fragments) + marker_bytes <= wire.MAX_BODY
+
+
+def test_a_reroutable_message_crosses_a_link_that_is_not_up_yet():
+    air = Air()
+    sender, receiver = Station(air, 1), Station(air, 2)
+    assert sender.transport.unicast(2, SHORT, True, pytest.fail)
+    air.run(0.2)
+    assert receiver.inbox == [((1, 2), SHORT)]
+
+
+def test_one_timeout_hands_back_all_reroutable_messages_for_a_node_that_has_left():
+    air, sender = cell(1)
+    failures = []
+    for _ in range(3):
+        sender.transport.unicast(2, SHORT, True, failures.append)
+    air.run(2.06)
+    assert failures == [True] * 3
+    assert sum(type(first) is wire.Relay for _, _, (first, *_) in sender.sent) == 1
+
+
+def test_a_reroutable_message_that_waits_for_a_second_is_handed_back():
+    air, sender, receiver = cell(2)
+    failures = []
+    for _ in range(20):
+        sender.transport.unicast(2, of_kind("picture", 100_000), True, failures.append)
+    assert not sender.router.has_backlog()
+    air.run(2.2)
+    assert sender.router.has_backlog()
+    air.run(5)
+    assert set(failures) == {False}
+    assert len(failures) == 20 - len(receiver.inbox)
+
+
+@pytest.mark.parametrize("kind", ["picture", "status"])
+def test_a_reroutable_message_that_a_full_queue_drops_is_handed_back(kind, monkeypatch):
+    monkeypatch.setattr("roamcast.node.link.source_route.MAX_PACED_FRAGMENTS", 3)
+    air, sender, receiver = cell(2)
+    failures = []
+    for message in (of_kind("picture", 3000), of_kind(kind, 10)):
+        sender.transport.unicast(2, message, True, failures.append)
+    air.run(3)
+    assert (failures, len(receiver.inbox)) == ([False], 1)

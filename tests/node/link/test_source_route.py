@@ -7,6 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from roamcast.node import wire
+from roamcast.node.config import NodeConfig
 from roamcast.node.link.fragments import FRAGMENT_BYTES
 from roamcast.node.link.source_route import MAX_QUEUED_FRAGMENTS, SourceRouter
 from roamcast.node.types import Peer
@@ -20,7 +21,12 @@ MESSAGE = wire.Reset(7)
 def core():
     """A source router whose outputs are collected in lists."""
     node_stub = SimpleNamespace(
-        local=Peer(LOCAL, 1), env=SimpleNamespace(now=lambda: 0.0), relayed=[], drops=[], arrived=[]
+        local=Peer(LOCAL, 1),
+        config=NodeConfig(),
+        env=SimpleNamespace(now=lambda: 0.0),
+        relayed=[],
+        drops=[],
+        arrived=[],
     )
     node_stub.send = lambda node, message, failed: node_stub.relayed.append((node, message, failed))
     node_stub.dropped = node_stub.drops.append

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from roamcast.node.roaming.broker_selection import MAX_BACKOFF, MIN_BACKOFF
 from tests.node.support.roaming_world import DEVICE, World, broker_of, last_record, world_with_device
 
@@ -92,3 +94,14 @@ def test_a_device_leaves_a_restarted_broker_immediately():
     device._selector.accept(incarnation._replace(epoch=incarnation.epoch + 1), 1, world.sim.sources[incarnation.node])
     device._poll()
     assert world.kinds("device_detached")[-1][3]["reason"] == "restarted"
+
+
+@pytest.mark.parametrize(("other_signal", "broker"), [(-70, 1), (-82, 0)])
+def test_a_device_leaves_a_broker_with_a_weak_signal_for_a_much_stronger_one(other_signal, broker):
+    world = World(2, delay=0.0)
+    world.sim.medium.signal = lambda sender, receiver: -85 if sender == 0 else other_signal
+    world.hear(2, [0])
+    world.run(10.0)
+    world.hear(2, [0, 1])
+    world.run(15.0)
+    assert broker_of(world, 2) == broker

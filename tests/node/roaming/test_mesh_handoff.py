@@ -2,11 +2,14 @@
 
 import pytest
 
-from tests.node.support.roaming_world import DEVICE, broker_of, last_record, published, world_with_device
+from roamcast.node import wire
+from tests.node.support.roaming_world import DEVICE, World, broker_of, last_record, published, world_with_device
 
 
 @pytest.mark.extended_after(1)
-@pytest.mark.parametrize("strategy", ["flood", "structureless", "semi_probabilistic", "mpl", "mpr_flood"])
+@pytest.mark.parametrize(
+    "strategy", ["flood", "structureless", "semi_probabilistic", "mpl", "shortest_path", "mpr_flood"]
+)
 @pytest.mark.parametrize(("missed", "config"), [(3, {}), (100, {"secret": "emulated", "signatures": True})])
 def test_a_device_gets_each_event_once_across_a_move(strategy, missed, config):
     world = world_with_device(strategy=strategy, delay=0.002, **config)
@@ -24,3 +27,30 @@ def test_a_device_gets_each_event_once_across_a_move(strategy, missed, config):
     assert last_record(world, "handoff", outcome="fetched", late=False)["events"] >= missed
     assert last_record(world, "handed_over")["to"] == 2
     assert not world.sim.brokers[0].routing.table
+
+
+@pytest.mark.parametrize(("new", "searches"), [(3, 1), (5, 2)])
+def test_the_first_stop_travels_only_three_hops(new, searches):
+    world = World(9, strategy="mpl", delay=0.002)
+    [device] = world.devices
+    world.subscribe(device, "n exists")
+    world.run(8)
+    floods = []
+    for host in world.brokers:
+        handlers = world.sim.brokers[host].hop_handlers
+
+        def count(sender, message, handle=handlers[wire.StopFlood]):
+            floods.append((sender.node, message.message.request))
+            handle(sender, message)
+
+        handlers[wire.StopFlood] = count
+    for broker in (0, new):
+        floods.clear()
+        world.hear(device, [broker])
+        world.run(12)
+    requests = list(dict.fromkeys(request for _, request in floods))
+    assert len(requests) == searches
+    assert {host for host, request in floods if request == requests[0]} == {new - 1, new, new + 1} | (
+        {1} if new == 3 else set()
+    )
+    assert last_record(world, "handed_over")["to"] == new

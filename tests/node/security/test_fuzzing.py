@@ -60,7 +60,7 @@ def test_round_on_an_encrypted_fixed_network(role, monkeypatch):
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("strategy", ["structureless", "semi_probabilistic", "mpl"])
+@pytest.mark.parametrize("strategy", ["structureless", "semi_probabilistic", "mpl", "shortest_path"])
 def test_round_with_devices_and_without_a_tree(strategy, monkeypatch):
     monkeypatch.setitem(fuzzer.TIMERS, "tree", "none")
     monkeypatch.setattr(fuzzer, "random_settings", lambda seed, keyed: {"strategy": strategy})

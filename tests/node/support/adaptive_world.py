@@ -1,11 +1,20 @@
-"""Brokers with the strategy `adaptive`, whose triggers the tests set."""
+"""Brokers with the strategy `adaptive`, whose modes the tests set."""
 
+from roamcast.node.adaptive.conditions import ConditionEstimator
 from tests.node.support.radio_world import RadioWorld
 
 
-def set_trigger(broker, cause="stalls"):
-    """Make a broker's region broadcast: for a minute after stalls, and for ten seconds after breaks."""
-    broker.routing.modes._trigger._set(cause, broker.env.now())
+def destabilize(broker, seconds=60.0):
+    """Make a broker's region leave the tree for a time, as if its links kept breaking."""
+    estimator = broker.routing._estimator
+    until = broker.env.now() + seconds
+
+    def update(reported):
+        ConditionEstimator.update(estimator, reported)
+        if broker.env.now() < until:
+            estimator.levels = estimator.levels._replace(breaks=1.0)
+
+    estimator.update = update
 
 
 class AdaptiveChain(RadioWorld):

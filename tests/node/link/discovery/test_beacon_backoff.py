@@ -43,14 +43,14 @@ def test_some_settings_keep_the_interval(config):
     assert interval(first) == pytest.approx(0.5, rel=0.1)
 
 
-def test_only_an_idle_node_backs_off_and_only_until_its_neighbors_change():
+def test_only_an_idle_node_doubles_its_interval():
     air = Air()
     (idle,) = cell(air, 1, idle=True)
     (busy,) = cell(air, 2)
     air.run(50.0)
-    assert [interval(idle), interval(busy)] == pytest.approx([2.0, 0.5], rel=0.1)
+    assert [interval(idle), interval(busy)] == pytest.approx([1.0, 0.5], rel=0.1)
     (newcomer,) = cell(air, 3)
-    air.run(52.5)
+    air.run(54.5)
     assert 1 in newcomer.two_way()
 
 
@@ -60,7 +60,7 @@ def test_lost_announcements_take_no_neighbor_down(seed):
     hosts = cell(air, 1, 2, 3, idle=True)
     air.run(100.0)
     for host in hosts:
-        assert interval(host) > 1.5
+        assert interval(host) > 0.8
         assert [change[1] for change in host.changes] == ["up", "up"]
 
 

@@ -86,7 +86,7 @@ def test_small_events_share_a_datagram():
     network.publish(0, count=10)
     network.run(0.5)
     network.assert_all_delivered_once()
-    assert len(network.sent(wire.StrategyEvent)) == 2
+    assert len(network.sent(wire.StrategyEvent)) == 1
 
 
 def test_the_jitter_does_not_limit_the_throughput():
@@ -228,23 +228,27 @@ def test_the_repair_budget_does_not_delay_new_large_events():
     network.assert_all_delivered_once()
 
 
-def test_summaries_are_not_delayed_while_beacons_back_off():
+def test_a_small_event_is_repaired_while_a_large_one_arrives():
     network = cell(2)
-    network.run(40)
-    network.datagrams.clear()
-    network.publish(0, count=16, interval=0.5)
-    assert sum(len(network.sent(kind)) for kind in (wire.Hello, wire.News, wire.Beat)) <= 10
-    assert len(network.sent(wire.MplSummary)) > 20
+    for _ in range(4):
+        network.publish(0, size=250_000)
+    network.run(0.3)
+    network.unlink(0, 1)
+    network.publish(0, interval=0.001)
+    network.link(0, 1)
+    while 4 not in network.delivered[1]:
+        network.run(0.05)
+    assert len(network.delivered[1]) < 5
 
 
 def test_summaries_are_suppressed_in_a_cell_and_back_off_without_events():
     network = cell(8)
     network.publish(0, count=20, interval=0.5)
-    assert 20 <= len(network.sent(wire.MplSummary)) <= 60  # in 160 beacon intervals
-    network.run(15)
+    assert 10 <= len(network.sent(wire.MplSummary)) <= 30  # in 80 beacons
+    network.run(30)
     network.datagrams.clear()
-    network.run(32)
-    assert 4 <= len(network.sent(wire.MplSummary)) <= 12  # of 512
+    network.run(64)
+    assert 4 <= len(network.sent(wire.MplSummary)) <= 12  # in 512 beacons
 
 
 def check_history(seed):

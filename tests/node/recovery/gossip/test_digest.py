@@ -9,6 +9,7 @@ from hypothesis import strategies as st
 
 from roamcast.node import wire
 from roamcast.node.link.fragments import FRAGMENT_BYTES, Fragmenter
+from roamcast.node.link.source_route import NODE_BYTES
 from roamcast.node.recovery.gossip import digest
 from roamcast.node.recovery.gossip.counters import (
     MAX_TAGS,
@@ -38,7 +39,7 @@ def test_the_largest_messages_of_recovery_fit_a_datagram():
     widest = digest.pack((2**32 - k, 2**32 - 1, 2**32 - k) for k in range(1, 500))
     keyed = digest.pack((k.to_bytes(16), 2**32 - k) for k in range(1, 500))
     event = tagged_event(1, [(A, 2**32 - 1)] * MAX_TAGS, payload=bytes(FRAGMENT_BYTES))
-    fragments = list(Fragmenter(Clock()).split(wire.GossipAnswer(0, event)))
+    fragments = list(Fragmenter(Clock()).split(wire.GossipAnswer(0, event), NODE_BYTES * (len(route) - 2)))
     for message in (wire.GossipRequest(widest), wire.PublisherPull(route, 2**32 - 1, keyed), *fragments):
         wire.encode(Peer(1, 1), 1, [wire.Relay(2**32 - 1, wire.Routed(route[:2], message))], MAC_CONTEXT)
     for message in (wire.GossipRequest(widest), *fragments):

@@ -1,0 +1,96 @@
+"""Distance vectors that need neither sequence numbers nor repairs. Times and distances are in seconds.
+
+The *distance* to a host is the age of the latest news from that host, plus a cost for each link that the news has
+crossed. This adds link costs to the encounter ages of FRESH (Dubois-Ferrière et al., MobiHoc 2003). All distances grow
+at the same rate, so a broken path soon loses to a working one, and a step to a nearer neighbor never closes a loop.
+
+The tables hold a *timestamp* in place of each distance: the local time minus the distance, which stays constant.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Sequence
+from functools import lru_cache
+
+from roamcast.node import schema
+from roamcast.node.link.discovery.neighbors import MAX_NEIGHBORS
+from roamcast.node.types import NodeId
+from roamcast.node.util.containers import BoundedDict
+
+MAX_HOSTS = schema.bound("DISTANCES", "distances")
+UNIT = 0.25  # Resolution of the distances in a beacon, in seconds.
+MAX_DISTANCE = 0xFF * UNIT  # Distance at which a host is forgotten, in seconds.
+HORIZON = 0.75 * MAX_DISTANCE  # Distance from which a present host may have neighbors beyond MAX_DISTANCE.
+HORIZON_BEACONS = 3  # Beacons with news from such a host after which the table counts as incomplete.
+MAX_INCOMPLETE_BEACONS = 12  # Highest count of those beacons, which bounds the time until routing resumes.
+LOST_BEACONS = 4.0  # Beacon intervals without news after which a host counts as out of reach.
+MIN_INTERVAL = 1.0  # Shortest beacon interval that is assumed for the other hosts, in seconds.
+
+
+@lru_cache(maxsize=1)  # in a simulation, all receivers of a broadcast share the result
+def _timestamps(hosts: Sequence[NodeId], distances: bytes, now: float) -> dict[NodeId, float]:
+    return {host: now - UNIT * distance for host, distance in zip(hosts, distances, strict=False)}
+
+
+class DistanceTable:
+    """The distances of up to MAX_HOSTS hosts.
+
+    Attributes:
+        timestamps: This node's, by host. The node itself is listed too.
+        of_neighbors: The timestamps in each neighbor's latest beacon.
+        interval: The time between this node's latest beacons.
+    """
+
+    def __init__(self, local: NodeId, now: Callable[[], float]) -> None:
+        self._local = local
+        self._now = now
+        self._updated_at: dict[NodeId, float] = {}
+        self._beacon_at = now()
+        self._has_far_news = False
+        self._incomplete_beacons = 0  # rises while hosts may be missing, and falls otherwise
+        self.timestamps = {local: now()}
+        self.of_neighbors: BoundedDict[NodeId, dict[NodeId, float]] = BoundedDict(MAX_NEIGHBORS)
+        self.interval = MIN_INTERVAL
+
+    def is_complete(self) -> bool:
+        """Return False if the network seems to have more hosts or longer paths than the table can hold."""
+        return self._incomplete_beacons < HORIZON_BEACONS and HORIZON_BEACONS * self.interval < MAX_DISTANCE - HORIZON
+
+    def is_reachable(self, host: NodeId) -> bool:
+        """Return whether news from the host keeps arriving."""
+        return self._now() - self._updated_at.get(host, -math.inf) <= LOST_BEACONS * self.interval
+
+    def mean(self, hosts: Sequence[NodeId]) -> float:
+        """Return the mean distance of some reachable hosts."""
+        return self._now() - sum(self.timestamps[host] for host in hosts) / len(hosts)
+
+    def received(self, neighbor: NodeId, link_cost: float, hosts: Sequence[NodeId], distances: bytes) -> None:
+        """Add a neighbor's vector."""
+        now = self._now()
+        offered = _timestamps(hosts, distances, now)
+        self.of_neighbors.put(neighbor, offered)
+        own = self.timestamps
+        own[self._local] = now
+        oldest = now - MAX_DISTANCE
+        for host in [host for host, timestamp in offered.items() if timestamp - link_cost > own.get(host, oldest)]:
+            if host in own or len(own) < MAX_HOSTS:
+                own[host] = offered[host] - link_cost
+                self._updated_at[host] = now
+                self._has_far_news |= now - own[host] > HORIZON
+        if len(own) == MAX_HOSTS:
+            self._incomplete_beacons = MAX_INCOMPLETE_BEACONS
+
+    def for_beacon(self) -> tuple[list[NodeId], bytes]:
+        """Forget the hosts that are too far, and return the others in order, with their distances."""
+        now = self._now()
+        self.interval = max(now - self._beacon_at, MIN_INTERVAL)
+        self._beacon_at = self.timestamps[self._local] = now
+        step = 1 if self._has_far_news else -1
+        self._incomplete_beacons = min(max(self._incomplete_beacons + step, 0), MAX_INCOMPLETE_BEACONS)
+        self._has_far_news = False
+        for host in [host for host, timestamp in self.timestamps.items() if now - timestamp >= MAX_DISTANCE]:
+            del self.timestamps[host]
+            del self._updated_at[host]
+        hosts = sorted(self.timestamps)
+        return hosts, bytes([math.ceil((now - self.timestamps[host]) / UNIT) for host in hosts])

@@ -1,0 +1,227 @@
+"""The strategy `shortest_path`. Times are in seconds.
+
+A routed event lists its remaining targets, as in Xcast (RFC 5058), so relays keep no state for it. A relay that gets no
+acknowledgement tries another neighbor. At a dead end it floods the event, so that the summaries of `mpl` take the event
+across the next contact. If the event is large or the channel is congested, the relay holds the event first.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+from itertools import islice
+from typing import NamedTuple
+
+from roamcast.node import wire
+from roamcast.node.filters import Filter
+from roamcast.node.mesh import node_set
+from roamcast.node.mesh.event import Event
+from roamcast.node.mesh.mpl.history import tag_of, wire_size
+from roamcast.node.mesh.mpl.strategy import MAX_FLOODED_BYTES, Deliver, Header, Mpl
+from roamcast.node.mesh.shortest_path.airtime import flood_airtime, unicast_airtime
+from roamcast.node.mesh.shortest_path.directory import Directory
+from roamcast.node.mesh.shortest_path.distances import MAX_HOSTS, DistanceTable
+from roamcast.node.mesh.shortest_path.links import LINK_COST, LinkCosts
+from roamcast.node.mesh.shortest_path.next_hops import select_branches
+from roamcast.node.routing.strategy import Context
+from roamcast.node.types import EventId, NodeId, Peer
+from roamcast.node.util.containers import BoundedDict
+
+MAX_FAILURES = 3  # Unacknowledged unicasts of an event at one node, at most.
+LEARNING_TIME = 2.0  # Seconds after the start in which the tables are still empty.
+CONGESTED_FLOOD_COST = 2.0  # Factor by which collisions and repairs add to a flood on a congested channel.
+MAX_REMEMBERED = 4096  # Own events whose targets are remembered.
+MAX_HELD = 4096  # Events that wait for a route or for room in a queue, at most.
+RETRY_BATCH = 32  # Those events that one attempt takes, latest first.
+RETRY_INTERVAL = 0.1  # Seconds between two attempts to forward those events.
+LARGE_EVENT_WAIT = 5.0  # Seconds for which a large event waits for a route before all hosts fetch it.
+
+
+class _Transfer(NamedTuple):
+    """An event on its way to some of its targets."""
+
+    event: Event
+    targets: Sequence[NodeId]
+    is_late: bool = False
+    failures: int = 0
+
+
+class ShortestPath(Mpl):
+    """Routes each event to its subscribers, or floods it if that is cheaper or a subscriber is out of reach.
+
+    The arguments are those of `Mpl`.
+    """
+
+    def __init__(self, ctx: Context, started_at: float | None = None, deliver: Deliver | None = None) -> None:
+        super().__init__(ctx, started_at, deliver)
+        assert ctx.neighbors is not None
+        self._hears_us = ctx.neighbors.hears_us
+        self._is_congested = ctx.is_congested
+        self._created_at = self.now()
+        self._link_costs = LinkCosts(ctx.endpoint, ctx.neighbors, ctx.signal)
+        self._distances = DistanceTable(self.node, self.now)
+        self._directory = Directory(
+            ctx.endpoint, self._two_hop, self._distances, self.subscribers, self._filters_changed
+        )
+        self._published: BoundedDict[EventId, list[NodeId]] = BoundedDict(MAX_REMEMBERED)  # with their targets
+        self._unserved: set[NodeId] = set()  # hosts whose new filters may match those events
+        self._held: BoundedDict[EventId, set[NodeId]] = BoundedDict(MAX_HELD)  # with their targets
+        self._is_retry_scheduled = False
+        self.hop_handlers[wire.Distances] = self._distances_received
+        self.hop_handlers[wire.HostFilters] = self._directory.received
+
+    # ---- tables
+    def on_subscriptions_changed(self) -> None:
+        self.announce(self.subscriptions, self.now())
+
+    def announce(self, filters: Sequence[Filter], since: float) -> None:
+        """Replace this host's filters. Publishers send the events since the time `since` that match a new one."""
+        self._directory.set_filters(filters, since)
+
+    def beacon_status(self) -> tuple[wire.Message, ...]:
+        hosts, distances = self._distances.for_beacon()
+        checksum, hashes = self._directory.for_beacon(hosts)
+        return (*super().beacon_status(), wire.Distances(node_set.encode(hosts), distances, checksum, hashes))
+
+    def _distances_received(self, sender: Peer, message: wire.Distances) -> None:
+        if not self._hears_us(sender.node):
+            return
+        hosts = node_set.decode(message.hosts, MAX_HOSTS)
+        self._distances.received(sender.node, self._link_costs.cost(sender.node), hosts, message.distances)
+        self._directory.beacon_received(hosts, message.checksum, message.hashes)
+        if self._unserved:
+            self._serve_new_filters()
+
+    # ---- the publisher
+    def on_event(self, event: Event, sender: int | None, header: Header | None) -> None:
+        if header is None:
+            self._publish(event)
+        elif header.targets:
+            self._routed_event_received(event, header)
+        else:
+            self._flood(event, sender, header)
+
+    def _publish(self, event: Event) -> None:
+        targets = self.subscribers.matching(event)
+        if self._should_flood(event, targets):
+            self._flood(event, None, None)
+        else:
+            self.store_event(event, self._summaries.window)
+            self._published.put(event.id, targets)
+            self._forward(_Transfer(event, targets))
+
+    def _should_flood(self, event: Event, targets: list[NodeId]) -> bool:
+        distances = self._distances
+        if not distances.is_complete() or self._directory.is_full():
+            return True
+        size = wire_size(event)
+        if size > MAX_FLOODED_BYTES:  # every host would fetch the event by unicast
+            return False
+        if self.now() < self._created_at + LEARNING_TIME:
+            return True
+        if not targets:
+            return False
+        if self._is_congested():  # lost beacons make hosts seem far away or gone, so assume the best
+            hops = 1.0
+            turnover = 0.0
+        elif all(map(distances.is_reachable, targets)):
+            hops = distances.mean(targets) / (LINK_COST + distances.interval / 2)
+            turnover = self._two_hop.turnover
+        else:
+            return True
+        config = self._endpoint.config
+        data_rate = self._link_costs.typical_rate()
+        flood = flood_airtime(size, len(distances.timestamps), self._two_hop.mean_degree(), config.base_rate)
+        if self._is_congested():
+            flood *= CONGESTED_FLOOD_COST
+        return flood < unicast_airtime(size, len(targets), hops, turnover, config.base_rate, data_rate)
+
+    def _filters_changed(self, host: NodeId) -> None:
+        self._unserved.add(host)
+        self._serve_new_filters()
+
+    def _serve_new_filters(self) -> None:
+        """Send the events that were published while a subscription was on its way here."""
+        announcements = self._directory.announcements
+        self._unserved.intersection_update(announcements)
+        hosts = sorted(filter(self._distances.is_reachable, self._unserved))
+        if not hosts:
+            return
+        self._unserved.difference_update(hosts)
+        for event_id, served in list(self._published.items()):
+            event = self.stored_event(event_id)
+            if event is None:
+                del self._published[event_id]
+            elif targets := [host for host in hosts if host not in served and announcements[host].wants(event)]:
+                served += targets
+                self._forward(_Transfer(event, targets, is_late=True))
+
+    # ---- relays
+    def on_duplicate(self, event: Event, sender: int, header: Header) -> None:
+        if header.targets:
+            self._routed_event_received(event, header)
+        elif tag_of(event) in self._history.by_tag:
+            super().on_duplicate(event, sender, header)
+        else:  # the event has come here before, but not by a flood
+            self._flood(event, sender, header)
+
+    def _routed_event_received(self, event: Event, header: Header) -> None:
+        targets = [host for host in dict.fromkeys(header.targets[:MAX_HOSTS]) if host != self.node]
+        self._forward(_Transfer(event, targets, header.is_repair))
+
+    def _forward(self, transfer: _Transfer) -> None:
+        event = transfer.event
+        if not transfer.targets or tag_of(event) in self._history.by_tag:  # a flood reaches all targets
+            return
+        costs = self._link_costs.usable() if transfer.failures < MAX_FAILURES else {}
+        branches, unroutable = select_branches(self._distances, costs, transfer.targets)
+        if unroutable and self._may_flood(event):
+            self._flood(event, None, None)
+            return
+        if unroutable:
+            self._hold(event, unroutable)
+        for neighbor, targets in branches.items():
+            on_failure = partial(self._unicast_failed, neighbor, transfer._replace(targets=targets))
+            self.send_event(neighbor, event, Header(transfer.is_late, tuple(targets)), on_failure=on_failure)
+
+    def _unicast_failed(self, neighbor: NodeId, transfer: _Transfer, has_left: bool) -> None:
+        if has_left:
+            self._link_costs.failed(neighbor)
+            self._forward(transfer._replace(failures=transfer.failures + 1))
+        else:
+            self._hold(transfer.event, transfer.targets)
+
+    # ---- dead ends
+    def _may_flood(self, event: Event) -> bool:
+        is_cheap = wire_size(event) <= MAX_FLOODED_BYTES
+        return (is_cheap or self.now() > event.published_at + LARGE_EVENT_WAIT) and not self._is_congested()
+
+    def _hold(self, event: Event, targets: Sequence[NodeId]) -> None:
+        self.store_event(event, self._summaries.window)
+        if not self._is_retry_scheduled:
+            self._schedule_retry()
+        if self._held.put(event.id, set(sorted({*targets, *self._held.get(event.id, ())})[:MAX_HOSTS])):
+            self._endpoint.limiter.limit_reached("held_events", MAX_HELD)
+
+    def _schedule_retry(self) -> None:
+        self._is_retry_scheduled = True
+        self.call_later(RETRY_INTERVAL, self._retry_held)
+
+    def _retry_held(self) -> None:
+        if not self._held:
+            self._is_retry_scheduled = False
+            return
+        self._schedule_retry()
+        if self._is_congested():
+            return
+        for event_id, targets in list(islice(reversed(self._held.items()), RETRY_BATCH)):
+            self._held.move_to_end(event_id, last=False)
+            event = self.stored_event(event_id)
+            if event is None:
+                del self._held[event_id]
+                continue
+            due = sorted(targets if self._may_flood(event) else filter(self._distances.is_reachable, targets))
+            targets.difference_update(due)
+            if not targets:
+                del self._held[event_id]
+            self._forward(_Transfer(event, due, is_late=True))

@@ -1,0 +1,35 @@
+"""A restarted host relays the events from before its start that a neighbor lacks."""
+
+import pytest
+
+from roamcast.node import wire
+from tests.node.support.mesh_world import MeshWorld
+
+
+def chain_without_its_middle():
+    world = MeshWorld(3, range(3), strategy="mpl", subscribers=dict.fromkeys(range(3), "n exists"))
+    world.crash(1)
+    return world
+
+
+@pytest.mark.parametrize("publisher", [0, 2])
+def test_the_only_relay_fetches_the_events_of_its_downtime_but_does_not_deliver_them(publisher):
+    world = chain_without_its_middle()
+    world.run(5)
+    for _ in range(30):
+        world.publish(publisher, wait=1.0)
+    world.boot(1)
+    world.run(6)
+    assert sorted(world.delivered[2 - publisher]) == list(range(30))
+    assert not world.delivered[1]
+
+
+def test_events_that_all_neighbors_have_are_not_fetched():
+    world = chain_without_its_middle()
+    world.link(0, 2)
+    world.run(3)
+    for _ in range(10):
+        world.publish(0)
+    world.boot(1)
+    world.run(10)
+    assert not world.sent(wire.MplRequest)

@@ -1,0 +1,271 @@
+"""Content-based routing without a tree, on whole brokers."""
+
+import random
+from collections import Counter
+
+import pytest
+
+from roamcast.node import wire
+from roamcast.node.filters import parse
+from roamcast.node.mesh.shortest_path import distances, strategy
+from roamcast.node.routing import message_codec
+from roamcast.node.types import Peer
+from tests.node.support import memory
+from tests.node.support.mesh_world import MeshWorld, clique
+
+A, B = "kind = 'a'", "kind = 'b'"
+SIGNED = {"secret": "emulated", "signatures": True}
+SIZE = 900  # Bytes of a payload for which a unicast costs much less than a broadcast.
+LARGE = 20_000  # Bytes of a payload that is never flooded.
+
+
+def diamond(**options):
+    """Return a network with two paths from 0 to the subscriber 3, and bystanders that make a flood dear."""
+    return MeshWorld(10, (0, 1, 3), (0, 2, 3), (0, *range(4, 10)), subscribers={3: A}, **options)
+
+
+def congest(world, host):
+    """Give a node a round trip that stays long for a few seconds."""
+    broker = world.brokers[host]
+    for _ in range(20):
+        broker._monitor.sample(0.2, broker.env.now())
+
+
+@pytest.mark.parametrize(("config", "size"), [({}, SIZE), (SIGNED, SIZE), (SIGNED, 3000), ({}, LARGE)])
+def test_an_event_follows_the_shortest_paths_and_splits_where_they_part(config, size):
+    chains = (0, 1, 2, 3), (2, 4), (0, *range(5, 12), 3)
+    world = MeshWorld(12, *chains, subscribers={2: A, 3: A, 4: A, 5: B}, **config)
+    world.publish(0, size=size, wait=1.0)
+    assert sorted(world.hops()) == [(0, 1), (1, 2), (2, 3), (2, 4)]
+    assert [host for host, numbers in world.delivered.items() if numbers] == [2, 3, 4]
+
+
+def test_an_event_that_nobody_wants_is_not_sent():
+    world = diamond()
+    world.publish(0, kind="b", wait=10)
+    assert not world.hops()
+
+
+@pytest.mark.parametrize(("size", "subscribers", "floods"), [(0, 5, True), (SIZE, 1, False), (LARGE, 5, False)])
+def test_an_event_is_flooded_if_that_is_cheaper(size, subscribers, floods):
+    world = MeshWorld(6, *clique(range(6)), subscribers=dict.fromkeys(range(1, subscribers + 1), A))
+    world.publish(0, size=size)
+    assert world.hops() == ([(0, None)] if floods else [(0, host) for host in range(1, subscribers + 1)])
+
+
+@pytest.mark.parametrize(("signal", "floods"), [(None, False), (-70, True)])
+def test_unicasts_count_as_slower_on_a_radio_that_adapts_its_rate(signal, floods):
+    links = clique(range(6))
+    world = MeshWorld(6, *links, subscribers=dict.fromkeys([1, 2, 3, 4], A), signals=dict.fromkeys(links, signal))
+    world.publish(0, size=SIZE)
+    assert bool(world.broadcasters()) == floods
+
+
+def test_a_flood_is_preferred_among_neighbors_that_come_and_go():
+    world = diamond()
+    world.brokers[0].routing._two_hop.turnover = 0.9
+    world.publish(0, size=SIZE)
+    assert world.hops()[0] == (0, None)
+
+
+@pytest.mark.parametrize(("weak", "relay"), [((0, 1), 2), ((2, 3), 1)])
+def test_a_path_avoids_a_weak_link(weak, relay):
+    world = diamond(signals={weak: -86})
+    world.publish(0, size=LARGE)
+    assert world.hops() == [(0, relay), (relay, 3)]
+
+
+@pytest.mark.parametrize("size", [SIZE, LARGE])
+def test_another_neighbor_takes_over_and_the_failed_one_is_not_tried_again(size):
+    world = diamond(signals={(2, 3): -80})
+    world.crash(1)
+    for _ in range(2):
+        world.publish(0, size=size, wait=0.45)
+    assert world.hops() == [(0, 1), (0, 2), (2, 3), (0, 2), (2, 3)]
+    assert world.delivered[3] == [0, 1]
+
+
+def test_an_event_at_a_dead_end_is_flooded_also_by_the_relays_that_it_has_passed():
+    world = MeshWorld(12, (0, 1, 2, 3), (0, *range(4, 12)), subscribers={3: A})
+    world.unlink(2, 3)
+    world.link(3, 11)
+    world.publish(0, size=SIZE, wait=2.0)
+    assert world.hops()[:6] == [(0, 1), (1, 2), (2, 3), (2, None), (1, None), (0, None)]
+    assert world.delivered[3] == [0]
+
+
+def test_an_event_for_a_host_out_of_reach_is_flooded_and_outlives_its_publisher():
+    world = diamond()
+    for relay in (1, 2):
+        world.unlink(relay, 3)
+    world.run(10)
+    world.publish(0, size=SIZE, wait=3.0)
+    assert world.hops()[0] == (0, None)
+    world.crash(0)
+    world.link(9, 3)
+    world.run(2.5)
+    assert world.delivered[3] == [0]
+
+
+@pytest.mark.parametrize(("absence", "is_fetched_by_all"), [(1.0, False), (15.0, True)])
+def test_a_large_event_waits_for_a_host_out_of_reach_before_all_hosts_fetch_it(absence, is_fetched_by_all):
+    world = diamond()
+    for relay in (1, 2):
+        world.unlink(relay, 3)
+    world.run(6)
+    world.publish(0, size=LARGE, wait=absence)
+    world.link(2, 3)
+    world.run(6)
+    assert world.delivered[3] == [0]
+    assert bool(world.of_kind("event_received", 9)) == is_fetched_by_all
+    assert len(world.hops()) <= (10 if is_fetched_by_all else 4)
+
+
+@pytest.mark.parametrize("absence", [0.0, 10.0], ids=["at a dead end", "at the publisher"])
+def test_congestion_causes_no_flood(absence):
+    world = MeshWorld(8, (0, 1), (0, *range(2, 8)), subscribers={1: A})
+    world.unlink(0, 1)
+    world.run(absence)
+    for host in world.brokers:
+        congest(world, host)
+    world.publish(0, size=SIZE, wait=5.0)
+    assert not world.broadcasters()
+    world.link(0, 1)
+    world.run(10)
+    assert world.delivered[1] == [0]
+
+
+@pytest.mark.parametrize(("data_rate", "is_busy", "marked"), [(6e6, True, 1), (6e6, False, 0), (24e6, True, 0)])
+def test_a_busy_channel_gets_broadcasts_in_place_of_equally_slow_unicasts(data_rate, is_busy, marked):
+    world = MeshWorld(8, (0, 1), (0, *range(2, 8)), subscribers={1: A}, data_rate=data_rate)
+    world.brokers[0]._monitor.is_busy = lambda now: is_busy
+    world.publish(0, size=SIZE)
+    assert (world.hops(), world.delivered[1]) == ([(0, 1)], [0])
+    assert len(world.sent(wire.Addressed)) == marked
+
+
+def test_events_that_overflow_a_queue_are_sent_later(monkeypatch):
+    monkeypatch.setattr("roamcast.node.link.source_route.MAX_PACED_FRAGMENTS", 10)
+    world = diamond()
+    for _ in range(40):
+        world.publish(0, size=SIZE, wait=0.0)
+    world.run(1.5)
+    assert sorted(world.delivered[3]) == list(range(40))
+    assert not world.broadcasters()
+
+
+def test_a_subscription_that_is_still_on_its_way_loses_no_event():
+    world = diamond()
+    world.publish(0, kind="b", size=SIZE, wait=3.0)
+    world.brokers[9].subscribe("app", B)
+    world.publish(0, kind="b", size=SIZE, wait=0.0)
+    world.publish(0, kind="c", size=SIZE, wait=2.0)
+    assert world.delivered[9] == [1]
+    assert {record["event"] for record in world.of_kind("event_sent")} == {"0.1.2"}
+    world.forget()
+    world.brokers[9].subscribe("app", "kind = 'd'")
+    world.run(2)
+    assert not world.hops()
+
+
+def test_a_host_that_the_publisher_has_never_heard_of_gets_the_events_since_its_subscription():
+    world = MeshWorld(3, (0, 1))
+    world.publish(0, wait=5.0)
+    world.brokers[2].subscribe("app", A)
+    world.run(2)
+    world.publish(0, wait=20.0)
+    world.brokers[2].subscribe("app", B)
+    world.link(1, 2)
+    world.run(8)
+    assert world.delivered[2] == [1]
+    assert world.hops() == [(0, 1), (1, 2)]
+
+
+def test_the_first_events_after_a_start_are_flooded():
+    world = diamond()
+    world.crash(0)
+    world.boot(0)
+    world.publish(0, size=SIZE, wait=0.3)
+    assert world.delivered[3] == [0]
+
+
+def test_a_network_with_too_many_hosts_floods_and_announces_nothing(monkeypatch):
+    monkeypatch.setattr(distances, "MAX_HOSTS", 4)
+    world = diamond()
+    world.brokers[9].subscribe("app", A)
+    world.publish(0, size=SIZE, wait=5.0)
+    assert world.delivered[3] == world.delivered[9] == [0]
+    assert not world.sent(wire.HostFilters)
+
+
+def check_history(seed):
+    """After random partitions, restarts and changes of filters, lasting subscriptions have each event once."""
+    rng = random.Random(seed)
+    hosts = range(7)
+    world = MeshWorld(len(hosts), hosts, seed=seed, loss=rng.choice([0, 0.2]), data_rate=rng.choice([24e6, 1e9]))
+    subscribed_at = {}  # by host and kind
+    events = []  # the time and kind of each
+    restarted_at = -1.0
+    for action in rng.choices(["publish", "link", "unlink", "subscribe", "restart"], [12, 4, 5, 6, 0.3], k=60):
+        host, other = rng.sample(hosts, 2)
+        kind = rng.choice("abcd")
+        if action == "publish":
+            events.append((world.time, kind))
+            world.publish(host, kind, rng.choice([0, SIZE, SIZE, 6000]), wait=0.0)
+        elif action == "subscribe" and subscribed_at.pop((host, kind), None) is None:
+            subscribed_at[host, kind] = world.time
+            world.brokers[host].subscribe("app", f"kind = '{kind}'")
+        elif action == "subscribe":
+            world.brokers[host].unsubscribe("app", f"kind = '{kind}'")
+        elif action == "restart":
+            world.crash(host)
+            world.run(0.2)
+            world.boot(host)
+            subscribed_at = {key: time for key, time in subscribed_at.items() if key[0] != host}
+            restarted_at = world.time  # the host may have had the only copy of an earlier event
+        else:
+            getattr(world, action)(host, other)
+        world.run(rng.choice([0, 0.003, 0.03, 1.5]))
+    world.loss = 0.0
+    for pair in clique(hosts):
+        world.link(*pair)
+    world.run(40)
+    for numbers in world.delivered.values():
+        assert set(Counter(numbers).values()) <= {1}, seed
+    for (host, kind), since in subscribed_at.items():
+        due = {n for n, event in enumerate(events) if event[1] == kind and event[0] > max(since + 1.2, restarted_at)}
+        assert due <= set(world.delivered[host]), (seed, host)
+
+
+@pytest.mark.parametrize(
+    "histories", [2, pytest.param(100, marks=pytest.mark.extended), pytest.param(1000, marks=pytest.mark.slow)]
+)
+def test_random_histories_lose_and_repeat_nothing(histories):
+    for seed in range(histories):
+        check_history(seed)
+
+
+@pytest.mark.extended
+def test_memory_levels_off_under_forged_tables_and_routed_events():
+    world = MeshWorld(2, (0, 1), subscribers={1: A}, cache_bytes=2000)
+    broker = world.brokers[0]
+
+    def attack(numbers):
+        for number in numbers:
+            header = message_codec.encode(strategy.Header(False, (number,)))
+            for message in (
+                wire.Neighbors(((number, b"\xff" * 16),)),
+                wire.HostFilters(number, (0, 0), 0, ((parse(f"x = {number}"), 0),)),
+                wire.StrategyEvent(header, 0, wire.Event(number, 1, 1, 0.0, 1, {"x": 0}, bytes(200))),
+            ):
+                broker.hop_handlers[type(message)](Peer(number, 1), message)
+            broker.hop_handlers[wire.Distances](Peer(1, 1), wire.Distances(((number, b"\xff"),), bytes(9), number))
+            world.run(0.005)
+        world.forget()
+        return memory.in_use()
+
+    full = attack(range(100, 12_000))
+    assert attack(range(12_000, 14_000)) - full < 50_000
+    world.run(20)
+    world.publish(0, wait=1.0)
+    assert world.delivered[1] == [0]
