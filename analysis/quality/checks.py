@@ -55,9 +55,8 @@ def check_run(result: RunResult) -> list[Diagnostic]:
         *result.signals.warnings,
         *check_incidents(records.sums | {"event_rejected": records.tables["event_rejected"]}, run.hosts),
     ]
-    if not run.treeless:
-        outcomes = result.tables.batches("outcomes", COLUMNS)
-        diagnostics += check_unheard_hosts(records.tables["unheard"], outcomes, run.hosts)
+    outcomes = result.tables.batches("outcomes", COLUMNS)
+    diagnostics += check_unheard_hosts(records.tables["unheard"], outcomes, run.hosts)
     ignored = run.scenario["run"].get("ignore_warnings", ())
     return [diagnostic for diagnostic in diagnostics if diagnostic.code not in ignored]
 
@@ -86,8 +85,7 @@ def check_measurement(
     diagnostics += _check_counts(int(metrics["expected_all"]), int(metrics["beyond_bound"]), republished)
     names = dict(enumerate(scenario.names))
     diagnostics += check_incidents(incidents, names)
-    if scenario.node.tree != "none":
-        diagnostics += check_unheard_hosts(incidents["unheard"], [outcomes], names)
+    diagnostics += check_unheard_hosts(incidents["unheard"], [outcomes], names)
     return [diagnostic for diagnostic in diagnostics if diagnostic.code not in (scenario.run.ignore_warnings or ())]
 
 

@@ -31,6 +31,6 @@ def check_unheard_hosts(
         f"{list_hosts([host], names)} (hears {list_hosts(rows['neighbor'], names)})"
         for host, rows in unheard[unheard["node"].isin(missing)].groupby("node")
     ):
-        message = f"{hosts} missed events, because no neighbor heard it and a tree needs two-way links"
-        hint = 'raise its range or power, or set node.strategy = "mpl", which also uses one-way links'
+        message = f"{hosts} missed events, because no neighbor heard it and routing needs two-way links"
+        hint = 'raise its range or power, or set node.strategy = "flood", which also uses one-way links'
         yield Diagnostic("one-way-links", "", message, hint)

@@ -91,8 +91,7 @@ def format_status(status: Mapping[str, Any]) -> Iterator[str]:
     yield f"tree       {_describe_tree(status)}"
     if nodes := " ".join(map(str, status["unheard_by"])):
         yield f"one-way    this node hears {nodes}, but no node hears this one; check its antenna and power"
-        if status["mode"] != "broadcast":
-            yield '           a tree needs two-way links; to receive events anyway, set strategy = "mpl" on all nodes'
+        yield '           routing needs two-way links; to receive events anyway, all nodes need strategy = "flood"'
     if position := status["position"]:
         yield "position   " + ", ".join(f"{name} {value}" for name, value in position.items() if value is not None)
     events = f"{counters['published']:,} published, {counters['delivered']:,} delivered"
@@ -133,11 +132,11 @@ def _describe_tree(status: Mapping[str, Any]) -> str:
     if status["role"] == "device":
         return f"roaming client, broker {parent}"
     if status["mode"] == "broadcast":
-        return "not in use; events travel by broadcast"
+        return "not in use; events take shortest paths or are flooded"
     children = " ".join(map(str, status["children"])) or "none"
     text = f"leader {status['leader']}, depth {status['depth']}, parent {parent}, children {children}"
     if status["mode"] == "dual":
-        text += "; events also travel by broadcast"
+        text += "; events also travel without the tree"
     return f"{text} (repairing)" if status["repairing"] else text
 
 

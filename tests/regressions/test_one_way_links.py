@@ -23,9 +23,13 @@ def test_round4_case_04_the_summary_names_the_listener_and_a_strategy_that_works
     ratio, [warning] = measure({})
     assert ratio == 0
     assert warning["message"].startswith("host 2 (hears hosts 0, 1) missed events")
-    assert '"mpl"' in warning["hint"]
+    assert '"flood"' in warning["hint"]
     assert warning in [one.to_dict() for one in analyse_run(run(LISTENER, tmp_path / "run")).diagnostics]
-    assert measure({"node.strategy": "mpl"}) == (1, [])
+    assert measure({"node.strategy": "flood"}) == (1, [])
+
+
+def test_the_listener_is_also_named_without_a_tree():
+    assert len(measure({"node.strategy": "shortest_path"})[1]) == 1
 
 
 def test_a_listener_that_misses_nothing_causes_no_warning():

@@ -66,7 +66,7 @@ def test_a_node_that_nobody_hears_says_so_until_the_link_works(strategy):
     assert [status(host)["unheard_by"] for host in (0, 1)] == [[], [0]]
     text = "\n".join(format_status(status(1)))
     assert "this node hears 0, but no node hears this one" in text
-    assert ('strategy = "mpl"' in text) == (strategy == "adaptive")
+    assert 'strategy = "flood"' in text
     world.link(0, 1)
     world.run(5.0)
     assert status(1)["unheard_by"] == []
