@@ -75,6 +75,7 @@ nav:
       - concepts/radio.md
       - concepts/mobility.md
       - concepts/protocols.md
+      - concepts/shortest-path.md
       - concepts/mpl.md
       - concepts/adaptive.md
       - concepts/mesh.md

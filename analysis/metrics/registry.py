@@ -379,13 +379,13 @@ METRICS: list[Metric] = [
            of(Recovery, lambda f: share(f.spent, f.bytes) if f.spent else 0.0),
            "gossip, requests, answers and counters; excludes event tags", shown="known"),
 
-    Metric("broadcast_share", "Forwarding", "by broadcast", "share", NEITHER,
+    Metric("broadcast_share", "Forwarding", "without the tree", "share", NEITHER,
            of(Modes, lambda f: share(f.broadcast, f.uptime)),
            "share of the hosts' time; otherwise they used the tree", shown="known"),
-    Metric("dual_share", "Forwarding", "by tree and broadcast", "share", NEITHER,
+    Metric("dual_share", "Forwarding", "with and without the tree", "share", NEITHER,
            of(Modes, lambda f: share(f.dual, f.uptime)),
            "share of the hosts' time at a border, or returning to the tree", shown="some"),
-    Metric("suspensions", "Forwarding", "changes to broadcast", "count", NEITHER, of(Modes, lambda f: f.suspensions),
+    Metric("suspensions", "Forwarding", "tree departures", "count", NEITHER, of(Modes, lambda f: f.suspensions),
            "at all hosts", shown="some"),
 
     Metric("repairs", "Tree", "repairs", "count", NEITHER, of(Repairs, lambda f: f.joined),

@@ -37,6 +37,7 @@ PROTOCOLS = {
     "flood": LineStyle("#7c3aed", "v", DASHES[5]),
     "counter_flood": LineStyle("#cc79a7", "<", DASHES[6]),
     "mpl": LineStyle("#0891b2", ">", DASHES[2]),
+    "shortest_path": LineStyle("#9a3412", "8", DASHES[5]),
     "structureless": LineStyle("#56b4e9", "P", DASHES[7]),
     "semi_probabilistic": LineStyle("#65a30d", "X", DASHES[4]),
 }

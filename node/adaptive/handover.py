@@ -19,6 +19,7 @@ from roamcast.node.types import EventId, NodeId
 from roamcast.node.wire.events import AnyEvent, id_of, untagged
 
 MIN_DELAY = 0.1  # Seconds before a replay, at least.
+MAX_DELAY = 30.0  # Seconds before a replay, at most, or old events would expire first.
 BUSY_SHARE = 0.2  # Share of the replays that a busy channel does not postpone.
 MAX_REPLAYED = 256  # Latest entries of the store among which a publisher's own events are sent again.
 
@@ -48,8 +49,8 @@ class MeshWithHandover(ShortestPath):
             timer.cancel()
 
     def _schedule_replay(self, event_id: EventId, published_at: float) -> None:
-        """Wait until the event's age has doubled."""
-        delay = max(self.now() - published_at, MIN_DELAY)
+        """Wait until the event's age has doubled, within limits."""
+        delay = min(max(self.now() - published_at, MIN_DELAY), MAX_DELAY)
         self._replays[event_id] = self.call_later(delay, partial(self._replay, event_id))
 
     def _replay(self, event_id: EventId) -> None:

@@ -19,6 +19,7 @@ from roamcast.node.adaptive.mode import REPORT_LIFETIME, Mode, ModeSelector
 from roamcast.node.adaptive.offered_load import OfferedLoad
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Filter
+from roamcast.node.mesh.base import LATE_AFTER
 from roamcast.node.overlay.maodv.tree import Maodv
 from roamcast.node.routing.announcements.announced import WILDCARD
 from roamcast.node.routing.propagation import REPAIR_WINDOW
@@ -181,5 +182,6 @@ class AdaptiveForwarding(SubscriptionForwarding):
     def _route_in_order(self, event: AnyEvent, in_link: LinkId | None, published_at: float | None) -> None:
         """Treat an overtaken event as late, because clients expect the others in their publisher's order."""
         if self._offered_load.add(event) and published_at is None:
-            published_at = self._env.now()
+            # Without a tree, an event counts as fresh for LATE_AFTER, and may thus precede a receiver's restart.
+            published_at = self._env.now() - (LATE_AFTER if in_link is None else 0.0)
         super()._route(event, in_link, published_at)

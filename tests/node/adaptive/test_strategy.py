@@ -128,6 +128,14 @@ def test_a_node_on_the_tree_takes_an_event_that_is_routed_to_it():
     assert network.brokers[1].routing._mesh is None
 
 
+def test_an_old_event_is_replayed_within_half_a_minute(monkeypatch):
+    check_history(344, monkeypatch)
+
+
+def test_a_replay_is_not_delivered_again_after_a_restart(monkeypatch):
+    check_history(391, monkeypatch)
+
+
 def test_a_subscription_keeps_its_start_while_its_node_is_a_border(monkeypatch):
     check_history(8, monkeypatch)
 
