@@ -56,6 +56,7 @@ HELD = "unknown", "the durable subscriber's node may have held it, waiting for a
 NEXT_HOST_DOWN = "node_down", "the next host on its way was down"
 HOLDER_DOWN = "node_down", "a host went down with it"
 LINK_CLOSED = "link_broke", "a link broke before the event reached it"
+THROUGH_CLIENT = "no_end_to_end_path", "every path needed a roaming client as a relay, but only brokers relay"
 NO_CONTACT = "link_broke", "sent over a link whose radio was gone"
 
 PROPAGATION_TIME = 2.0  # s within which a new link carries its subscriptions, or is closed
@@ -155,6 +156,8 @@ class LossClassifier:
             return "partitioned", "no path within its lifetime" if expired else "no path before the deadline"
         if client[0] in self._behind_weak_links and client not in self._trace.slow_clients:
             return "weak_link", REASONS["weak_link"]
+        if client[0] in self._behind_roaming_clients:
+            return THROUGH_CLIENT
         if deliveries := self._event.deliveries.get(client):
             _, _, recovered = deliveries[0]
             if self._evidence.middleware:
@@ -438,6 +441,16 @@ class LossClassifier:
         if self._state.strong_radio is None:
             return set()
         arrivals = self._state.strong_radio.earliest_arrivals(self._event.source, self._event.published, self._deadline)
+        return {host for host, time in enumerate(arrivals.time) if time == math.inf}
+
+    @cached_property
+    def _behind_roaming_clients(self) -> set[int]:
+        """The hosts that the event could not have reached by its deadline over brokers alone."""
+        state = self._state
+        if state.attachments is None or not self._config.radio_known:
+            return set()
+        devices = state.attachments.devices
+        arrivals = state.radio.earliest_arrivals(self._event.source, self._event.published, self._deadline, devices)
         return {host for host, time in enumerate(arrivals.time) if time == math.inf}
 
     @cached_property

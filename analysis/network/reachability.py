@@ -7,6 +7,7 @@ that it carries. No protocol delivers more over the recorded links (docs/concept
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from typing import NamedTuple
 
 import numpy as np
@@ -66,9 +67,17 @@ class ContactGraph:
             self._search(rows, source, at, at).time[target] < self._search(two_way, source, at, at).time[target]
         )
 
-    def earliest_arrivals(self, source: int, start: float, end: float) -> Arrivals:
-        """Return when an event that `source` has at `start` can reach each host, if it can by `end` (s)."""
-        return self._search(self._timeline.rows(start, round_time(end)), source, start, end)
+    def earliest_arrivals(self, source: int, start: float, end: float, leaves: Collection[int] = ()) -> Arrivals:
+        """Return when an event that `source` has at `start` can reach each host, if it can by `end` (s).
+
+        The hosts in `leaves` relay nothing, and have no links among themselves.
+        """
+        rows = self._timeline.rows(start, round_time(end))
+        if leaves:
+            tail, head = self._tail[rows], self._head[rows]
+            from_leaf, to_leaf = np.isin(tail, list(leaves)), np.isin(head, list(leaves))
+            rows = rows[~from_leaf | ((tail == source) & ~to_leaf)]
+        return self._search(rows, source, start, end)
 
     def _search(self, rows: np.ndarray, source: int, start: float, end: float) -> Arrivals:
         """Run Bellman-Ford over the links in `rows`, relaxing all of them at once in each round."""

@@ -324,6 +324,12 @@ def away(times: int) -> Table:
     )
 
 
+def client_between(times: int) -> Table:
+    """Only device 1 is in range of both the publisher and the subscriber."""
+    published = [burst(t, t + 0.5) for t in injection_times(times)]
+    return scenario(times, ROW[:3], published, [2], workload={"roam": [1]})
+
+
 # ---- records ---------------------------------------------------------------------------------------------------------
 def corrupted(times: int) -> Table:
     """Without digests, nothing brings back the publisher's only route."""
@@ -371,6 +377,7 @@ INJECTIONS = {
     "publisher down": Injection("node_down", publisher_down, "a host went down with it", real=False),
     "late backfill": Injection("late", late_backfill, "by a backfill"),
     "late frames": Injection("late", late_frames, "in its publisher's order"),
+    "client between": Injection("no_end_to_end_path", client_between, "a roaming client as a relay"),
     "away": Injection("handoff", away),
     "rejected": Injection("rejected", rejected, real=False, distrusting=1),
     "rejected flood": Injection(
