@@ -86,6 +86,8 @@ class AdaptiveForwarding(SubscriptionForwarding):
 
     def neighbor_down(self, peer: Peer, reason: str) -> None:
         self._estimator.count_break()
+        if self._mesh is not None:
+            self._mesh.neighbor_down(peer, reason)
 
     # ---- local clients
     def refresh(self, subscriptions: Iterable[tuple[str, Filter]]) -> None:

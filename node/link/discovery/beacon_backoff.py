@@ -4,6 +4,7 @@ The interval grows with the number of neighbors and the size of the beacons, lik
 Beacons announce an upper bound for the time to the next one, as in Babel (RFC 8966, section 3.4.1).
 
 A node is *idle* if no protocol needs to learn quickly of a broken link. An idle node at least doubles the interval.
+It waits longer among many neighbors, where an outdated link has alternatives.
 
 A node that carries events may spend most of its time alone. After a long silence it enters *sparse mode*, and uses
 the longest interval. No neighbor is there to need an announcement first. Any datagram ends that mode, as in Trickle
@@ -24,7 +25,9 @@ from roamcast.node.schema.record_values import MAX_BEACON_INTERVAL
 
 BEACON_SHARE: Final = 0.05  # of the airtime, for the beacons of a node and its neighbors
 MAX_FACTOR: Final = 8
-IDLE_FACTOR: Final = 2
+MIN_IDLE_FACTOR: Final = 2
+MAX_IDLE_FACTOR: Final = 4
+NEIGHBORS_PER_FACTOR: Final = 3  # Neighbors for which an idle node waits one `hello_interval`.
 ISOLATION_TIME: Final = 16  # in units of `hello_interval` without a neighbor or a datagram
 BRIEF_CONTACT: Final = 240  # in units of `hello_interval`; having neighbors for longer ends sparse mode
 MAX_SPARSE_NEIGHBORS: Final = 4
@@ -86,7 +89,8 @@ class BeaconBackoff:
         self._since_beacon += 1
         wanted = self.budget_factor
         if idle:
-            wanted = max(wanted, min(IDLE_FACTOR, self._max_factor))
+            idle_factor = min(max(self._neighbors // NEIGHBORS_PER_FACTOR, MIN_IDLE_FACTOR), MAX_IDLE_FACTOR)
+            wanted = max(wanted, min(idle_factor, self._max_factor))
         promised = min(self._announced)
         self.factor = min(wanted, 2 * promised)
         return self._since_beacon >= min(wanted, promised)

@@ -3,13 +3,13 @@
 An event first spreads by a pruned flood, MPL's proactive forwarding. Beacons then list the recent events, and
 a node requests those that it lacks. No step depends on a route or on a particular neighbor.
 
-    strategy     connects the other modules to `MeshStrategy`
-    history      the recently received events, by a short hash called a tag
-    transmitter  broadcasts fresh events, and behind them repairs, unless neighbors have done so
-    summaries    tells the neighbors which events this node has
-    requests     asks for the missing events
-    restart      finds the events from before this node's start that a neighbor lacks
-    trickle      decides which beacons carry a summary
+    strategy            connects the other modules to `MeshStrategy`
+    history             the recently received events, by a short hash called a tag
+    transmitter         broadcasts fresh events, and behind them repairs, unless neighbors have done so
+    summaries           tells the neighbors which events this node has
+    requests            asks for the missing events
+    summary_comparison  finds the events from before this node's start that a neighbor lacks
+    trickle             decides which beacons carry a summary
 
 In MPL, every neighbor that reads a summary sends the missing events. Those neighbors often cannot hear each other, so
 here they only offer the tags, and the request selects one of them.

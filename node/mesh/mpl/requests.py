@@ -14,13 +14,12 @@ from typing import NamedTuple
 from roamcast.node import schema, wire
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import Broadcaster
-from roamcast.node.link.airtime import AirtimeBudget
 from roamcast.node.mesh.mpl.history import MAX_ENTRIES, TAG_BYTES, Tag
 from roamcast.node.types import NodeId
 
 JITTER = 0.04  # Longest random delay of a request, in seconds.
 RETRY_TIMEOUT = 0.15  # Seconds until the first retry; each attempt doubles the time.
-MAX_ATTEMPTS = 5
+MAX_ATTEMPTS = 5  # Requests for an event until a neighbor lists the event again.
 MAX_REQUESTED = schema.bound("MPL_REQUEST", "tags") // TAG_BYTES
 
 
@@ -44,15 +43,14 @@ class _Missing:
 
 
 class Requests:
-    """Sends requests while the replies have room in their budget.
+    """Sends and repeats the requests.
 
     `is_receiving()` returns whether a large event is arriving, which may be one of the missing ones.
     """
 
-    def __init__(self, node: Broadcaster, repair_budget: AirtimeBudget, is_receiving: Callable[[], bool]) -> None:
+    def __init__(self, node: Broadcaster, is_receiving: Callable[[], bool]) -> None:
         self._node = node
         self._env = node.env
-        self._repair_budget = repair_budget
         self._is_receiving = is_receiving
         self._missing: dict[Tag, _Missing] = {}
         self._timer: Timer | None = None
@@ -89,9 +87,6 @@ class Requests:
     def _on_timer(self) -> None:
         self._due = math.inf
         now = self._env.now()
-        if delay := self._repair_budget.delay():
-            self._schedule(now + delay)
-            return
         self._send(now)
         if self._missing:
             self._schedule(max(min(missing.due for missing in self._missing.values()), now + JITTER))
@@ -103,12 +98,12 @@ class Requests:
         for tag, missing in sorted(self._missing.items(), key=lambda item: -item[1].listing.published_at):
             if missing.due > now or (missing.listing.is_large and self._is_receiving()):
                 continue
-            if missing.attempts == MAX_ATTEMPTS:
-                del self._missing[tag]
-            elif not tags or (missing.recipient == recipient and len(tags) < MAX_REQUESTED):
+            if not tags or (missing.recipient == recipient and len(tags) < MAX_REQUESTED):
                 recipient = missing.recipient
                 tags.append(tag)
                 missing.due = now + RETRY_TIMEOUT * 2**missing.attempts
                 missing.attempts += 1
+                if missing.attempts == MAX_ATTEMPTS:
+                    del self._missing[tag]
         if tags:
             self._node.broadcast(wire.MplRequest(recipient, b"".join(tags)))

@@ -12,8 +12,8 @@ from roamcast.node.mesh.base import LATE_AFTER, MeshStrategy
 from roamcast.node.mesh.event import Event
 from roamcast.node.mesh.mpl.history import History, split_tags, tag_of, wire_size
 from roamcast.node.mesh.mpl.requests import Listing, Requests
-from roamcast.node.mesh.mpl.restart import Summary, SummaryComparison
 from roamcast.node.mesh.mpl.summaries import LARGE, SETTLING_TIME, SPAN_MARGIN, Summaries
+from roamcast.node.mesh.mpl.summary_comparison import Summary, SummaryComparison
 from roamcast.node.mesh.mpl.transmitter import Transmitter
 from roamcast.node.mesh.two_hop import TwoHopNeighbors
 from roamcast.node.routing.strategy import Context
@@ -22,7 +22,6 @@ from roamcast.node.util.containers import BoundedDict
 from roamcast.node.wire.events import AnyEvent
 
 MAX_FLOODED_BYTES = 4400  # a larger event rarely keeps all its broadcast fragments, so neighbors fetch it
-SPREADING_TIME = 5.0  # s after its publication for which fetching such an event replaces the flood, and is no repair
 GREETING_INTERVAL = 4.0  # Seconds between two early summaries for the same node.
 REPLY_JITTERS = 3  # times the usual jitter, for a request that all neighbors may answer
 FRAGMENT_GAP = 0.2  # s without a fragment, after which the transfer of a large event has ended
@@ -59,7 +58,7 @@ class Mpl(MeshStrategy):
         self._two_hop = TwoHopNeighbors(ctx.endpoint, ctx.neighbors, ctx.signal)
         self._transmitter = Transmitter(ctx.endpoint, self._two_hop, self._broadcast)
         self._summaries = Summaries(ctx.endpoint, self._history, ctx.store, self._started_at)
-        self._requests = Requests(ctx.endpoint, self._transmitter.repair_budget, self._is_receiving)
+        self._requests = Requests(ctx.endpoint, self._is_receiving)
         self.hop_handlers[wire.Neighbors] = self._neighbors_received
         self.hop_handlers[wire.MplSummary] = self._summary_received
         self.hop_handlers[wire.MplRequest] = self._request_received
@@ -75,8 +74,8 @@ class Mpl(MeshStrategy):
         self._summaries.trickle.reset()
         size = wire_size(event)
         if header is not None and header.is_repair:
-            self._repair_overheard(event)
-            self._summaries.offer([entry])
+            if sender is None or size > wire.MAX_BODY or self._two_hop.not_reached(frozenset(self.neighbors), sender):
+                self._summaries.offer([entry])
             self._summaries.note_missing(entry)
         elif size > MAX_FLOODED_BYTES:
             self._summaries.offer([entry])
@@ -93,8 +92,6 @@ class Mpl(MeshStrategy):
             self._requests.remove(tag)
         entry.heard_at = self._env.now()
         self._transmitter.overheard(tag, sender)
-        if header.is_repair:
-            self._repair_overheard(event)
 
     def _deliver_received(self, event: Event, header: Header) -> None:
         is_late = header.is_repair or event.published_at < self.now() - LATE_AFTER
@@ -121,9 +118,12 @@ class Mpl(MeshStrategy):
 
     def _greet(self, node: NodeId) -> None:
         """Send a summary at once to a node that may come from another partition, because the contact may be brief."""
-        if node not in self._two_hop.nearby and self.now() - self._greeted_at.get(node, -math.inf) > GREETING_INTERVAL:
+        if not self._was_connected(node) and self.now() - self._greeted_at.get(node, -math.inf) > GREETING_INTERVAL:
             self._greeted_at.put(node, self.now())
             self._summaries.send_soon()
+
+    def _was_connected(self, node: NodeId) -> bool:
+        return node in self._two_hop.nearby
 
     def beacon_status(self) -> tuple[wire.Message, ...]:
         return (self._two_hop.for_beacon(), *self._summaries.for_beacon())
@@ -157,37 +157,21 @@ class Mpl(MeshStrategy):
     def _request_received(self, sender: Peer, request: wire.MplRequest) -> None:
         tags = split_tags(request.tags)
         self._requests.overheard(tags)
-        is_asked = request.recipient in (self.node, None)
+        if request.recipient not in (self.node, None):
+            return
         may_unicast = request.recipient is not None and not self._transport.is_sending(sender.node)
         for tag in tags:
             entry = self._history.by_tag.get(tag)
             if entry is None or (event := self.stored_event(entry.id)) is None:
                 continue
             size = wire_size(event)
-            if is_asked:
-                self._summaries.note_missing(entry)
-                self._extend_wanted(entry.published_at)
-            if is_asked and size <= wire.MAX_BODY:
+            self._summaries.note_missing(entry)
+            self._extend_wanted(entry.published_at)
+            if size <= wire.MAX_BODY:
                 max_delay = REPLY_JITTERS * self._transmitter.max_jitter(size) if request.recipient is None else 0.0
                 self._transmitter.repair(tag, event, size, max_delay * self.random.random())
-            elif size > wire.MAX_BODY and may_unicast and self._reserve_unicast(event) and is_asked:
+            elif may_unicast:
                 self.send_event(sender.node, event, Header(is_repair=True))
-
-    def _reserve_unicast(self, event: Event) -> bool:
-        """Charge a requested unicast, or return False. All holders in range do so, since they cannot overhear it."""
-        if self._is_spreading(event):
-            return True
-        if self._transmitter.repair_budget.delay():
-            return False
-        self._transmitter.repair_budget.sent(wire_size(event))
-        return True
-
-    def _repair_overheard(self, event: Event) -> None:
-        if not self._is_spreading(event):
-            self._transmitter.repair_budget.overheard(wire_size(event))
-
-    def _is_spreading(self, event: Event) -> bool:
-        return wire_size(event) > MAX_FLOODED_BYTES and self.now() - event.published_at < SPREADING_TIME
 
     def _is_receiving(self) -> bool:
         return self.now() < self._transport.last_fragment_at + FRAGMENT_GAP

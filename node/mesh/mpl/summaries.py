@@ -96,8 +96,16 @@ class Summaries:
         if lacking:
             self.offer(lacking)
             self.trickle.reset()
-        elif listed <= by_tag.keys():
+        elif listed <= by_tag.keys() and self._covers_next_summary(span):
             self.trickle.heard_consistent()
+
+    def _covers_next_summary(self, span: float) -> bool:
+        """Return whether a neighbor's summary reaches back as far as this node's. After a restart, it does not."""
+        if self.trickle.interval == 1:
+            return True
+        now = self._env.now()
+        entries = self._history.received_since(now - min(SPAN * self.trickle.interval, self.window))
+        return not entries or entries[-1].received_at >= now - span - SPAN_MARGIN
 
     def offer(self, entries: Iterable[Entry]) -> None:
         """Offer these events soon, unless a neighbor does so first."""

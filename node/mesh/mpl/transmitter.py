@@ -2,7 +2,7 @@
 
 Events wait here and not in the radio, so that overheard copies can still cancel them, and so that several small events
 share a frame. After its random delay, a fresh event joins a fair queue. Repairs are sent only while that queue is
-empty, and within their airtime budget.
+empty, and with random pauses that leave most of the airtime to the neighbors.
 """
 
 from __future__ import annotations
@@ -15,18 +15,17 @@ from functools import partial
 from roamcast.node import wire
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import LocalNode
-from roamcast.node.link.airtime import AirtimeBudget, broadcast_cost
+from roamcast.node.link.airtime import broadcast_cost
 from roamcast.node.link.fair_queue import FairQueue, flow_of
 from roamcast.node.mesh.event import Event
 from roamcast.node.mesh.mpl.history import Tag
 from roamcast.node.mesh.two_hop import TwoHopNeighbors
 from roamcast.node.types import NodeId
 
-MIN_JITTER = 0.03  # Shortest range of the random delay, in seconds.
+MIN_JITTER = 0.06  # Shortest range of the random delay, in seconds.
 JITTER_FRAMES = 10  # Frames that the range spans at least, or neighbors send before they hear each other.
 # The share of its neighbors that a relay at the edge of the sender's range adds (Ni et al., MobiCom 1999, section 2.2).
 MAX_NEW_SHARE = 0.6
-REPAIR_SHARE = 0.18  # Share of the airtime for repairs.
 SMALL_BYTES = 400  # Bytes up to which an event leaves early with another, since a frame of its own would cost more.
 MAX_BATCH = 16  # Events in a datagram, at most.
 MAX_QUEUED = 512  # Events in each queue, at most.
@@ -57,7 +56,6 @@ class Transmitter:
         self._timer: Timer | None = None
         self._due = math.inf  # s, of the timer
         self._idle_at = -math.inf  # s; the end of the last frame
-        self.repair_budget = AirtimeBudget(node, REPAIR_SHARE)
 
     def max_jitter(self, size: int) -> float:
         """Return the range (s) of a random delay that lets the neighbors take turns with messages of `size` bytes."""
@@ -134,14 +132,13 @@ class Transmitter:
         size = 0
         if self._fresh:
             size = self._send_datagram(self._take_fresh(), is_repair=False)
-        elif self._repairs and not self.repair_budget.delay():
+        elif self._repairs:
             size = self._send_datagram(self._take_repairs(), is_repair=True)
-            self.repair_budget.sent(size)
         jitter = self.max_jitter(size) * self._env.random.random()
         if self._fresh:
             self._schedule(jitter / math.ceil(self._fresh.bytes / wire.MAX_BODY))  # or it would limit the throughput
         elif self._repairs:
-            self._schedule(jitter + self.repair_budget.delay())
+            self._schedule(jitter)
 
     def _take_fresh(self) -> list[_Queued]:
         batch: list[_Queued] = []

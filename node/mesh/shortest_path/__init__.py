@@ -2,10 +2,10 @@
 
 Our addition; docs/concepts/shortest-path.md describes it. Linux's batman-adv makes the same choice for multicasts.
 
-    strategy   decides for each event, and forwards it
-    directory  every host's filters
-    distances  how far each host is, from this node and from its neighbors
-    links      the cost of the link to each neighbor
-    next_hops  divides an event's targets among the neighbors
-    airtime    estimates the airtime of unicasts and of a flood
+    strategy      decides for each event, and forwards it
+    host_filters  every host's filters
+    distances     how far each host is, from this node and from its neighbors
+    links         the cost of the link to each neighbor
+    next_hops     divides an event's targets among the neighbors
+    airtime       estimates the airtime of unicasts and of a flood
 """

@@ -75,8 +75,9 @@ class DistanceTable:
         oldest = now - MAX_DISTANCE
         for host in [host for host, timestamp in offered.items() if timestamp - link_cost > own.get(host, oldest)]:
             if host in own or len(own) < MAX_HOSTS:
+                if offered[host] - link_cost > own.get(host, -math.inf) + UNIT:  # or it is only another rounding
+                    self._updated_at[host] = now
                 own[host] = offered[host] - link_cost
-                self._updated_at[host] = now
                 self._has_far_news |= now - own[host] > HORIZON
         if len(own) == MAX_HOSTS:
             self._incomplete_beacons = MAX_INCOMPLETE_BEACONS

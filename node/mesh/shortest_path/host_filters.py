@@ -61,7 +61,7 @@ class Announcement:
         return any(one.matches(event.attributes) for one in due)
 
 
-class Directory:
+class HostFilterTable:
     """Calls `on_change(host)` when another host's filters have changed.
 
     Attributes:

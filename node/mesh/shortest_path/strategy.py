@@ -2,12 +2,15 @@
 
 A routed event lists its remaining targets, as in Xcast (RFC 5058), so relays keep no state for it. A relay that gets no
 acknowledgement tries another neighbor. At a dead end it floods the event, so that the summaries of `mpl` take the event
-across the next contact. If the event is large or the channel is congested, the relay holds the event first.
+across the next contact. If the event is large or the channel is congested, the relay holds the event instead.
+
+A relay may go down with an event. So the previous hop sends its latest events again when that neighbor is gone.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections import deque
+from collections.abc import Callable, Sequence
 from functools import partial
 from itertools import islice
 from typing import NamedTuple
@@ -19,8 +22,8 @@ from roamcast.node.mesh.event import Event
 from roamcast.node.mesh.mpl.history import tag_of, wire_size
 from roamcast.node.mesh.mpl.strategy import MAX_FLOODED_BYTES, Deliver, Header, Mpl
 from roamcast.node.mesh.shortest_path.airtime import flood_airtime, unicast_airtime
-from roamcast.node.mesh.shortest_path.directory import Directory
 from roamcast.node.mesh.shortest_path.distances import MAX_HOSTS, DistanceTable
+from roamcast.node.mesh.shortest_path.host_filters import HostFilterTable
 from roamcast.node.mesh.shortest_path.links import LINK_COST, LinkCosts
 from roamcast.node.mesh.shortest_path.next_hops import select_branches
 from roamcast.node.routing.strategy import Context
@@ -34,7 +37,8 @@ MAX_REMEMBERED = 4096  # Own events whose targets are remembered.
 MAX_HELD = 4096  # Events that wait for a route or for room in a queue, at most.
 RETRY_BATCH = 32  # Those events that one attempt takes, latest first.
 RETRY_INTERVAL = 0.1  # Seconds between two attempts to forward those events.
-LARGE_EVENT_WAIT = 5.0  # Seconds for which a large event waits for a route before all hosts fetch it.
+RELAY_TIME = 0.5  # Seconds within which a relay usually passes an event on.
+MAX_RELAYED = 256  # Latest unicasts that are remembered in case their relay goes down.
 
 
 class _Transfer(NamedTuple):
@@ -44,6 +48,15 @@ class _Transfer(NamedTuple):
     targets: Sequence[NodeId]
     is_late: bool = False
     failures: int = 0
+
+
+class _Relayed(NamedTuple):
+    """An event that a neighbor was asked to pass on."""
+
+    sent_at: float
+    neighbor: NodeId
+    event_id: EventId
+    targets: Sequence[NodeId]
 
 
 class ShortestPath(Mpl):
@@ -60,15 +73,16 @@ class ShortestPath(Mpl):
         self._created_at = self.now()
         self._link_costs = LinkCosts(ctx.endpoint, ctx.neighbors, ctx.signal)
         self._distances = DistanceTable(self.node, self.now)
-        self._directory = Directory(
+        self._host_filters = HostFilterTable(
             ctx.endpoint, self._two_hop, self._distances, self.subscribers, self._filters_changed
         )
         self._published: BoundedDict[EventId, list[NodeId]] = BoundedDict(MAX_REMEMBERED)  # with their targets
         self._unserved: set[NodeId] = set()  # hosts whose new filters may match those events
         self._held: BoundedDict[EventId, set[NodeId]] = BoundedDict(MAX_HELD)  # with their targets
         self._is_retry_scheduled = False
+        self._relayed: deque[_Relayed] = deque(maxlen=MAX_RELAYED)
         self.hop_handlers[wire.Distances] = self._distances_received
-        self.hop_handlers[wire.HostFilters] = self._directory.received
+        self.hop_handlers[wire.HostFilters] = self._host_filters.received
 
     # ---- tables
     def on_subscriptions_changed(self) -> None:
@@ -76,11 +90,11 @@ class ShortestPath(Mpl):
 
     def announce(self, filters: Sequence[Filter], since: float) -> None:
         """Replace this host's filters. Publishers send the events since the time `since` that match a new one."""
-        self._directory.set_filters(filters, since)
+        self._host_filters.set_filters(filters, since)
 
     def beacon_status(self) -> tuple[wire.Message, ...]:
         hosts, distances = self._distances.for_beacon()
-        checksum, hashes = self._directory.for_beacon(hosts)
+        checksum, hashes = self._host_filters.for_beacon(hosts)
         return (*super().beacon_status(), wire.Distances(node_set.encode(hosts), distances, checksum, hashes))
 
     def _distances_received(self, sender: Peer, message: wire.Distances) -> None:
@@ -88,9 +102,12 @@ class ShortestPath(Mpl):
             return
         hosts = node_set.decode(message.hosts, MAX_HOSTS)
         self._distances.received(sender.node, self._link_costs.cost(sender.node), hosts, message.distances)
-        self._directory.beacon_received(hosts, message.checksum, message.hashes)
+        self._host_filters.beacon_received(hosts, message.checksum, message.hashes)
         if self._unserved:
             self._serve_new_filters()
+
+    def _was_connected(self, node: NodeId) -> bool:
+        return super()._was_connected(node) or self._distances.is_reachable(node)
 
     # ---- the publisher
     def on_event(self, event: Event, sender: int | None, header: Header | None) -> None:
@@ -112,7 +129,7 @@ class ShortestPath(Mpl):
 
     def _should_flood(self, event: Event, targets: list[NodeId]) -> bool:
         distances = self._distances
-        if not distances.is_complete() or self._directory.is_full():
+        if not distances.is_complete() or self._host_filters.is_full():
             return True
         size = wire_size(event)
         if size > MAX_FLOODED_BYTES:  # every host would fetch the event by unicast
@@ -142,7 +159,7 @@ class ShortestPath(Mpl):
 
     def _serve_new_filters(self) -> None:
         """Send the events that were published while a subscription was on its way here."""
-        announcements = self._directory.announcements
+        announcements = self._host_filters.announcements
         self._unserved.intersection_update(announcements)
         hosts = sorted(filter(self._distances.is_reachable, self._unserved))
         if not hosts:
@@ -173,6 +190,7 @@ class ShortestPath(Mpl):
         event = transfer.event
         if not transfer.targets or tag_of(event) in self._history.by_tag:  # a flood reaches all targets
             return
+        self.store_event(event, self._summaries.window)
         costs = self._link_costs.usable() if transfer.failures < MAX_FAILURES else {}
         branches, unroutable = select_branches(self._distances, costs, transfer.targets)
         if unroutable and self._may_flood(event):
@@ -183,21 +201,35 @@ class ShortestPath(Mpl):
         for neighbor, targets in branches.items():
             on_failure = partial(self._unicast_failed, neighbor, transfer._replace(targets=targets))
             self.send_event(neighbor, event, Header(transfer.is_late, tuple(targets)), on_failure=on_failure)
+            if onward := [host for host in targets if host != neighbor]:
+                self._relayed.append(_Relayed(self.now(), neighbor, event.id, onward))
 
     def _unicast_failed(self, neighbor: NodeId, transfer: _Transfer, has_left: bool) -> None:
+        self._take_relayed(lambda one: one.neighbor == neighbor and one.event_id == transfer.event.id)
         if has_left:
             self._link_costs.failed(neighbor)
             self._forward(transfer._replace(failures=transfer.failures + 1))
         else:
             self._hold(transfer.event, transfer.targets)
 
+    def on_neighbor_down(self, neighbor: int) -> None:
+        """Send the events again that the neighbor may have gone down with."""
+        since = self.last_heard(neighbor) - RELAY_TIME
+        for relayed in self._take_relayed(lambda one: one.neighbor == neighbor):
+            if relayed.sent_at >= since and (event := self.stored_event(relayed.event_id)):
+                self._hold(event, relayed.targets)
+
+    def _take_relayed(self, condition: Callable[[_Relayed], bool]) -> list[_Relayed]:
+        taken = list(filter(condition, self._relayed))
+        for relayed in taken:
+            self._relayed.remove(relayed)
+        return taken
+
     # ---- dead ends
     def _may_flood(self, event: Event) -> bool:
-        is_cheap = wire_size(event) <= MAX_FLOODED_BYTES
-        return (is_cheap or self.now() > event.published_at + LARGE_EVENT_WAIT) and not self._is_congested()
+        return wire_size(event) <= MAX_FLOODED_BYTES and not self._is_congested()
 
     def _hold(self, event: Event, targets: Sequence[NodeId]) -> None:
-        self.store_event(event, self._summaries.window)
         if not self._is_retry_scheduled:
             self._schedule_retry()
         if self._held.put(event.id, set(sorted({*targets, *self._held.get(event.id, ())})[:MAX_HOSTS])):

@@ -214,6 +214,14 @@ def test_a_repair_that_was_long_retransmitted_is_not_delivered_again_after_a_res
     check_history(632, monkeypatch)
 
 
+def test_summaries_of_restarted_nodes_do_not_suppress_longer_ones(monkeypatch):
+    check_history(730, monkeypatch)
+
+
+def test_an_event_survives_the_crash_of_its_relay(monkeypatch):
+    check_history(389, monkeypatch)
+
+
 @pytest.mark.parametrize(
     "histories", [3, pytest.param(100, marks=pytest.mark.extended), pytest.param(1000, marks=pytest.mark.slow)]
 )

@@ -43,6 +43,14 @@ def test_some_settings_keep_the_interval(config):
     assert interval(first) == pytest.approx(0.5, rel=0.1)
 
 
+@pytest.mark.parametrize(("neighbors", "seconds"), [(8, 1.0), (9, 1.5), (12, 2.0), (16, 2.0)])
+def test_an_idle_node_waits_longer_among_many_neighbors(neighbors, seconds):
+    air = Air()
+    first, *_ = cell(air, *range(1, neighbors + 2), idle=True)
+    air.run(30)
+    assert interval(first) == pytest.approx(seconds, rel=0.1)
+
+
 def test_only_an_idle_node_doubles_its_interval():
     air = Air()
     (idle,) = cell(air, 1, idle=True)

@@ -183,7 +183,7 @@ def test_a_repair_with_a_forged_payload_is_rejected():
     assert not network.delivered[1]
 
 
-def test_repairs_keep_to_their_share_of_the_airtime_and_give_way_to_fresh_events():
+def test_repairs_give_way_to_fresh_events():
     network = Network(2, base_rate=1e6)
     network.publish(0, count=150, size=1000, interval=0.1)
     network.link(0, 1)
@@ -195,36 +195,14 @@ def test_repairs_keep_to_their_share_of_the_airtime_and_give_way_to_fresh_events
     network.assert_all_delivered_once()
 
 
-def test_several_holders_share_one_repair_budget():
-    network = Network(5, base_rate=1e6)
-    for _ in range(60):
-        for host in range(4):
-            network.publish(host, size=1000, interval=0.02)
-    for pair in combinations(range(5), 2):
-        network.link(*pair)
-    network.run(5)
-    airtime = 8 * sum(map(len, network.sent(wire.StrategyEvent))) / 1e6
-    assert 0.5 < airtime < 0.18 * (5 + 1)
-
-
-def test_unicast_repairs_keep_to_the_same_share():
+def test_a_backlog_of_fragmented_events_is_repaired_by_unicasts():
     network = Network(3, base_rate=1e6, data_rate=1e6)
     for _ in range(10):
         for host in range(3):
             network.publish(host, size=5000, interval=0.02)
     network.run(5)
     network.link(0, 1, 2, 0)
-    network.run(6)
-    airtime = 8 * sum(map(len, network.sent(wire.Relay))) / 1e6
-    assert 0.3 < airtime < 0.18 * (6 + 1) + 3 * 0.04  # each host may overdraw its budget by one event
     network.run(40)
-    network.assert_all_delivered_once()
-
-
-def test_the_repair_budget_does_not_delay_new_large_events():
-    network = cell(2, base_rate=1e6, data_rate=1e6)
-    network.publish(0, count=6, size=20_000, interval=0.3)
-    network.run(1)
     network.assert_all_delivered_once()
 
 

@@ -46,6 +46,14 @@ def test_a_host_is_out_of_reach_after_four_beacon_intervals_without_news(interva
     assert not table.is_reachable(8)
 
 
+def test_another_rounding_of_old_news_does_not_keep_a_host_within_reach():
+    table = Table()
+    table.hear(1, {9: 2})
+    table.time += 4.1
+    table.hear(2, {9: 6})
+    assert not table.is_reachable(9)
+
+
 def test_a_silent_host_is_forgotten_after_about_a_minute():
     table = Table()
     table.hear(1, {})

@@ -16,7 +16,7 @@ def known(world, host, at=0):
 
 
 def generation_of(world, host):
-    return world.brokers[host].routing._directory.announcements[host].version[0]
+    return world.brokers[host].routing._host_filters.announcements[host].version[0]
 
 
 def announcers(world):

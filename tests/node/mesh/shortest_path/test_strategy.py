@@ -85,6 +85,36 @@ def test_another_neighbor_takes_over_and_the_failed_one_is_not_tried_again(size)
     assert world.delivered[3] == [0, 1]
 
 
+@pytest.mark.parametrize("restarts", [False, True])
+def test_an_event_is_sent_again_if_its_relay_goes_down_with_it(restarts):
+    world = diamond(signals={(2, 3): -80})
+    world.unlink(1, 3)
+    world.publish(0, size=SIZE, wait=0.02)
+    assert world.hops() == [(0, 1), (1, 3)]
+    world.crash(1)
+    if restarts:
+        world.boot(1)
+    world.run(10)
+    assert world.delivered[3] == [0]
+
+
+def test_an_event_is_not_sent_again_if_its_relay_goes_down_later():
+    world = diamond(signals={(2, 3): -80})
+    world.publish(0, size=SIZE, wait=3.0)
+    world.crash(1)
+    world.run(10)
+    assert world.hops() == [(0, 1), (1, 3)]
+
+
+def test_a_new_neighbor_that_was_within_reach_gets_no_early_summary():
+    world = MeshWorld(5, range(5), subscribers=dict.fromkeys(range(5), A))
+    world.publish(0, wait=3.0)
+    world.forget()
+    world.link(0, 4)
+    world.run(3)
+    assert all(len(world.decode(datagram, False).messages) > 1 for datagram in world.datagrams)
+
+
 def test_an_event_at_a_dead_end_is_flooded_also_by_the_relays_that_it_has_passed():
     world = MeshWorld(12, (0, 1, 2, 3), (0, *range(4, 12)), subscribers={3: A})
     world.unlink(2, 3)
@@ -107,8 +137,8 @@ def test_an_event_for_a_host_out_of_reach_is_flooded_and_outlives_its_publisher(
     assert world.delivered[3] == [0]
 
 
-@pytest.mark.parametrize(("absence", "is_fetched_by_all"), [(1.0, False), (15.0, True)])
-def test_a_large_event_waits_for_a_host_out_of_reach_before_all_hosts_fetch_it(absence, is_fetched_by_all):
+@pytest.mark.parametrize("absence", [1.0, 15.0])
+def test_a_large_event_waits_for_a_host_out_of_reach(absence):
     world = diamond()
     for relay in (1, 2):
         world.unlink(relay, 3)
@@ -117,8 +147,8 @@ def test_a_large_event_waits_for_a_host_out_of_reach_before_all_hosts_fetch_it(a
     world.link(2, 3)
     world.run(6)
     assert world.delivered[3] == [0]
-    assert bool(world.of_kind("event_received", 9)) == is_fetched_by_all
-    assert len(world.hops()) <= (10 if is_fetched_by_all else 4)
+    assert not world.of_kind("event_received", 9)
+    assert len(world.hops()) <= 4
 
 
 @pytest.mark.parametrize("absence", [0.0, 10.0], ids=["at a dead end", "at the publisher"])
