@@ -21,6 +21,15 @@ def test_own_events_are_sent_again_backwards_at_their_original_pace():
     assert not replayed(network, host=1)
 
 
+def test_an_event_that_expires_before_its_turn_is_not_sent_again():
+    network = AdaptiveChain(2, backfill_window=10.0)
+    network.publish(0)
+    network.run(6)
+    destabilize(network.brokers[0])
+    network.run(20)
+    assert not replayed(network)
+
+
 def test_only_the_latest_events_are_sent_again(monkeypatch):
     monkeypatch.setattr(handover, "MAX_REPLAYED", 2)
     network = AdaptiveChain(2)

@@ -89,6 +89,19 @@ def test_a_tree_that_forms_again_does_not_carry_the_routed_events_a_second_time(
     assert not network.of_kind("forwarded")
 
 
+def test_a_border_node_backfills_a_new_link_of_the_tree():
+    network = AdaptiveChain(7)
+    network.unlink(5, 6)
+    destabilize(network.brokers[0])
+    network.run(8)
+    network.publish(0)
+    network.run(2)
+    network.link(5, 6)
+    network.run(6)
+    assert network.modes() == "bbbbbdt"
+    assert network.delivered[6] == [0]
+
+
 def test_a_node_that_returns_to_the_tree_only_briefly_goes_on_broadcasting():
     network = AdaptiveChain(2)
     passing_host = Peer(9, 1)

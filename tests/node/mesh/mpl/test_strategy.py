@@ -84,9 +84,29 @@ def test_most_hosts_of_a_cell_cancel_their_rebroadcast():
 def test_small_events_share_a_datagram():
     network = cell(2)
     network.publish(0, count=10)
-    network.run(0.5)
+    network.run(0.05)
     network.assert_all_delivered_once()
     assert len(network.sent(wire.StrategyEvent)) == 1
+
+
+def test_an_event_too_large_for_a_flood_is_offered_at_once():
+    network = cell(2)
+    network.publish(0, size=5000, interval=0.2)
+    network.assert_all_delivered_once()
+
+
+def test_a_request_to_one_neighbor_is_answered_at_once_and_a_request_to_all_after_a_delay():
+    network = cell(3)
+    network.publish(0, interval=0.5)
+    mesh = network.brokers[0].routing
+    [entry] = mesh._history.entries
+    mesh.random.random = lambda: 0.5
+    for recipient, delays in [(0, [0.0]), (None, [0.09]), (2, [])]:
+        network.records.clear()
+        start = network.time
+        mesh.hop_handlers[wire.MplRequest](Peer(1, 1), wire.MplRequest(recipient, entry.tag))
+        network.run(0.5)
+        assert [round(record["t"] - start, 3) for record in network.of_kind("event_sent")] == delays
 
 
 def test_the_jitter_does_not_limit_the_throughput():

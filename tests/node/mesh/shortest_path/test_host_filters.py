@@ -149,7 +149,9 @@ def test_many_announcements_are_sent_in_several_datagrams():
     subscribers = {host: f"x = '{host:250}'" for host in range(1, 9)}
     world = MeshWorld(9, *clique(range(1, 9)), subscribers=subscribers)
     world.link(0, 1)
-    world.run(6)
+    while not world.brokers[0].routing.subscribers:
+        world.run(0.05)
+    world.run(0.4)
     assert len(world.brokers[0].routing.subscribers) == 8
 
 

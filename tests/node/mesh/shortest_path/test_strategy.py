@@ -98,6 +98,22 @@ def test_an_event_is_sent_again_if_its_relay_goes_down_with_it(restarts):
     assert world.delivered[3] == [0]
 
 
+def test_a_node_tries_three_neighbors_before_it_floods():
+    relays = range(2, 7)
+    world = MeshWorld(14, *[(0, relay, 1) for relay in relays], (1, *range(7, 14)), subscribers={1: A})
+    for relay in relays:
+        world.crash(relay)
+    world.publish(0, size=SIZE, wait=1.5)
+    assert [recipient is None for _, recipient in world.hops()] == [False, False, False, True]
+
+
+def test_one_host_out_of_reach_makes_the_publisher_flood_even_if_it_has_a_stale_route():
+    world = MeshWorld(12, range(12), subscribers={1: A, 2: A})
+    world.brokers[0].routing._distances._updated_at[2] -= 10
+    world.publish(0, size=SIZE)
+    assert world.hops()[0] == (0, None)
+
+
 def test_an_event_is_not_sent_again_if_its_relay_goes_down_later():
     world = diamond(signals={(2, 3): -80})
     world.publish(0, size=SIZE, wait=3.0)
