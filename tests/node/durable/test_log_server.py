@@ -103,6 +103,16 @@ def test_a_full_log_reports_a_gap_only_to_those_who_missed_the_discarded_events(
     assert publisher.ask((1, 1))[0] == ("OVERFLOW", 3)
 
 
+def test_a_log_discards_a_little_more_than_its_excess_and_nothing_while_it_is_just_full():
+    publisher = Publisher()
+    publisher.publish("a" * 300, wait=0.1)
+    full = Publisher(log_bytes=publisher.log.bytes)
+    full.publish("a" * 300, wait=0.1)
+    assert full.log.truncation is None
+    full.publish()
+    assert full.ask()[0] == ("OVERFLOW", 3)
+
+
 @pytest.mark.parametrize(("spare", "count"), [(0, 2), (-1, 1)])
 def test_a_batch_ends_before_the_event_that_exceeds_the_requested_bytes(spare, count):
     publisher = Publisher()

@@ -109,6 +109,21 @@ def test_a_request_to_one_neighbor_is_answered_at_once_and_a_request_to_all_afte
         assert [round(record["t"] - start, 3) for record in network.of_kind("event_sent")] == delays
 
 
+def test_a_stranger_is_greeted_at_most_every_four_seconds():
+    network = cell(2)
+    network.publish(0, interval=0.5)
+    network.brokers[0].neighbors.stop()
+    network.crash(1)
+    network.run(1)
+    greetings = []
+    for _ in range(4):
+        network.datagrams.clear()
+        network.brokers[0].hop_handlers[wire.Neighbors](Peer(9, 1), wire.Neighbors(()))
+        network.run(1.5)
+        greetings.append(len(network.sent(wire.MplSummary)))
+    assert greetings == [1, 0, 0, 1]
+
+
 def test_the_jitter_does_not_limit_the_throughput():
     network = Network(3, range(3))
     network.publish(0, count=200, size=1000, interval=0.004)

@@ -127,6 +127,22 @@ def test_a_delayed_copy_of_its_previous_announcement_does_not_make_a_host_announ
     assert not announcers(world)
 
 
+def test_a_forgery_with_its_current_number_makes_a_host_announce_again():
+    world = MeshWorld(2, (0, 1), subscribers={1: A})
+    version = world.brokers[1].routing._host_filters.announcements[1].version
+    world.brokers[1].hop_handlers[wire.HostFilters](Peer(0, 1), wire.HostFilters(1, version, 0, ()))
+    world.run(1)
+    assert announcers(world) == [1]
+
+
+def test_a_filter_older_than_its_field_can_state_is_still_announced():
+    world = MeshWorld(2, (0, 1))
+    routing = world.brokers[1].routing
+    routing.announce([parse(A)], routing.now() - 1e6)
+    world.run(1)
+    assert known(world, 1) == {parse(A)}
+
+
 def test_the_filters_of_a_host_that_has_gone_expire():
     world = MeshWorld(2, (0, 1), subscribers={1: A})
     world.crash(1)
