@@ -89,6 +89,17 @@ def test_a_tree_that_forms_again_does_not_carry_the_routed_events_a_second_time(
     assert not network.of_kind("forwarded")
 
 
+def test_a_node_that_has_just_returned_to_the_tree_attracts_no_routes():
+    network = AdaptiveChain(2)
+    destabilize(network.brokers[0], 2.0)
+    network.run(3)
+    while network.modes() != "tt":
+        network.run(0.5)
+    routing = network.brokers[0].routing
+    assert routing._mesh is not None
+    assert wire.Distances not in map(type, routing.beacon_status())
+
+
 def test_a_border_node_backfills_a_new_link_of_the_tree():
     network = AdaptiveChain(7)
     network.unlink(5, 6)

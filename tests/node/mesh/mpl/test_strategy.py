@@ -124,6 +124,12 @@ def test_a_stranger_is_greeted_at_most_every_four_seconds():
     assert greetings == [1, 0, 0, 1]
 
 
+def test_a_duplicate_adds_no_entry_to_the_summaries():
+    network = Network(3, range(3))
+    network.publish(0, interval=0.5)
+    assert len(network.brokers[0].routing._history.entries) == 1
+
+
 def test_the_jitter_does_not_limit_the_throughput():
     network = Network(3, range(3))
     network.publish(0, count=200, size=1000, interval=0.004)
