@@ -301,7 +301,7 @@ def test_without_a_tree_the_publisher_is_blamed_only_if_no_other_host_got_the_ev
         ([(15.1, 0, None)], {}, "no host sent it"),
         ([(15, 0, None)], {}, "in range of a host on the way"),
         ([(11, 0, None)], {"radio": radio(a_until=10.5)}, "no host sent it"),
-        ([(10, 0, None)], {"attachments": associations(devices=[1])}, "no host sent it"),
+        ([(10, 0, None)], {"attachments": associations(devices=[1])}, "a roaming client as a relay"),
         ([(11, 1, None), (11, 1, 2)], ON_B, "in range of the subscriber's host"),
         ([(10, 0, 1)], {}, "radio: sent to a host on the way"),
         ([(10, 0, 1)], {"up": stops(1, 9)}, "node_down"),
