@@ -20,8 +20,8 @@ from roamcast.node.types import NodeId, Peer
 from roamcast.node.util.containers import BoundedDict
 
 INFINITY = 5  # Hops from which an unstable node does not matter.
-RELEASE_LEVEL = 0.55  # Instability below which a node is stable again. It becomes unstable at level 1.
-HOLD_TIME = 10.0  # Shortest time for which a node leaves the tree, in seconds.
+RELEASE_LEVEL = 0.75  # Instability below which a node is stable again. It becomes unstable at level 1.
+HOLD_TIME = 30.0  # Shortest time for which a node leaves the tree, in seconds. Each change costs a replay.
 REPORT_LIFETIME = 5.0  # Seconds after which a neighbor's report expires, unless beacons are rarer.
 UPDATE_INTERVAL = 0.8  # Shortest time between two updates of the mode, in seconds.
 OVERLAP_TIME = 3.0  # Seconds for which a node goes on broadcasting while its tree forms.

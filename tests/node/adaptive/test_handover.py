@@ -1,6 +1,6 @@
 """The replay of a publisher's stored events when its node leaves the tree."""
 
-from roamcast.node.adaptive import handover
+from roamcast.node.adaptive import handover, mode
 from tests.node.support.adaptive_world import AdaptiveChain, destabilize
 
 
@@ -41,7 +41,8 @@ def test_only_the_latest_events_are_sent_again(monkeypatch):
     assert [event for event, _ in replayed(network)] == ["0.1.3", "0.1.2"]
 
 
-def test_the_replay_ends_when_the_tree_has_returned():
+def test_the_replay_ends_when_the_tree_has_returned(monkeypatch):
+    monkeypatch.setattr(mode, "HOLD_TIME", 10.0)  # shorter than the delay of the replay
     network = AdaptiveChain(2)
     network.publish(0)
     network.run(50)

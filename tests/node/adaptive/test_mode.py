@@ -45,15 +45,15 @@ class Node(LoneNode):
 @pytest.mark.parametrize("cause", ["breaks", "losses"])
 def test_a_node_leaves_the_tree_at_the_limit_and_returns_well_below_it(cause):
     node = Node()
-    for level, modes in [(0.99, "tt"), (1.0, "b"), (0.55, "b" * 15), (0.54, "dddt")]:
+    for level, modes in [(0.99, "tt"), (1.0, "b"), (0.75, "b" * 35), (0.74, "dddt")]:
         assert node.beacons(len(modes), **{cause: level}) == modes
     assert node.causes() == [cause, "stable", "stable"]
     assert node.previous_modes == [Mode.TREE, Mode.BROADCAST, Mode.DUAL]
 
 
-def test_a_node_stays_without_the_tree_for_ten_seconds_and_tells_its_neighbors_at_once():
+def test_a_node_stays_without_the_tree_for_half_a_minute_and_tells_its_neighbors_at_once():
     node = Node()
-    assert node.beacons(breaks=1.0, losses=1.0) + node.beacons(14) == "b" * 10 + "dddtt"
+    assert node.beacons(breaks=1.0, losses=1.0) + node.beacons(34) == "b" * 30 + "dddtt"
     assert node.broadcasts == [(1.0, wire.Mode(BROADCAST, 0, 100, 100, 0))]
     assert node.causes()[0] == "breaks"
 
