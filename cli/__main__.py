@@ -16,9 +16,12 @@ def main() -> int:
         return 2
     try:
         signals.install()
-        from roamcast.cli import main as command
+        from roamcast.util import sudo
 
-        return command.main()
+        with sudo.owned_by_user():
+            from roamcast.cli import main as command
+
+            return command.main()
     except SystemExit:
         raise
     except BaseException as error:

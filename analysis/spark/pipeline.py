@@ -15,6 +15,7 @@ from roamcast.analysis.errors import AnalysisError, file_errors
 from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path
 from roamcast.analysis.io.run import Run, read
 from roamcast.analysis.io.warehouse import RunTables, Warehouse, run_id, run_tables
+from roamcast.util import sudo
 from roamcast.util.stages import PROGRESS, stage
 
 if TYPE_CHECKING:
@@ -61,6 +62,7 @@ def analyse_runs(
                 if not tables.is_current(run) or (reports and not tables.report_path(run).is_file()):
                     sizes[tables] = sum(log.stat().st_size for log in run.logs)
                     pending[tables] = run
+                    sudo.declare_output(run.path if tables.owns(run) else tables.root)
             targets.append((run, tables))
         except AnalysisError as error:
             targets.append(RunStatus(path, "failed", _describe(path, error)))

@@ -20,13 +20,15 @@ from roamcast.emulation.guest import GuestError, packages, uml
 from roamcast.emulation.guest.packages import Step
 from roamcast.emulation.linux import programs
 from roamcast.node.host import xdg_directory
+from roamcast.util import sudo
 
 CACHE_HINT = "set XDG_CACHE_HOME to another folder"
 
 
 def root() -> Path:
-    """Return the folder that holds all guests."""
-    return xdg_directory("XDG_CACHE_HOME", ".cache") / "roamcast" / "guest"
+    """Return the folder that holds all guests. Under sudo, it is that of the invoking user."""
+    user = sudo.invoking_user()
+    return xdg_directory("XDG_CACHE_HOME", f"{user.pw_dir}/.cache" if user else ".cache") / "roamcast" / "guest"
 
 
 def folder() -> Path:

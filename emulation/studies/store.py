@@ -19,6 +19,7 @@ from typing import Any
 
 from roamcast.analysis.errors import AnalysisError
 from roamcast.mobility.io.detect import files_of
+from roamcast.util import sudo
 from roamcast.util.atomic_write import TEMP_SUFFIX, check_destination, write_atomic
 
 # The name and version of the file format, for all backends.
@@ -102,6 +103,7 @@ def locked_folder(out: Path, kind: str, name: str, product: str) -> Iterator[Pat
             check_destination(folder)
         folder.mkdir(parents=True, exist_ok=True)
         check_destination(out / kind)
+        sudo.declare_output(out / "runs")
         file = (out / kind).open("a+", encoding="utf-8", errors="replace")
     except OSError as error:
         raise AnalysisError(f"{error.filename}: cannot be created: {error.strerror}; give another `out=`") from None

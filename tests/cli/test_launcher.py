@@ -15,10 +15,12 @@ import socket
 import ssl
 import subprocess
 import sys
+import tempfile
 import threading
 import tomllib
 import zipfile
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 import uv
@@ -28,6 +30,7 @@ from roamcast.cli.bootstrap import environment as bootstrap
 from roamcast.cli.main import commands
 from roamcast.node import __version__
 from tests.support.checkout import ROOT, copy_checkout, lose_symlinks
+from tests.support.guest import NOBODY
 from tests.support.java import fake_java
 from tests.support.mounts import own_mounts
 
@@ -135,6 +138,22 @@ def error_line(done: subprocess.CompletedProcess) -> str:
     assert done.returncode == 1
     assert "Traceback" not in done.stderr + done.stdout
     return done.stderr.splitlines()[-1]
+
+
+@pytest.mark.needs("sudo")
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can act as two users")
+def test_a_first_start_under_sudo_leaves_no_file_of_root():
+    with tempfile.TemporaryDirectory() as folder:  # pytest's folders are closed to other users
+        root = make_checkout(Path(folder))
+        shutil.copy(uv.find_uv_bin(), folder)
+        with patch.object(uv, "find_uv_bin", lambda: f"{folder}/uv"):
+            (root / "requirements.lock").write_text(wheel(root.parent / "wheels", "uv", "1.0"))
+        subprocess.run(["find", folder, "-name", "__pycache__", "-prune", "-exec", "rm", "-r", "{}", "+"], check=True)
+        subprocess.run(["chown", "-R", str(NOBODY), folder], check=True)
+        done = start(root, "echo", "up", SUDO_UID=str(NOBODY), PATH="/usr/bin:/bin")
+        assert done.stdout == "['up']\n", done.stderr
+        assert subprocess.check_output(["find", folder, "-user", "root"], text=True) == ""
+        assert list(root.glob("cli/commands/__pycache__/echo.*"))
 
 
 def test_first_start_sets_up_and_the_second_only_starts(set_up_once):
