@@ -53,7 +53,7 @@ class Bridge:
         self._now = now
         self._append = append
         self._delivered = set(delivered)
-        self._on_delivery: Callable[[object], None] = lambda event: None
+        self._on_delivery: Callable[[EventId], None] = lambda event: None
         self._filters: set[Filter] = set()
         self._topics: set[str | None] = set()
         self._sequence = 0
@@ -64,7 +64,7 @@ class Bridge:
         with self._lock:
             self._append(self._now(), kind, fields)
 
-    def attach(self, client: str, deliver: Callable[[object], None]) -> None:
+    def attach(self, client: str, deliver: Callable[[EventId], None]) -> None:
         self._on_delivery = deliver
 
     def subscribe(self, client: str, text: str) -> None:
@@ -97,13 +97,14 @@ class Bridge:
         """Record a received message if it is wanted and new. Any thread may call this."""
         try:
             event, published, attributes, _ = cbor2.loads(message)
+            event_id = EventId(*map(int, str(event).split(".")))
         except (cbor2.CBORDecodeError, TypeError, ValueError):
             return  # from another program, such as mosquitto_pub under `roamcast exec`
         with self._lock:
             if event not in self._delivered and any(wanted.matches(attributes) for wanted in self._filters):
                 self._delivered.add(event)
                 self.record("delivered", client=CLIENT, event=event, hops=0, published=published, recovered=False)
-                self._on_delivery(event)
+                self._on_delivery(event_id)
 
     def close(self) -> None:
         """Stop delivering, and end `calls`."""

@@ -17,6 +17,8 @@ from roamcast.mobility import Trajectory
 from roamcast.node.client.checkpoint import Checkpoint
 from roamcast.node.durable.subscriber import Update
 from roamcast.node.filters import Filter, parse
+from roamcast.node.types import EventId
+from roamcast.node.wire.codec import AnyEvent
 from roamcast.node.wire.options import NO_OPTIONS
 from roamcast.topologies.churn import Spans, is_down
 from roamcast.topologies.publications import Publication
@@ -28,7 +30,7 @@ _parse = lru_cache(maxsize=4096)(parse)
 
 
 class Counts(Protocol):
-    """Counters of published and delivered events."""
+    """Counters of published events, and of their deliveries to other hosts."""
 
     published: int
     delivered: int
@@ -124,10 +126,10 @@ class Driver:
         """Attach the client to a broker that has just started, and renew subscriptions and advertisements."""
         if self._positions:
             self._positions[host].update(broker)
-        broker.attach(CLIENT, self._deliver)
+        broker.attach(CLIENT, partial(self._deliver, host))
         if self._catches_up:
             checkpoint = self._checkpoints.setdefault(host, Checkpoint())
-            broker.resume(CLIENT, partial(self._on_update, checkpoint))
+            broker.resume(CLIENT, partial(self._on_update, host, checkpoint))
             for cursor in checkpoint.cursors.values():
                 broker.seek(CLIENT, cursor)
             broker.grant(CLIENT, UNLIMITED_CREDIT)
@@ -218,12 +220,13 @@ class Driver:
             broker.publish(CLIENT, event.attributes, event.payload, *options)
             self.counts.published += 1
 
-    def _deliver(self, event: object) -> None:
-        self.counts.delivered += 1
+    def _deliver(self, host: int, event: AnyEvent | EventId) -> None:
+        if event.source != host:
+            self.counts.delivered += 1
 
-    def _on_update(self, checkpoint: Checkpoint, update: Update) -> None:
+    def _on_update(self, host: int, checkpoint: Checkpoint, update: Update) -> None:
         if update.event is not None:
-            self._deliver(update.event)
+            self._deliver(host, update.event)
         checkpoint.confirm(update.publisher, update.cursor)
 
 

@@ -20,7 +20,7 @@ class Progress(NamedTuple):
     now: float
     duration: float
     published: int
-    delivered: int
+    delivered: int  # to hosts other than the publisher's
     hosts: list[dict[str, object]] | None = None  # per-host status, in real-time worlds
 
 

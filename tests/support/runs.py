@@ -51,6 +51,10 @@ def of_kind(directory: Path, *kinds: str) -> list[dict]:
     return sorted(found, key=lambda record: (record["t"], record["node"]))
 
 
+def count_remote_deliveries(directory: Path) -> int:
+    return sum(not record["event"].startswith(f"{record['node']}.") for record in of_kind(directory, "delivered"))
+
+
 def contents(directory: Path) -> dict[str, bytes]:
     """Everything that must be the same in two runs of one scenario and seed."""
     return {

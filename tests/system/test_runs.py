@@ -14,7 +14,17 @@ from roamcast.emulation.rundir import RunDirError
 from roamcast.node import schema
 from roamcast.node.host.journal_replay import replay
 from roamcast.node.schema import record_values
-from tests.support.runs import CHAIN, LIBRARY, ROOT, contents, manifest, of_kind, run, scenario_file
+from tests.support.runs import (
+    CHAIN,
+    LIBRARY,
+    ROOT,
+    contents,
+    count_remote_deliveries,
+    manifest,
+    of_kind,
+    run,
+    scenario_file,
+)
 
 HEADERS = 14 + 20 + 8  # bytes of Ethernet, IPv4 and UDP before a datagram
 
@@ -72,7 +82,7 @@ def test_the_run_directory_is_complete(park):
     found = manifest(park)
     assert (found["outcome"], found["ended"], found["world"]) == ("complete", 60.0, "sim")
     assert found["workload"]["published"] == len(of_kind(park, "published"))
-    assert found["workload"]["delivered"] == len(of_kind(park, "delivered"))
+    assert found["workload"]["delivered"] == count_remote_deliveries(park)
     assert found["fidelity"]["receptions"] > 1000
     assert found["fidelity"]["speed"] > 1
     for host in range(12):

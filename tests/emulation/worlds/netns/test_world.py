@@ -118,9 +118,8 @@ def test_a_run_produces_the_same_output_as_the_simulator(tmp_path):
         last = {record["node"]: record["t"] for record in runs.of_kind(directory, "traffic", "radio_traffic")}
         assert sorted(last) == [-1, 0, 1, 2]
         assert min(last.values()) >= 5
-    assert {"published": len(events(ours, "published")), "delivered": len(events(ours, "delivered"))} == told[
-        "workload"
-    ]
+    counted = {"published": len(events(ours, "published")), "delivered": runs.count_remote_deliveries(ours)}
+    assert told["workload"] == counted
 
 
 @pytest.mark.extended
