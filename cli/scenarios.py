@@ -49,7 +49,7 @@ def add_emulation_options(parser: argparse.ArgumentParser) -> None:
         "--virtual-time",
         action="store_true",
         help="run netns, hwsim or mininet in a guest kernel whose clock waits for the nodes (see `roamcast guest`); "
-        "automatic for hwsim and mininet if mac80211_hwsim cannot be loaded",
+        "automatic for hwsim and mininet without mac80211_hwsim, or with a built guest and without root",
     )
     parser.add_argument(
         "--allow-commands",

@@ -75,10 +75,15 @@ def archive_classes(venv: Path) -> None:
     )
 
 
+def package() -> str:
+    """Return the name of this Debian release's package."""
+    return debian.find_offered(PACKAGE) or DEFAULT_PACKAGE
+
+
 def install_hint() -> str:
     """Return the instruction for installing Java on this system."""
     if debian.has_apt():
-        return f"as root: apt-get update && apt-get install {debian.find_offered(PACKAGE) or DEFAULT_PACKAGE}"
+        return f"as root: apt-get update && apt-get install {package()}"
     if platform.system() == "Darwin":
         return f"brew install openjdk@{MIN_VERSION}"
     return f"install a Java {MIN_VERSION} runtime and set JAVA_HOME to its folder"

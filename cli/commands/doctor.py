@@ -5,6 +5,9 @@ from __future__ import annotations
 import argparse
 import importlib.util
 import json
+import os
+import shlex
+import sys
 from pathlib import Path
 from typing import Any
 
@@ -15,6 +18,7 @@ from roamcast.util.operating_system import is_linux
 HELP = "check a device's radio, clock and disk, or list what each world still needs; gives the fixes"
 NODE_FILE = Path("/etc/roamcast/node.toml")
 WORLDS = ("sim", "netns", "hwsim", "mininet")  # repeated here because the help must work before the set-up
+WITH_SUDO = " (with sudo)"  # ends the title of a world that needs it
 
 
 class Arguments(argparse.Namespace):
@@ -48,17 +52,45 @@ def run(args: Arguments) -> int:
     if has_device_options or args.world == "device" or not (args.world or importlib.util.find_spec("pyspark")):
         return _check_device(args)
     sections = dict(_check_world(name, args.virtual_time) for name in ([args.world] if args.world else WORLDS))
-    ready = not any(sections.values())  # a world runs without the analysis
+    ready = not any(sections.values())  # a world runs without the sections that follow
+    if args.world in (None, "mininet") and is_linux():
+        from roamcast.emulation.worlds.mininet import installation
+
+        sections["access points in mininet"] = installation.missing_for_access_points()
     sections["analysis"] = _check_analysis()
-    for title, problems in sections.items():
-        print(f"{title}: {'not ready' if problems else 'ready'}")
-        for problem in problems:
-            print(f"  - {with_flags(problem)}")
+    _print_sections(sections)
     if not args.world:
         state = "out of date" if compiled.is_stale() else "not in use"
         print("compiled build:", "in use" if compiled.is_active() else f"{state} (optional: roamcast compile)")
         print("To check this machine's radio, clock and disk for a field test: roamcast doctor device")
     return FAILED if args.world and not ready else 0
+
+
+def _print_sections(sections: dict[str, list[str]]) -> None:
+    """Print the problems, followed by one command for all their packages, and by a first run that needs sudo."""
+    from roamcast.emulation.linux import programs
+
+    packages: list[str] = []
+    for title, problems in sections.items():
+        print(f"{title}: {'not ready' if problems else 'ready'}")
+        for problem in problems:
+            message, _, names = problem.partition(programs.APT_ADVICE)
+            packages += names.split()
+            print(f"  - {with_flags(message)}")
+    if packages:
+        print("To install the missing packages on Debian or Ubuntu:")
+        print("    sudo apt install --no-install-recommends", *dict.fromkeys(packages))
+    if worlds := [title.removesuffix(WITH_SUDO) for title in sections if title.endswith(WITH_SUDO)]:
+        print("For a first run on this kernel's radios:")
+        print(f"    sudo {_program()} run chain-5 --world {worlds[-1]}")
+
+
+def _program() -> str:
+    """Return this command's path, because sudo does not search the user's PATH."""
+    launcher = Path(__file__).resolve().parents[2] / "roamcast"
+    if not launcher.is_file():
+        return shlex.quote(sys.argv[0])
+    return "./roamcast" if launcher.parent == Path.cwd() else shlex.quote(str(launcher))
 
 
 def _check_device(args: Arguments) -> int:
@@ -102,11 +134,13 @@ def _check_analysis() -> list[str]:
     """Return the missing prerequisites of Spark."""
     from roamcast.analysis import AnalysisError
     from roamcast.analysis.spark import requirements
-    from roamcast.cli.bootstrap import java
+    from roamcast.cli.bootstrap import debian, java
+    from roamcast.emulation.linux import programs
 
     problems = []
     if java.find() is None:
-        problems.append(f"Spark needs Java {java.MIN_VERSION} or later; {java.install_hint()}")
+        advice = programs.APT_ADVICE + java.package() if debian.has_apt() else f"; {java.install_hint()}"
+        problems.append(f"Spark needs Java {java.MIN_VERSION} or later{advice}")
     try:
         requirements.check()
     except AnalysisError as error:
@@ -123,6 +157,18 @@ def _check_world(name: str, virtual_time: bool) -> tuple[str, list[str]]:
     if not is_linux():
         return name, ["this world needs Linux; use a Linux host or virtual machine (docs/start/install.md)"]
     from roamcast.emulation.guest.world import GuestWorld, choose
+    from roamcast.emulation.linux import programs
+    from roamcast.emulation.worlds.hwsim.radio import NEEDS_ROOT
 
     world = choose(name, virtual_time)
-    return f"{name} (in the guest, in virtual time)" if isinstance(world, GuestWorld) else name, world.missing()
+    problems = world.missing()
+    if isinstance(world, GuestWorld):
+        return f"{name} (in the guest, in virtual time)", problems
+    if NEEDS_ROOT not in problems:
+        return name, problems
+    # sudo drops the user's search paths, so whatever only they lead to counts as missing.
+    dropped = {variable: os.environ.pop(variable) for variable in programs.SEARCH_VARIABLES if variable in os.environ}
+    try:
+        return name + WITH_SUDO, [problem for problem in world.missing() if problem != NEEDS_ROOT]
+    finally:
+        os.environ.update(dropped)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
 import http.client
 import os
@@ -17,6 +18,8 @@ from typing import IO, NamedTuple
 from roamcast.emulation.guest import GuestError
 from roamcast.emulation.records import is_disk_full
 
+# Ubuntu has this file too, in the package python-apt-common. It names Debian's own archive.
+DEBIAN_TEMPLATE = Path("/usr/share/python-apt/templates/Debian.info")
 TIMEOUT = 30.0  # s without data
 AR_MAGIC = 8  # bytes
 AR_HEADER = 60  # bytes
@@ -40,8 +43,10 @@ def candidate(name: str) -> Package | None:
 
 
 def pinned(path: str, size: int, sha256: str) -> Package:
-    """Return the file `path` of pool/main, with a URL for each Debian mirror in apt's settings."""
+    """Return the file `path` of pool/main, with a URL for each Debian mirror in apt's settings or template."""
     repositories = _apt("indextargets", "--no-release-info", "--format", "$(REPO_URI)").split()
+    with contextlib.suppress(OSError):
+        repositories += re.findall(r"(?m)^BaseURI: (\S+)", DEBIAN_TEMPLATE.read_text("utf-8"))
     mirrors = [url for url in dict.fromkeys(repositories) if url.startswith("http") and url.endswith("/debian/")]
     return Package(path.rpartition("/")[2], size, sha256, tuple(f"{mirror}pool/main/{path}" for mirror in mirrors))
 

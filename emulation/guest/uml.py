@@ -22,7 +22,7 @@ from roamcast.emulation.linux import programs
 
 NAME = "uml"
 SERIES = "6.1"
-# For Debian releases that do not offer this series themselves.
+# For distributions that do not offer this series themselves.
 PINNED_SOURCE = (
     "l/linux/linux-source-6.1_6.1.176-1_all.deb",
     139_131_140,
@@ -65,7 +65,9 @@ def missing_source(source: Path | None) -> list[str]:
     """Return a message unless `source` is a tarball of SERIES or, without one, apt can supply the source."""
     advice = f"get linux-{SERIES}.N.tar.xz from the kernel's site and run `roamcast guest build --source FILE`"
     if source is None:
-        return [] if all(package.urls for package in downloads()) else [f"apt offers no Linux {SERIES}; {advice}"]
+        if all(package.urls for package in downloads()):
+            return []
+        return [f"the guest needs Debian's Linux {SERIES}, or else {advice}{programs.APT_ADVICE}python-apt-common"]
     if source.is_file() and re.fullmatch(rf"linux\D+{re.escape(SERIES)}\b.*\.tar\.[gx]z", source.name):
         return []
     return [f"{source}: found no source tarball of Linux {SERIES}; {advice}"]

@@ -6,6 +6,7 @@ The runner, the manifest and the analysis stay outside, so they work as for any 
 from __future__ import annotations
 
 import contextlib
+import os
 import shutil
 from pathlib import Path
 
@@ -29,11 +30,16 @@ MIN_FREE_BYTES = 1 << 20
 
 
 def choose(name: str, virtual_time: bool) -> GuestWorld | launcher.RealTimeWorld:
-    """Return a real-time world by name: in a guest if `virtual_time` is set or this kernel has no radios for it."""
+    """Return a real-time world by name, in a guest if `virtual_time` is set.
+
+    A world with radios also runs in a guest if this kernel has none, or if the user has built one and is not root.
+    """
     if not virtual.in_guest():
         if virtual_time:
             return GuestWorld(name, "`virtual_time=True` needs a guest")
-        if name in NEED_RADIOS and (reason := radio.load_module()):
+        if name in NEED_RADIOS and os.geteuid() != 0 and cache.is_built():
+            return GuestWorld(name, f"without root, world {name} runs in the guest")
+        if name in NEED_RADIOS and (reason := radio.load_module()) not in (None, radio.NEEDS_ROOT):
             return GuestWorld(name, f"{reason}, so world {name} needs a guest")
     world = worlds.named(name)
     assert isinstance(world, launcher.RealTimeWorld)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import fcntl
 import socket
 import struct
 from collections.abc import Iterator
@@ -16,6 +17,7 @@ GROUPS = netlink.LINKS | netlink.IPV4 | netlink.IPV6
 BUFFER = 1 << 20  # bytes
 READ_BYTES = 65536  # larger than any message
 UNKNOWN, GONE = -1, -2  # in place of an index
+SIOCGIWAP = 0x8B15  # include/uapi/linux/wireless.h
 BATCH = 16  # reads per call, so that one host cannot starve the others
 
 
@@ -64,6 +66,16 @@ class LinkMonitor:
             self.socket.send(message)
         except OSError:
             pass  # addresses that stay missing are reported
+
+    def bssid(self) -> str | None:
+        """Return the address of the access point with which the interface is associated, or None."""
+        if self.link is None:
+            return None
+        try:  # the call works on any socket of the interface's namespace
+            address = fcntl.ioctl(self.socket, SIOCGIWAP, struct.pack("16s16x", self.link.name.encode()))[18:24]
+        except OSError:
+            return None
+        return address.hex(":") if any(address) else None
 
     def read(self) -> Iterator[Change]:
         """Yield the pending changes."""

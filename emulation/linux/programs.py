@@ -9,6 +9,7 @@ from pathlib import Path
 
 SYSTEM_PATH = ("/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin")
 SEARCH_VARIABLES = ("PATH", "PYTHONPATH", "LD_LIBRARY_PATH")
+APT_ADVICE = "; on Debian or Ubuntu: sudo apt install "  # ends a message, followed by the packages
 
 
 def search_path() -> str:
@@ -41,4 +42,4 @@ def missing(packages: Mapping[str, str], purpose: str) -> list[str]:
     """Return one message for all absent programs, or none. `packages` maps programs to their Debian packages."""
     absent = [program for program in packages if which(program) is None]
     names = " ".join(dict.fromkeys(packages[program] for program in absent))
-    return [f"{purpose} needs {', '.join(absent)}; on Debian or Ubuntu: sudo apt install {names}"] if absent else []
+    return [f"{purpose} needs {', '.join(absent)}{APT_ADVICE}{names}"] if absent else []

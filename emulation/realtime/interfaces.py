@@ -2,6 +2,8 @@
 
 The medium follows link state and MAC address, so that the recorded radio links stay correct. IPv6 addresses and
 permanent neighbors, which the kernel removes when a link goes down, are restored when it comes up.
+
+A station among access points loses its link whenever it roams. That is recorded as a change of its association.
 """
 
 from __future__ import annotations
@@ -30,6 +32,7 @@ class _State:
     link: Link | None  # None once removed
     down: float | None = None  # start of the current outage
     disturbed: bool = False  # ever down or removed
+    bssid: str | None = None  # of its access point
     missing_since: dict[bytes, float] = field(default_factory=dict)  # by address
     notes: dict[str, None] = field(default_factory=dict)  # an ordered set
     omitted: int = 0  # notes beyond MAX_NOTES
@@ -53,6 +56,7 @@ class Interfaces:
         self._states: dict[int, _State] = {}
         self._disturbances: list[str] = []
         self._ipv6_note = ""
+        self._any_associated = False
 
     def begin(self, descriptors: dict[int, int]) -> dict[LinkMonitor, int]:
         """Start monitoring, given each host's `open_monitor` descriptor. Return the monitors and their hosts."""
@@ -60,7 +64,8 @@ class Interfaces:
             monitor = self._monitors[host] = LinkMonitor(descriptor, self._plan.interface(host).name)
             planned = {addresses.ipv4(host).packed, *(address.packed for address in _ipv6(host))}
             self._states[host] = _State(planned & monitor.ip_addresses, monitor.link)
-            if host in self._plan.interfaces and monitor.link is not None and not monitor.link.up:
+            has_link = monitor.link is None or monitor.link.up
+            if host in self._plan.interfaces and not has_link and not self._roams(host):
                 self._note(host, f"{self._name(host)} had joined no network when the run began")
             if not planned <= monitor.ip_addresses and host not in (*self._plan.interfaces, *self._plan.ports):
                 self._ipv6_note = "hosts have no IPv6 addresses: this system has no IPv6, or it is switched off"
@@ -79,6 +84,16 @@ class Interfaces:
                     f"{name} could not get its addresses at {self._timestamp()} ({os.strerror(change.value)})",
                 )
         self._check_addresses(host)
+        self._check_association(host)
+
+    def record_associations(self) -> None:
+        """Record the access points that the stations have joined before the run."""
+        for host in self._states:
+            self._check_association(host)
+
+    def none_associated(self) -> bool:
+        """Return whether there are stations among access points, and none has ever joined one."""
+        return any(map(self._roams, self._states)) and not self._any_associated
 
     def started(self, host: int) -> None:
         """Handle the restart of a host whose interface may have been taken down in the meantime."""
@@ -93,7 +108,7 @@ class Interfaces:
     def notes(self) -> list[str]:
         """Return descriptions of the changes. Call this at the end of the run."""
         for host, state in self._states.items():
-            if state.down is not None:
+            if state.down is not None and not self._roams(host):
                 self._note(host, f"{self._name(host)} was down from {state.down:.1f} s to the end")
             for address, since in sorted(state.missing_since.items()):
                 self._report_missing(host, address, since, None)
@@ -138,11 +153,12 @@ class Interfaces:
 
     def _on_up(self, host: int) -> None:
         state = self._states[host]
-        self._note(
-            host,
-            f"{self._name(host)} was down from {state.down:.2f} to {self._now():.2f} s; then it got back "
-            "its addresses, but no other routes",
-        )
+        if not self._roams(host):
+            self._note(
+                host,
+                f"{self._name(host)} was down from {state.down:.2f} to {self._now():.2f} s; then it got back "
+                "its addresses, but no other routes",
+            )
         state.down = None
         self._restore(host)
         self._record(host, "plug", "up")
@@ -199,6 +215,18 @@ class Interfaces:
                 elif state.link is not None and state.link.up:  # the others are updated when they come up
                     monitor = self._monitors[other]
                     monitor.send(netlink.permanent_neighbor(host, mac, monitor.index))
+
+    # ---- access points -----------------------------------------------------------------------------
+    def _roams(self, host: int) -> bool:
+        return bool(self._plan.interface(host).access_points)
+
+    def _check_association(self, host: int) -> None:
+        state = self._states[host]
+        if self._roams(host) and (bssid := self._monitors[host].bssid()) != state.bssid:
+            state.bssid = bssid
+            self._any_associated = True
+            name = bssid and self._plan.interface(host).access_points.get(bssid, bssid)
+            self._notify(host, "nothing", "host_association", access_point=name)
 
     # ---- addresses ---------------------------------------------------------------------------------
     def _check_addresses(self, host: int) -> None:

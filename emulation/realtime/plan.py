@@ -26,6 +26,8 @@ class Interface(NamedTuple):
     mac: str  # in hex, without colons
     ip: str
     radios: Sequence[str] = ()  # the radios beneath a virtual interface such as bat0
+    wired: bool = False
+    access_points: Mapping[str, str] = {}  # by BSSID, their names, if the interface is a radio that joins one
 
 
 class Neighbors(Protocol):

@@ -139,6 +139,7 @@ class Supervisor:
         for change in plan.churn.host_changes():
             leaves = change.action == "stop" and (change.at, change.host) in presence
             self._call_at(change.at, partial(hosts.leave if leaves else getattr(hosts, change.action), change.host))
+        self._call_at(0.0, self._interfaces.record_associations)
         self._call_at(TICK, self._tick)
 
     def _write_live(self) -> None:
@@ -239,6 +240,8 @@ class Supervisor:
         report = self._from_medium("report") if self._report is None else self._report
         self._medium.close()
         wait_for([self._medium_pid])
+        if not early and self._interfaces.none_associated():
+            raise Failed("no station joined an access point; check their positions, ranges and keys, and hosts.log")
         measured = self._measurements(report)
         disturbances = [
             *self._hosts.reported_disturbances(),

@@ -35,8 +35,17 @@ class AttachError(RoamcastError):
 
 
 def import_mininet_wifi() -> None:
-    """Make `mn_wifi` importable with Debian's Mininet and without its optional libraries. Raises ImportError."""
+    """Make `mn_wifi` work with only the parts that the world `mininet` needs. Raises ImportError.
+
+    Those are Debian's Mininet, and the clones of Mininet-WiFi and wmediumd in /opt.
+    """
+    folders = _load("installation").clone_folders()
+    sys.path.append(folders["PYTHONPATH"])
+    os.environ["PATH"] = os.pathsep.join([*os.get_exec_path(), folders["PATH"]])
     _load("lazy_imports").import_mininet_wifi()
+    driver = _load("driver")
+    driver.replace_hwsim_mgmt()
+    driver.allow_handover_within_ssid()
 
 
 def attach(
@@ -49,6 +58,8 @@ def attach(
     """
     if not net.built or not net.stations:
         raise AttachError("found a network that is not built or has no stations; call attach after net.build()")
+    if net.aps and (problems := _load("installation").missing_for_access_points()):
+        raise AttachError(problems[0])
     driver = _load("driver")
     stations = list(net.stations)
     path = Path(out or f"runs/{Path(scenario).stem}-attached-{time.strftime('%Y%m%d-%H%M%S')}").absolute()

@@ -56,6 +56,7 @@ SIOCGIFFLAGS = 0x8913  # netdevice(7)
 IFF_RUNNING = 0x40  # netdevice(7)
 JOIN_TIMEOUT = 20.0  # s
 POLL = 0.02  # s
+NEEDS_ROOT = "this kernel's radios need root; repeat the command with sudo, or add `virtual_time=True`"
 
 
 class NotJoined(Exception):
@@ -168,22 +169,24 @@ def _ethtool(interface: str, command: bytearray) -> None:
 def missing() -> list[str]:
     """Return the reasons why this machine cannot create radios in namespaces."""
     if reason := load_module():
-        return [f'{reason}; add `virtual_time=True`, or use `run.world="netns"`']
+        return [reason if reason == NEEDS_ROOT else f'{reason}; add `virtual_time=True`, or use `run.world="netns"`']
     return kernel.missing_support(lambda: attach().close())
 
 
 def load_module() -> str | None:
-    """Load mac80211_hwsim if necessary. Return None if it is available, otherwise the reason."""
+    """Load mac80211_hwsim if necessary. Return None if it is available, otherwise the reason, such as NEEDS_ROOT."""
     if _is_loaded():
         return None
-    if os.geteuid() != 0:
-        return f"{MODULE} is not loaded (root can try: modprobe {MODULE} radios=0)"
-    if (modprobe := programs.which("modprobe")) is None:
-        return f"{MODULE} is not loaded (there is no modprobe; install kmod)"
-    result = subprocess.run([modprobe, MODULE, "radios=0"], stdin=subprocess.DEVNULL, capture_output=True, text=True)
+    is_root = os.geteuid() == 0
+    name, *arguments = ("modprobe", MODULE, "radios=0") if is_root else ("modinfo", "-n", MODULE)
+    if (program := programs.which(name)) is None:
+        return f"{MODULE} is not loaded (there is no {name}; install kmod)"
+    result = subprocess.run([program, *arguments], stdin=subprocess.DEVNULL, capture_output=True, text=True)
     if result.returncode:
-        reason = (result.stderr.strip().splitlines() or ["no output"])[-1].removeprefix("modprobe: ")
+        reason = (result.stderr.strip().splitlines() or ["no output"])[-1].removeprefix(f"{name}: ")
         return f"this kernel ({os.uname().release}) has no {MODULE} ({reason})"
+    if not is_root:
+        return NEEDS_ROOT
     return None if _is_loaded() else f"{MODULE} is loaded but does not answer"
 
 

@@ -29,6 +29,7 @@ import threading
 import time
 import traceback
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -43,6 +44,11 @@ SNR_REPLY = struct.Struct(f"!{1 + SNR_REQUEST.size}xB")  # type, the request, er
 PIDFD_GETFD = 438
 SO_RCVBUFFORCE = 33
 RECEIVE_BUFFER = 16 << 20  # bytes
+NETLINK_GENERIC = 16
+GENERIC_HEADER = struct.Struct("=IHHIIBBH")  # length, family, flags, sequence, port, command, version, reserved
+REQUEST, ACKNOWLEDGE, NLMSG_ERROR = 1, 4, 2  # netlink(7)
+CONTROLLER, GET_FAMILY, FAMILY_ID, FAMILY_NAME = 16, 3, 1, 2  # include/uapi/linux/genetlink.h
+NEW_RADIO, RADIO_NAME = 4, 17  # drivers/net/wireless/mac80211_hwsim.h
 _lock = threading.RLock()  # the prompt and the run share one connection to wmediumd
 
 
@@ -60,6 +66,61 @@ def load(imports: str) -> None:
 
     lg.propagate = False  # it has its own handler
     Mac80211Hwsim.externally_managed = True  # already loaded, or built into the kernel, where modprobe may fail
+    replace_hwsim_mgmt()
+    allow_handover_within_ssid()
+
+
+def replace_hwsim_mgmt() -> None:
+    """Let Mininet-WiFi work without the program hwsim_mgmt, with which it creates and deletes radios."""
+    from mn_wifi import clean
+    from mn_wifi.module import Mac80211Hwsim
+
+    def create_hwsim(self: Any, number: int) -> None:
+        self.get_phys()  # which sets the prefix
+        self.hwsim_ids.append(str(new_radio(f"{self.prefix}{number:02d}")))
+
+    def popen(command: list[str], **options: Any) -> Any:
+        # its clean-up goes on to unload the module, which deletes the radios anyway
+        return subprocess.Popen(["true"] if command[0] == "hwsim_mgmt" else command, **options)
+
+    Mac80211Hwsim.create_hwsim = create_hwsim
+    clean.Popen = popen
+
+
+def allow_handover_within_ssid() -> None:
+    """Make a station name its next access point before the SSID.
+
+    In Mininet-WiFi's order, Linux first returns to the previous access point if that has the same SSID, and forgets
+    the SSID when it is then sent on. The station would stay without a link.
+    """
+    from mn_wifi.link import IntfWireless
+
+    def iwconfig_connect(self: Any, access_point: Any) -> None:
+        self.pexec(["iwconfig", self.name, "ap", access_point.mac, "essid", access_point.ssid])
+        self.setConnected(access_point)
+
+    IntfWireless.iwconfig_connect = iwconfig_connect
+
+
+def new_radio(name: str) -> int:
+    """Create a mac80211_hwsim radio in this network namespace, and return its id. Raises OSError."""
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETLINK_GENERIC) as sock:
+
+        def request(family: int, flags: int, command: int, attribute: int, text: str) -> bytes:
+            value = text.encode() + b"\0"
+            body = struct.pack("=HH", 4 + len(value), attribute) + value + bytes(-len(value) % 4)
+            sock.send(GENERIC_HEADER.pack(GENERIC_HEADER.size + len(body), family, flags, 0, 0, command, 1, 0) + body)
+            reply = sock.recv(MAX_MESSAGE_BYTES)
+            kind, code = struct.unpack_from("=4xH10xi", reply)
+            if kind == NLMSG_ERROR and code < 0:
+                raise OSError(-code, os.strerror(-code), text)
+            return reply
+
+        attributes = request(CONTROLLER, REQUEST, GET_FAMILY, FAMILY_NAME, "MAC80211_HWSIM")[GENERIC_HEADER.size :]
+        while (header := struct.unpack_from("=HHH", attributes))[1] != FAMILY_ID:
+            attributes = attributes[header[0] + -header[0] % 4 :]
+        acknowledgement = request(header[2], REQUEST | ACKNOWLEDGE, NEW_RADIO, RADIO_NAME, name)
+        return int(struct.unpack_from("=16xi", acknowledgement)[0])
 
 
 def create(request: dict[str, Any], **options: Any) -> tuple[Any, list[Any]]:
@@ -85,7 +146,7 @@ def add_radios(nodes: list[Any], **_: Any) -> None:
     """
     for node in nodes:
         phy = f"mn{os.stat(f'/proc/{node.pid}/ns/net').st_ino}"  # unique on the machine
-        subprocess.run(["hwsim_mgmt", "-c", "-n", phy], stdout=subprocess.DEVNULL, check=True)
+        new_radio(phy)
         for blocked in Path("/sys/class/ieee80211", phy).glob("rfkill*/soft"):
             blocked.write_text("0")
         subprocess.run(["iw", "phy", phy, "set", "netns", str(node.pid)], check=True)
@@ -167,11 +228,17 @@ def build_topology(request: dict[str, Any]) -> tuple[Any, list[Any]]:
         script = read_script(path)
         # the machine's Open vSwitch, which is the usual default, cannot see into the run's namespaces
         net, stations = create(request, **{"accessPoint": AccessPoint, "switch": Switch, **script.get("OPTIONS", {})})
+        if problems := request["missing_for_access_points"]:
+            net.addAccessPoint = partial(refuse, problems[0])
         script["topology"](net, list(stations))
         if not all(station.wintfs for station in stations):
             raise Failed(f"{path}: the stations have no radios; call net.configureNodes(), then add their links")
         net.start()
     return net, stations
+
+
+def refuse(message: str, *_: Any, **__: Any) -> None:
+    raise Failed(message)
 
 
 @contextlib.contextmanager
@@ -239,7 +306,20 @@ def interface(net: Any, station: Any) -> dict[str, Any]:
             "in the station's parameter roamcast_interface"
         )
     beneath = [] if name in radios or name in station.intfNames() else linked
-    return {"name": name, "mac": link.get("address", "").replace(":", ""), "ip": ips[0], "radios": beneath}
+    access_points = {
+        radio.mac.lower(): str(node)
+        for node in (net.aps if radios.get(name) == "managed" else ())
+        for radio in node.wintfs.values()
+        if radio.mac
+    }
+    return {
+        "name": name,
+        "mac": link.get("address", "").replace(":", ""),
+        "ip": ips[0],
+        "radios": beneath,
+        "wired": name not in radios and not beneath,
+        "access_points": access_points,
+    }
 
 
 def position(station: Any) -> list[float] | None:

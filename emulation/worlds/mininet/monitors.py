@@ -70,7 +70,8 @@ class Monitors:
         try:
             sock, _ = open_ring(INTERFACE, BLOCKS)
         except SnifferError:
-            self.missing.append(host)
+            if not plan.interface(host).wired:
+                self.missing.append(host)
             return
         self.hosts[sock.fileno()] = host
         self._rings[host] = Ring(sock, BLOCKS)

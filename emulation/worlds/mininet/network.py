@@ -36,7 +36,7 @@ def missing() -> list[str]:
     if driver.SOCKET in os.environ:
         return []  # a script has built the network already
     if os.geteuid() != 0:
-        return [*installation.missing(), "Mininet-WiFi needs root; use sudo, or add `virtual_time=True`"]
+        return [*installation.missing(), radio.NEEDS_ROOT]
     return [*installation.missing(), *radio.missing()]
 
 
@@ -106,6 +106,7 @@ def _build_request(plan: Plan) -> dict[str, object]:
     ]
     request: dict[str, object] = {
         "imports": installation.IMPORTS.read_text(),
+        "missing_for_access_points": installation.missing_for_access_points(),
         "stations": stations,
         "custom": plan.scenario.mininet is not None,
         "topology": plan.scenario.topology,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import platform
 import venv
 from pathlib import Path
@@ -10,8 +11,9 @@ import pytest
 
 from roamcast.cli.commands import doctor
 from roamcast.emulation import worlds
-from roamcast.emulation.guest import cache
+from roamcast.emulation.guest import cache, packages
 from roamcast.emulation.linux import programs
+from roamcast.emulation.worlds.hwsim import radio
 from roamcast.emulation.worlds.mininet import installation
 from tests.support import runs
 from tests.support.command import here
@@ -27,6 +29,8 @@ def bare_machine(tmp_path, monkeypatch):
     venv.create(tmp_path / "python", symlinks=True)
     monkeypatch.setattr("sys.executable", str(tmp_path / "python/bin/python3"))
     monkeypatch.setattr(programs, "SYSTEM_PATH", ())
+    monkeypatch.setattr(packages, "DEBIAN_TEMPLATE", tmp_path / "none")
+    monkeypatch.setattr(installation, "FOLDER", tmp_path / "opt")
     for name, value in {
         "PATH": "bin",
         "JAVA_HOME": str(fake_java(tmp_path / "java", "17.0.1")),
@@ -36,7 +40,7 @@ def bare_machine(tmp_path, monkeypatch):
         monkeypatch.setenv(name, value)
 
 
-def install(path: Path, text: str = "") -> None:
+def install(path: Path, text: str = "#!/bin/sh\n") -> None:
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(text)
     path.chmod(0o755)
@@ -60,9 +64,10 @@ def test_an_old_java_is_reported(tmp_path, monkeypatch):
 def test_doctor_run_and_build_list_the_same_problems(tmp_path):
     done = here(*DOCTOR, cwd=tmp_path)
     assert done.returncode == 1
-    for fix in ("vagrant up", installation.UPSTREAM, "install.sh -Wl", "install iw rfkill", "install gcc", "--source"):
+    for fix in ("vagrant up", installation.UPSTREAM, "option -l", "--source"):
         assert fix in done.stdout
-    problems = [line.removeprefix("  - ") for line in done.stdout.splitlines() if line.startswith("  - ")]
+    of_world = done.stdout.partition("access points in mininet")[0]
+    problems = [line.removeprefix("  - ") for line in of_world.splitlines() if line.startswith("  - ")]
     run = here("run", runs.LIBRARY / "chain-5.toml", "--world=mininet", "--virtual-time", "--no-analysis", cwd=tmp_path)
     build = here("guest", "build", cwd=tmp_path)
     assert run.returncode == build.returncode == 2
@@ -75,16 +80,75 @@ def test_an_installation_on_the_callers_search_paths_is_ready(tmp_path):
     cache.folder().mkdir(parents=True)
     install(tmp_path / "lib/mn_wifi/net.py", "import bitstring, FlightRadar24; from mininet.util import fmtBps")
     install(tmp_path / "lib/mininet/util.py")
-    for program in (*installation.INSTALLER_OPTIONS, *installation.DEBIAN_PACKAGES):
+    for program in ("wmediumd", *installation.DEBIAN_PACKAGES):
         install(tmp_path / "bin" / program)
     done = here(*DOCTOR, cwd=tmp_path)
     assert done.returncode == 0, done.stdout
 
 
-def test_mininet_is_listed_before_mininet_wifi_is_installed(tmp_path):
+def test_one_apt_command_installs_everything_even_before_mininet_wifi_is_there(tmp_path):
     output = here(*DOCTOR, cwd=tmp_path).stdout
     assert "Mininet-WiFi is not installed" in output
-    assert "sudo apt install mininet" in output
+    [command] = [line.split() for line in output.splitlines() if "apt install" in line]
+    assert {"mininet", "iw", "gcc", "hostapd", "bridge-utils", "wireless-tools"} < set(command)
+    assert len(set(command)) == len(command)
+
+
+@pytest.fixture
+def installed(tmp_path, monkeypatch) -> Path:
+    """Everything is in the fixed folder or in the system's. Returns wmediumd's path."""
+    monkeypatch.setattr(programs, "SYSTEM_PATH", (str(tmp_path / "system"),))
+    for program in installation.DEBIAN_PACKAGES:
+        install(tmp_path / "system" / program)
+    install(tmp_path / "opt/mininet-wifi/mn_wifi/net.py")
+    install(tmp_path / "opt/mininet-wifi/mininet/util.py")
+    install(wmediumd := tmp_path / "opt/wmediumd/wmediumd/wmediumd")
+    return wmediumd
+
+
+@pytest.fixture
+def unloaded_module(tmp_path, monkeypatch, installed) -> None:
+    """An ordinary user, on a kernel whose module is not loaded yet."""
+    monkeypatch.setattr(os, "geteuid", lambda: 1000)
+    monkeypatch.setattr(radio, "_is_loaded", lambda: False)
+    install(tmp_path / "system/modinfo")
+
+
+def test_the_kernels_own_module_is_preferred_to_building_a_guest(tmp_path, unloaded_module):
+    done = here("doctor", "mininet", cwd=tmp_path)
+    assert done.returncode == 0
+    assert done.stdout.startswith("mininet (with sudo): ready\n")
+    assert f"sudo {runs.ROOT}/roamcast run chain-5 --world mininet\n" in done.stdout
+    assert "repeat the command with sudo" in here("run", "chain-5", "--world=mininet", cwd=tmp_path).stderr
+
+
+def test_a_program_that_sudo_would_not_find_counts_as_missing(tmp_path, installed, unloaded_module):
+    installed.unlink()
+    install(tmp_path / "bin/wmediumd")
+    assert "needs wmediumd" in here("doctor", "mininet", cwd=tmp_path).stdout
+
+
+@pytest.mark.parametrize("is_loaded", [False, True])
+def test_without_root_a_built_guest_is_always_used(tmp_path, monkeypatch, unloaded_module, is_loaded):
+    monkeypatch.setattr(radio, "_is_loaded", lambda: is_loaded)
+    cache.folder().mkdir(parents=True)
+    assert here("doctor", "mininet", cwd=tmp_path).stdout.startswith("mininet (in the guest, in virtual time): ready")
+
+
+@pytest.mark.parametrize(
+    ("script", "fragment"),
+    [
+        ('case "$*" in *-x*) kill -ABRT $$ ;; esac', "-U_FORTIFY_SOURCE"),
+        ("echo no libconfig >&2; exit 127", "does not start (no libconfig); install it"),
+    ],
+)
+def test_a_wmediumd_that_does_not_start_is_named_before_the_run(tmp_path, installed, script, fragment):
+    cache.folder().mkdir(parents=True)
+    install(installed, f"#!/bin/sh\n{script}\n")
+    done = here("run", "chain-5", "--world=mininet", "--virtual-time", "--no-analysis", cwd=tmp_path)
+    assert done.returncode == 2
+    assert fragment in done.stderr
+    assert not (tmp_path / "runs").exists()
 
 
 def test_any_other_import_error_is_quoted(tmp_path):

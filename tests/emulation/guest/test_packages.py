@@ -71,7 +71,8 @@ def test_without_a_mirror_the_user_supplies_the_package_and_it_is_verified(tmp_p
     download()
 
 
-def test_the_download_is_the_current_apt_source_or_else_the_pinned_one(monkeypatch):
+def test_the_download_is_the_current_apt_source_or_else_the_pinned_one(monkeypatch, tmp_path):
+    monkeypatch.setattr(packages, "DEBIAN_TEMPLATE", tmp_path / "Debian.info")
     name = "linux-source-6.1_6.1.999-1_all.deb"
     answers = {
         "download": f"'http://mirror/updates/{name}' {name} 7 SHA256:ab",
@@ -84,3 +85,10 @@ def test_the_download_is_the_current_apt_source_or_else_the_pinned_one(monkeypat
     assert uml.missing_source(None) == []
     answers.clear()
     assert "--source FILE" in uml.missing_source(None)[0]
+
+
+@pytest.mark.skipif(not packages.DEBIAN_TEMPLATE.exists(), reason="needs the package python-apt-common")
+def test_without_a_debian_source_in_apt_the_download_comes_from_debians_archive(monkeypatch):
+    monkeypatch.setattr(packages, "_apt", lambda verb, *_: "http://mirror/ubuntu/" if verb == "indextargets" else "")
+    assert uml.missing_source(None) == []
+    assert uml.downloads()[0].urls[0].endswith(f"/debian/pool/main/{uml.PINNED_SOURCE[0]}")
