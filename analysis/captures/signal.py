@@ -99,7 +99,8 @@ class _SignalReader:
             yield problem(key, f"captured by the radio of node {owners}", "name the file after that node")
         if not len(signals):
             hint = "use `roamcast capture record --monitor`, on a radio that reports signals in dBm"
-            yield problem(key, "no frame from another host has a signal strength", hint)
+            if "mininet" not in run.scenario:  # a script's hosts may hear each other only by cable or access point
+                yield problem(key, "no frame from another host has a signal strength", hint)
             return
         yield from check_placeholders(key, signals["signal"].unique().to_pylist())
         yield from check_time_span(key, signals["t"].to_numpy().min(), signals["t"].to_numpy().max(), run.ended)

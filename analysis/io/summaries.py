@@ -22,6 +22,7 @@ KEPT = {
     "host_down": ["host"],
     "host_absent": ["seconds"],
     "host_left": ["host"],
+    "host_association": ["host", "access_point"],
     "node_started": ["epoch", "version"],
     "node_stopped": ["epoch"],
     "position": ["x", "y"],

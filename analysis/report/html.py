@@ -12,7 +12,7 @@ from roamcast.analysis.metrics import overhead, recovery
 from roamcast.analysis.metrics.aggregate import delivery_facts
 from roamcast.analysis.metrics.facts import Sent, share
 from roamcast.analysis.metrics.registry import METRICS, compute_metrics
-from roamcast.analysis.network import roaming
+from roamcast.analysis.network import access_points, roaming
 from roamcast.analysis.network.outages import REPAIRABLE, survival
 from roamcast.analysis.network.timeline import within
 from roamcast.analysis.report import charts, run_details
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from roamcast.analysis.io.run import Run
     from roamcast.analysis.result import RunResult
 
-MAX_GAP_ROWS = 200  # The report lists this many gap notices.
+MAX_ROWS = 200  # The report lists this many gap notices, and changes of access point.
 _OUTCOMES = {
     "complete": "The run completed.",
     "interrupted": "The run was interrupted; the analysis covers what it had recorded by then.",
@@ -69,6 +69,8 @@ def render(result: RunResult) -> str:
         publishers=_delivery_rows(run, breakdown.sources, "source", run.hosts),
         playback=playback_data(result),
         moves=[] if result.moves is None else roaming.by_speed(within(result.moves, run.window, "at")),
+        reassociations=access_points.changes(result.ingest.tables["host_association"], result.moves),
+        max_rows=MAX_ROWS,
         episodes=result.episodes,
         suppliers=recovery.by_supplier(result.recoveries),
         samples=len(within(result.shape, run.window)),
@@ -138,7 +140,7 @@ def _outcome(run: Run) -> dict[str, str]:
 
 
 def _gap_rows(gaps: pd.DataFrame) -> list[dict[str, Any]]:
-    earliest = gaps.sort_values(["t", "node", "line"]).head(MAX_GAP_ROWS)
+    earliest = gaps.sort_values(["t", "node", "line"]).head(MAX_ROWS)
     return list(earliest.fillna({"after": ""}).to_dict("records"))
 
 

@@ -13,6 +13,7 @@ from tests.support.traces import write_walk
 SHIPPED = [
     pytest.param(path, marks=[pytest.mark.slow] if path.stem == "rwp50-ped" else [])  # several minutes
     for path in sorted((ROOT / "topologies").glob("*.toml"))
+    if path.stem != "access-points"  # needs Mininet-WiFi, whose tests check its warnings
 ]
 CASES = [ROOT / "tests" / "data" / "cases" / f"{name}.toml" for name in ("away", "base", "big", "ferry")]
 

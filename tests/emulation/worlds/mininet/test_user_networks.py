@@ -13,7 +13,7 @@ from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io.run import read
 from roamcast.analysis.result import RunResult
 from roamcast.emulation.worlds.mininet import driver
-from tests.support import runs
+from tests.support import access_points, runs
 from tests.support.guest import CLI, environment, require_mininet
 
 pytestmark = pytest.mark.wifi
@@ -109,7 +109,7 @@ def test_an_ad_hoc_topology_has_its_own_links_and_bound(tmp_path, name):
     assert body in copy.read_text()
 
 
-@pytest.mark.needs("brctl", "hostapd")
+@pytest.mark.needs("brctl", "hostapd", "iwconfig")
 @pytest.mark.parametrize("name", UNKNOWN)
 def test_other_topologies_deliver_and_say_why_they_have_no_bound(tmp_path, name):
     body, reason = UNKNOWN[name]
@@ -137,7 +137,7 @@ def test_other_topologies_deliver_and_say_why_they_have_no_bound(tmp_path, name)
             "aps = [net.addAccessPoint(f'ap{x}', ssid=f's{x}', position=f'{x},5,0') for x in (5, 76)]; "
             "net.configureNodes(); net.addLink(*aps, cls=_4address)",
             "{'config4addr': True}",
-            marks=pytest.mark.needs("brctl", "hostapd"),
+            marks=pytest.mark.needs("brctl", "hostapd", "iwconfig"),
             id="4-address",
         ),
     ],
@@ -146,6 +146,21 @@ def test_a_network_that_relays_frames_makes_distant_stations_neighbors(tmp_path,
     found = analysed(tmp_path, run_topology(tmp_path, body, options))
     assert found.numbers["ratio"] > 0.8
     assert 2 in set(found.tables.read("neighbor_up").to_pandas().query("node == 0")["neighbor"])
+
+
+@pytest.mark.needs("brctl", "hostapd", "iwconfig")
+def test_clients_roam_between_the_shipped_access_points(tmp_path):
+    done = start(tmp_path, *CLI, *"run access-points --allow-commands --virtual-time --no-analysis --out=run".split())
+    assert done.returncode == 0, done.stderr
+    access_points.check_example(tmp_path / "run")
+
+
+@pytest.mark.needs("brctl", "hostapd", "iwconfig")
+def test_a_run_fails_if_no_station_joins_an_access_point(tmp_path):
+    done = run_topology(tmp_path, "net.addAccessPoint('ap1', ssid='far', position='900,0,0'); net.configureNodes()")
+    assert done.returncode == 1
+    assert "no station joined an access point" in done.stdout
+    assert runs.manifest(tmp_path / "run")["outcome"] == "failed"
 
 
 @pytest.mark.parametrize(

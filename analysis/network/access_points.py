@@ -1,0 +1,47 @@
+"""The stations' changes of access point in a Mininet-WiFi network."""
+
+from __future__ import annotations
+
+import math
+from typing import NamedTuple
+
+import pandas as pd
+
+from roamcast.analysis.network.intervals import iter_rows
+
+
+class Change(NamedTuple):
+    """A station left an access point. Times are in s, and None stands for something that did not follow."""
+
+    at: float
+    host: int
+    left: str
+    joined: str | None
+    interruption: float | None  # until it had joined
+    broker: int | None  # to which it attached at the new access point, if it is a roaming client
+    attached_after: float | None  # counted from `at`
+
+
+def changes(associations: pd.DataFrame, moves: pd.DataFrame | None) -> list[Change]:
+    """Return the changes in order of time, from the records `host_association` and the table `moves`."""
+    attachments = [] if moves is None else list(iter_rows(moves.sort_values("at"), "device", "at", "broker"))
+    found = []
+    for host in associations["host"].unique().tolist():
+        stays = _stays(associations[associations["host"] == host])
+        for index, (left, _, at) in enumerate(stays):
+            if math.isinf(at):
+                break
+            if index + 1 == len(stays):
+                found.append(Change(at, host, left, None, None, None, None))
+                break
+            joined, start, end = stays[index + 1]
+            following = ((broker, t - at) for device, t, broker in attachments if device == host and start <= t < end)
+            found.append(Change(at, host, left, joined, start - at, *next(following, (None, None))))
+    return sorted(found, key=lambda change: change.at)
+
+
+def _stays(associations: pd.DataFrame) -> list[tuple[str, float, float]]:
+    """Return the access point, start and end (s) of each association of one station. The last may end at infinity."""
+    records = list(iter_rows(associations.sort_values(["t", "line"]), "access_point", "t"))
+    ends = [*(t for _, t in records[1:]), math.inf]
+    return [(name, start, end) for (name, start), end in zip(records, ends, strict=True) if not pd.isna(name)]

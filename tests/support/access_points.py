@@ -1,0 +1,36 @@
+"""Checks a run of the shipped scenario access-points."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.io.run import read
+from roamcast.analysis.network import access_points
+from roamcast.diagnostics import warnings
+from tests.support import runs
+
+BROKERS = {"ap1": 0, "ap2": 1, "ap3": 2}
+CLIENTS = (3, 4, 5)
+
+
+def check_example(path: Path) -> None:
+    """Assert that each client follows its access points to their brokers, and gets every event once and in order."""
+    result = analyse_run(read(path))
+    changes = access_points.changes(result.ingest.tables["host_association"], result.moves)
+    print(*changes, sep="\n")
+    assert result.run.manifest["fidelity"]["valid"]
+    assert warnings(result.diagnostics) == []
+    assert all(change.joined != change.left and change.broker == BROKERS[change.joined] for change in changes)
+    assert result.numbers["ratio"] == 1
+
+    start, end = result.run.window
+    published = [record for record in runs.of_kind(path, "published") if start <= record["t"] < end]
+    delivered = runs.of_kind(path, "delivered")
+    for client in CLIENTS:
+        assert sum(change.host == client for change in changes) >= 2
+        received = [record["event"] for record in delivered if record["node"] == client]
+        for publisher in result.run.hosts:
+            expected = [record["event"] for record in published if record["node"] == publisher]
+            assert len(expected) > 50
+            assert [event for event in received if event in expected] == expected
