@@ -31,8 +31,15 @@ DEBIAN_PACKAGES = {
     "mosquitto_pub": "mosquitto-clients",
     "gpsfake": "gpsd-clients",
     "qemu-aarch64": "qemu-user",
+    "qemu-system-x86_64": "qemu-system-x86",
+    "iwconfig": "wireless-tools",
+    "mke2fs": "e2fsprogs",
+    "ssh": "openssh-client",
 }  # where the name differs from the program's
-WIFI_PROGRAMS = ("ip", "iw", "ping", "brctl", "hostapd", "batctl")
+WIFI_PROGRAMS = (
+    *("ip", "iw", "ping", "brctl", "hostapd", "iwconfig", "batctl"),
+    *("qemu-system-x86_64", "mmdebstrap", "mke2fs", "ssh"),  # for the stock kernel
+)
 EXTENDED_PROGRAMS = (
     "chromium",
     "chromedriver",
@@ -93,7 +100,7 @@ TIERS = {
         ("--hypothesis-profile=medium", "--within-budget", "--durations=50", "--junitxml=build/junit.xml"),
     ),
     "wifi": Tier(
-        "run only the 802.11 tests in the user-mode Linux guest",
+        "run only the 802.11 tests, in the user-mode Linux guest and on Debian's kernel under QEMU",
         "wifi",
         WIFI_PROGRAMS,
         checks=False,

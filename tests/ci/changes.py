@@ -20,6 +20,7 @@ SUBJECTS = {
     "tests/cli/test_install.py": PACKAGING,
     "tests/cli/test_launcher.py": ("roamcast", "cli/bootstrap/", *PACKAGING),
     "tests/cli/test_vagrantfile.py": ("Vagrantfile",),
+    "tests/system/test_stock_kernel.py": ("Vagrantfile", "src/roamcast/util/sudo.py"),
     "tests/system/test_aarch64.py": ("node/wire/", *PACKAGING),
 }
 # The tests in these folders run the node as a whole.

@@ -27,14 +27,19 @@ def read(page: str) -> str:
     return (DOCS / page).read_text(encoding="utf-8")
 
 
+def all_blocks(page: str) -> list[tuple[str, str, str]]:
+    """Return the language, title and content of each code block."""
+    return _BLOCK.findall(read(page))
+
+
 def blocks(page: str, language: str) -> list[str]:
     """Return the page's code blocks in one language."""
-    return [code for found, _, code in _BLOCK.findall(read(page)) if found == language]
+    return [code for found, _, code in all_blocks(page) if found == language]
 
 
 def files(page: str) -> list[tuple[str, str]]:
     """Return the file name and content of each code block that has a title."""
-    return [(name, code) for _, name, code in _BLOCK.findall(read(page)) if name]
+    return [(name, code) for _, name, code in all_blocks(page) if name]
 
 
 def follow(tutorial: str, folder: Path) -> Iterator[str]:
@@ -62,7 +67,7 @@ def follow(tutorial: str, folder: Path) -> Iterator[str]:
 
 
 def _run(line: str, folder: Path) -> str:
-    program, *words = shlex.split(line, comments=True)
+    program, *words = shlex.split(line.removeprefix("sudo "), comments=True)  # the guest needs no root
     assert program == "./roamcast", line
     result = here(*(path for word in words for path in sorted(glob.glob(word, root_dir=folder)) or [word]), cwd=folder)
     assert result.returncode == 0, f"{line}\n{result.stderr}"
