@@ -50,6 +50,8 @@ nav:
       - how-to/simulate/plugins.md
   - Guides for emulation:
       - how-to/emulate/mininet.md
+      - how-to/emulate/access-points.md
+      - how-to/emulate/vagrant.md
       - how-to/emulate/netns.md
       - how-to/emulate/virtual-time.md
       - how-to/emulate/middleware.md
