@@ -85,15 +85,16 @@ def machine(prepared) -> VirtualMachine:
     return prepared
 
 
-@pytest.fixture(params=WORLDS)
+@pytest.fixture(scope="module", params=WORLDS)
 def world(request) -> str:
     if request.param == "mininet":
         require_mininet()
     return request.param
 
 
-@pytest.fixture
+@pytest.fixture(scope="module")
 def mininet() -> None:
+    """Skip the test before a machine is made. Like `world`, this must be a test's first argument."""
     require_mininet()
 
 

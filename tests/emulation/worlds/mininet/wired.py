@@ -7,11 +7,12 @@ import sys
 from pathlib import Path
 
 from roamcast.cli.main import main
+from roamcast.emulation.guest import cache
 from roamcast.emulation.realtime.launcher import RealTimeWorld
 from roamcast.emulation.worlds.hwsim import radio
 from roamcast.emulation.worlds.mininet import installation, network, world
 
-radio.load_module = lambda: None  # or the run would move into the guest
+radio.load_module = cache.is_built = lambda: None  # or the run would move into the guest
 installation.find_python = lambda cwd: (sys.executable, [])
 network.DRIVER = Path(__file__).with_name("wired_stations.py")
 world.WORLD = RealTimeWorld(dataclasses.replace(world.BACKEND, missing=list))
