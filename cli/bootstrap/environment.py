@@ -21,7 +21,6 @@ from pathlib import Path
 
 from roamcast.cli import signals
 from roamcast.cli.bootstrap import SetupError, java, log, pip
-from roamcast.util import sudo
 
 ROOT = Path(__file__).resolve().parents[2]
 REQUIREMENTS = ROOT / "requirements.lock"
@@ -64,7 +63,7 @@ def install_extra(name: str) -> None:
     """Add the packages of `cli/bootstrap/locks/NAME.lock` to `.venv`. Raises SetupError or OSError."""
     with _setup_lock(), _scratch_folder() as scratch:
         log(f"installing the packages of the extra '{name}'; this happens once.")
-        sudo.declare_output(VENV)
+        sys.audit("roamcast.output", VENV)  # as `declare_output` in util/sudo.py, which the set-up may not import
         command = pip.command(PYTHON, Path(scratch))
         _run_uv("install", ROOT / f"cli/bootstrap/locks/{name}.lock", command, pip.environment(command, Path(scratch)))
 

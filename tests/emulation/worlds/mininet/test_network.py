@@ -20,6 +20,7 @@ from roamcast.emulation.linux import kernel
 from roamcast.emulation.realtime.plan import Plan
 from roamcast.emulation.realtime.processes import Failed
 from roamcast.emulation.worlds.base import WorldError
+from roamcast.emulation.worlds.hwsim import radio
 from roamcast.emulation.worlds.mininet import network, real_devices, snr, station
 from roamcast.emulation.worlds.mininet.world import WORLD
 from tests.support import runs
@@ -58,7 +59,7 @@ every = 0.25
 def test_an_ordinary_user_is_reported(monkeypatch):
     monkeypatch.setattr(network.installation, "missing", list)
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
-    assert network.missing() == ["Mininet-WiFi needs root; use sudo, or add `virtual_time=True`"]
+    assert network.missing() == [radio.NEEDS_ROOT]
 
 
 def test_one_run_at_a_time(monkeypatch, tmp_path):
