@@ -63,6 +63,7 @@ def install_extra(name: str) -> None:
     """Add the packages of `cli/bootstrap/locks/NAME.lock` to `.venv`. Raises SetupError or OSError."""
     with _setup_lock(), _scratch_folder() as scratch:
         log(f"installing the packages of the extra '{name}'; this happens once.")
+        sys.audit("roamcast.output", VENV)  # as `declare_output` in util/sudo.py, which the set-up may not import
         command = pip.command(PYTHON, Path(scratch))
         _run_uv("install", ROOT / f"cli/bootstrap/locks/{name}.lock", command, pip.environment(command, Path(scratch)))
 
