@@ -210,6 +210,12 @@ class HostFilterTable:
         self._other_checksums.clear()
         return self._checksum, b"".join(hashes) if is_disputed else b""
 
+    def own_for_beacon(self) -> tuple[wire.Message, ...]:
+        """Return this host's filters if it has no good link. Their repair takes too many beacons for a weak one."""
+        if self._two_hop.nearby or not self.announcements[self._local].starts:
+            return ()
+        return (self._message(self._local),)
+
     def beacon_received(self, hosts: Sequence[NodeId], checksum: int, hashes: bytes) -> None:
         """Send the announcements that a neighbor lacks or has in another version."""
         if checksum == self._checksum:

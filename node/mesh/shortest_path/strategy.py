@@ -95,7 +95,8 @@ class ShortestPath(Mpl):
     def beacon_status(self) -> tuple[wire.Message, ...]:
         hosts, distances = self._distances.for_beacon()
         checksum, hashes = self._host_filters.for_beacon(hosts)
-        return (*super().beacon_status(), wire.Distances(node_set.encode(hosts), distances, checksum, hashes))
+        vector = wire.Distances(node_set.encode(hosts), distances, checksum, hashes)
+        return (*super().beacon_status(), *self._host_filters.own_for_beacon(), vector)
 
     def _distances_received(self, sender: Peer, message: wire.Distances) -> None:
         if not self._hears_us(sender.node):
