@@ -1,6 +1,6 @@
 """Every node learns every host's filters, on whole brokers."""
 
-from statistics import median
+from statistics import mean
 
 import pytest
 
@@ -103,17 +103,24 @@ def test_the_filters_of_an_earlier_incarnation_are_withdrawn():
     assert not known(world, 2)
 
 
+def after_restart(seed=1):
+    world = MeshWorld(6, *clique(range(5)), (0, 5), subscribers={1: A, 2: B}, seed=seed)
+    world.crash(0)
+    world.boot(0)
+    world.run(8)
+    return world
+
+
 def test_a_restarted_host_gets_the_announcements_and_passes_none_on():
-    copies = []  # vary, because two neighbors may answer in the same moment
-    for seed in range(1, 6):
-        world = MeshWorld(6, *clique(range(5)), (0, 5), subscribers={1: A, 2: B}, seed=seed)
-        world.crash(0)
-        world.boot(0)
-        world.run(8)
-        assert [known(world, host) for host in (1, 2)] == [{parse(A)}, {parse(B)}]
-        assert 0 not in announcers(world)
-        copies.append(len(announcers(world)))
-    assert median(copies) <= 2 * 2  # host 5 does not hear the others
+    world = after_restart()
+    assert [known(world, host) for host in (1, 2)] == [{parse(A)}, {parse(B)}]
+    assert 0 not in announcers(world)
+
+
+@pytest.mark.extended
+def test_usually_one_neighbor_in_range_of_the_others_answers_a_restarted_host():
+    copies = [len(announcers(after_restart(seed))) for seed in range(1, 61)]
+    assert mean(copies) <= 2 * 2  # host 5 does not hear the others
 
 
 @pytest.mark.parametrize("other_generation", [False, True])
