@@ -35,6 +35,7 @@ from roamcast.emulation.records import (
 )
 from roamcast.errors import RoamcastError
 from roamcast.node import __version__
+from roamcast.util import sudo
 from roamcast.util.checksums import fingerprint
 
 MANIFEST_BYTES = 1 << 14  # reserved at the start, so that the outcome can be written to a full disk
@@ -87,6 +88,7 @@ class RunDirectory:
         self.path = path
         self._now = now
         self._files: list[RecordWriter | AppendOnlyFile | Captures] = []
+        sudo.declare_output(path)
         try:
             path.parent.mkdir(parents=True, exist_ok=True)
             path.mkdir()

@@ -6,6 +6,7 @@ import os
 import pwd
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 import pytest
@@ -31,6 +32,7 @@ def of_root(folder: Path) -> set[str]:
 
 
 def run_python(folder: Path, code: str) -> None:
+    time.sleep(0.05)  # so that the existing files are older than the command
     program = f"import os, subprocess\nfrom roamcast.util import sudo\nwith sudo.owned_by_user(): {code}"
     subprocess.run([sys.executable, "-c", program], cwd=folder, env=command.ENVIRONMENT, check=True)
 
@@ -44,6 +46,22 @@ def test_only_new_files_in_the_users_folders_change_their_owner(home):
         "subprocess.run(['touch', 'a/b/by-child']); open('../draft', 'w'); os.rename('../draft', 'moved')",
     )
     assert of_root(home.parent) == {"home/old", "outside", "target"}
+
+
+def test_an_output_folder_hands_over_only_the_files_that_have_changed(home):
+    (home / "data").mkdir()
+    (home / "data/old").touch()
+    declare = "sudo.declare_output('data'); sudo.declare_output('..')"
+    run_python(home, f"{declare}; subprocess.run(['touch', 'data/new', '../x'])")
+    assert of_root(home.parent) == {"home/data/old", "x"}
+
+
+@pytest.mark.extended
+def test_a_run_in_a_folder_of_all_users_belongs_to_the_user(home):
+    home.parent.chmod(0o1777)
+    scenario = runs.scenario_file(home, runs.CHAIN)
+    assert command.roamcast("run", scenario, "--no-analysis", "--out=../shared/first", cwd=home).returncode == 0
+    assert of_root(home.parent) == {f"home/{Path(scenario).name}"}
 
 
 def test_a_killed_command_leaves_a_folder_that_the_user_can_write_to(home):

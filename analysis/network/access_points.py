@@ -15,8 +15,8 @@ class Change(NamedTuple):
 
     at: float
     host: int
-    left: str
-    joined: str | None
+    from_ap: str
+    to_ap: str | None
     interruption: float | None  # until it had joined
     broker: int | None  # to which it attached at the new access point, if it is a roaming client
     attached_after: float | None  # counted from `at`
@@ -27,20 +27,20 @@ def changes(associations: pd.DataFrame, moves: pd.DataFrame | None) -> list[Chan
     attachments = [] if moves is None else list(iter_rows(moves.sort_values("at"), "device", "at", "broker"))
     found = []
     for host in associations["host"].unique().tolist():
-        stays = _stays(associations[associations["host"] == host])
-        for index, (left, _, at) in enumerate(stays):
+        intervals = _intervals(associations[associations["host"] == host])
+        for index, (left, _, at) in enumerate(intervals):
             if math.isinf(at):
                 break
-            if index + 1 == len(stays):
+            if index + 1 == len(intervals):
                 found.append(Change(at, host, left, None, None, None, None))
                 break
-            joined, start, end = stays[index + 1]
+            joined, start, end = intervals[index + 1]
             following = ((broker, t - at) for device, t, broker in attachments if device == host and start <= t < end)
             found.append(Change(at, host, left, joined, start - at, *next(following, (None, None))))
     return sorted(found, key=lambda change: change.at)
 
 
-def _stays(associations: pd.DataFrame) -> list[tuple[str, float, float]]:
+def _intervals(associations: pd.DataFrame) -> list[tuple[str, float, float]]:
     """Return the access point, start and end (s) of each association of one station. The last may end at infinity."""
     records = list(iter_rows(associations.sort_values(["t", "line"]), "access_point", "t"))
     ends = [*(t for _, t in records[1:]), math.inf]

@@ -81,7 +81,7 @@ def _print_sections(sections: dict[str, list[str]]) -> None:
         print("To install the missing packages on Debian or Ubuntu:")
         print("    sudo apt install --no-install-recommends", *dict.fromkeys(packages))
     if worlds := [title.removesuffix(WITH_SUDO) for title in sections if title.endswith(WITH_SUDO)]:
-        print("For a first run on this kernel's radios:")
+        print("Once that world is ready, try a first run on this kernel's radios:")
         print(f"    sudo {_program()} run chain-5 --world {worlds[-1]}")
 
 

@@ -67,7 +67,8 @@ def missing_source(source: Path | None) -> list[str]:
     if source is None:
         if all(package.urls for package in downloads()):
             return []
-        return [f"the guest needs Debian's Linux {SERIES}, or else {advice}{programs.APT_ADVICE}python-apt-common"]
+        problem = f"the guest needs the address of Debian's Linux {SERIES}, or `roamcast guest build --source FILE`"
+        return [f"{problem}{programs.APT_ADVICE}python-apt-common"]
     if source.is_file() and re.fullmatch(rf"linux\D+{re.escape(SERIES)}\b.*\.tar\.[gx]z", source.name):
         return []
     return [f"{source}: found no source tarball of Linux {SERIES}; {advice}"]

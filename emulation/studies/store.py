@@ -101,9 +101,9 @@ def locked_folder(out: Path, kind: str, name: str, product: str) -> Iterator[Pat
     try:
         if folder.is_symlink():
             check_destination(folder)
+        sudo.declare_output(out / "runs")
         folder.mkdir(parents=True, exist_ok=True)
         check_destination(out / kind)
-        sudo.declare_output(out / "runs")
         file = (out / kind).open("a+", encoding="utf-8", errors="replace")
     except OSError as error:
         raise AnalysisError(f"{error.filename}: cannot be created: {error.strerror}; give another `out=`") from None

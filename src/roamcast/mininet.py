@@ -45,7 +45,7 @@ def import_mininet_wifi() -> None:
     _load("lazy_imports").import_mininet_wifi()
     driver = _load("driver")
     driver.replace_hwsim_mgmt()
-    driver.allow_handover_within_ssid()
+    driver.allow_handoff_within_ssid()
 
 
 def attach(

@@ -21,7 +21,7 @@ def check_example(path: Path) -> None:
     print(*changes, sep="\n")
     assert result.run.manifest["fidelity"]["valid"]
     assert warnings(result.diagnostics) == []
-    assert all(change.joined != change.left and change.broker == BROKERS[change.joined] for change in changes)
+    assert all(change.to_ap != change.from_ap and change.broker == BROKERS[change.to_ap] for change in changes)
     assert result.numbers["ratio"] == 1
 
     start, end = result.run.window

@@ -56,7 +56,7 @@ SIOCGIFFLAGS = 0x8913  # netdevice(7)
 IFF_RUNNING = 0x40  # netdevice(7)
 JOIN_TIMEOUT = 20.0  # s
 POLL = 0.02  # s
-NEEDS_ROOT = "this kernel's radios need root; repeat the command with sudo, or add `virtual_time=True`"
+NEEDS_ROOT = "this kernel's radios need root; repeat the command with sudo, or run `roamcast guest build` first"
 
 
 class NotJoined(Exception):

@@ -67,7 +67,7 @@ def load(imports: str) -> None:
     lg.propagate = False  # it has its own handler
     Mac80211Hwsim.externally_managed = True  # already loaded, or built into the kernel, where modprobe may fail
     replace_hwsim_mgmt()
-    allow_handover_within_ssid()
+    allow_handoff_within_ssid()
 
 
 def replace_hwsim_mgmt() -> None:
@@ -87,7 +87,7 @@ def replace_hwsim_mgmt() -> None:
     clean.Popen = popen
 
 
-def allow_handover_within_ssid() -> None:
+def allow_handoff_within_ssid() -> None:
     """Make a station name its next access point before the SSID.
 
     In Mininet-WiFi's order, Linux first returns to the previous access point if that has the same SSID, and forgets

@@ -5,14 +5,17 @@ from __future__ import annotations
 import contextlib
 import os
 import pwd
+import stat
 import sys
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+_OUTPUT = "roamcast.output"  # The audit event of `declare_output`.
 # The audit events that may create a file, with the index of its path among their arguments.
-_OUTPUT = "roamcast.output"
 _CREATING = {"open": 0, "os.mkdir": 0, "os.link": 1, "os.rename": 1, "os.symlink": 1, _OUTPUT: 0}
+_TIMESTAMP_LAG = 0.02  # Seconds by which the kernel's file times may lag behind the clock.
 
 
 def invoking_user() -> pwd.struct_passwd | None:
@@ -45,9 +48,13 @@ def owned_by_user() -> Iterator[None]:
         files.change_owner()
 
 
-def declare_output(path: object) -> None:
-    """Extend `owned_by_user` to a file or folder that may exist already, and that other processes will write."""
-    sys.audit(_OUTPUT, path)
+def declare_output(path: Path | str) -> None:
+    """Extend `owned_by_user` to a result that other processes will write.
+
+    The path may exist already; its unchanged files keep their owner. A new path may also be in a folder such as /tmp.
+    """
+    new_parents = [parent for parent in Path(path).parents if not os.path.lexists(parent)]
+    sys.audit(_OUTPUT, new_parents[-1] if new_parents else path)
 
 
 class _NewFiles:
@@ -55,6 +62,7 @@ class _NewFiles:
 
     def __init__(self, user: pwd.struct_passwd) -> None:
         self._user = user
+        self._started_at = time.time() - _TIMESTAMP_LAG  # s
         self._paths: set[Path] = set()
         self._latest: Path | None = None  # an event precedes its file, so this path still belongs to root
         self._forked = False
@@ -69,11 +77,17 @@ class _NewFiles:
         if latest is not None:  # at once, so that `runs` takes other runs meanwhile, or after a kill
             self._chown(latest)
         with contextlib.suppress(OSError, TypeError, ValueError):  # a missing folder, or no local path
-            path = Path(os.fsdecode(arguments[_CREATING[event]])).absolute()
-            is_new = event in ("os.rename", _OUTPUT) or not os.path.lexists(path)
-            if is_new and self._paths.isdisjoint(path.parents) and path.parent.stat().st_uid == self._user.pw_uid:
+            path = Path(os.path.abspath(os.fsdecode(arguments[_CREATING[event]])))
+            if self._paths.isdisjoint(path.parents) and self._is_for_user(event, path):
                 self._paths.add(path)
                 self._latest = path
+
+    def _is_for_user(self, event: str, path: Path) -> bool:
+        is_new = not os.path.lexists(path)
+        folder = path.parent.stat()
+        if folder.st_uid == self._user.pw_uid:
+            return is_new or event in ("os.rename", _OUTPUT)
+        return is_new and event == _OUTPUT and bool(folder.st_mode & stat.S_IWOTH)
 
     def change_owner(self) -> None:
         for path in list(self._paths):
@@ -84,5 +98,6 @@ class _NewFiles:
 
     def _chown(self, path: Path) -> None:
         with contextlib.suppress(OSError):  # already deleted, or on a file system without owners
-            if path.lstat().st_uid == 0:
+            status = path.lstat()
+            if status.st_uid == 0 and status.st_ctime >= self._started_at:
                 os.lchown(path, self._user.pw_uid, self._user.pw_gid)
