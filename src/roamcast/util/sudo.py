@@ -48,12 +48,12 @@ def owned_by_user() -> Iterator[None]:
         files.change_owner()
 
 
-def declare_output(path: Path | str) -> None:
+def declare_output(path: object) -> None:
     """Extend `owned_by_user` to a result that other processes will write.
 
     The path may exist already; its unchanged files keep their owner. A new path may also be in a folder such as /tmp.
     """
-    new_parents = [parent for parent in Path(path).parents if not os.path.lexists(parent)]
+    new_parents = [parent for parent in Path(str(path)).parents if not os.path.lexists(parent)]
     sys.audit(_OUTPUT, new_parents[-1] if new_parents else path)
 
 
