@@ -33,6 +33,8 @@ from roamcast.node.util.containers import BoundedDict
 MAX_FAILURES = 3  # Unacknowledged unicasts of an event at one node, at most.
 LEARNING_TIME = 2.0  # Seconds after the start in which the tables are still empty.
 CONGESTED_FLOOD_COST = 2.0  # Factor by which collisions and repairs add to a flood on a congested channel.
+FLOOD_MEMORY = 10.0  # Seconds for which a publisher counts as flooding.
+MIN_FLOODERS = 5  # Flooding publishers from which congestion no longer favors unicasts.
 MAX_REMEMBERED = 4096  # Own events whose targets are remembered.
 MAX_HELD = 4096  # Events that wait for a route or for room in a queue, at most.
 RETRY_BATCH = 32  # Those events that one attempt takes, latest first.
@@ -139,7 +141,8 @@ class ShortestPath(Mpl):
             return True
         if not targets:
             return False
-        if self._is_congested():  # lost beacons make hosts seem far away or gone, so assume the best
+        is_congested = self._is_congested() and not self._others_flood()
+        if is_congested:  # lost beacons make hosts seem far away or gone, so assume the best
             hops = 1.0
             turnover = 0.0
         elif all(map(distances.is_reachable, targets)):
@@ -150,9 +153,14 @@ class ShortestPath(Mpl):
         config = self._endpoint.config
         data_rate = self._link_costs.typical_rate()
         flood = flood_airtime(size, len(distances.timestamps), self._two_hop.mean_degree(), config.base_rate)
-        if self._is_congested():
+        if is_congested:
             flood *= CONGESTED_FLOOD_COST
         return flood < unicast_airtime(size, len(targets), hops, turnover, config.base_rate, data_rate)
+
+    def _others_flood(self) -> bool:
+        """Return whether several other publishers flood. Unicasts then fail among the floods, and add to the load."""
+        recent = self._history.received_since(self.now() - FLOOD_MEMORY)
+        return len({entry.id.source for entry in recent} - {self.node}) >= MIN_FLOODERS
 
     def _filters_changed(self, host: NodeId) -> None:
         self._unserved.add(host)

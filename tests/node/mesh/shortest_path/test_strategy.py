@@ -181,6 +181,19 @@ def test_congestion_causes_no_flood(absence):
     assert world.delivered[1] == [0]
 
 
+@pytest.mark.parametrize(("flooders", "floods"), [(4, False), (5, True)])
+def test_congestion_ends_no_flood_while_several_other_publishers_flood(flooders, floods):
+    world = MeshWorld(8, (0, 1), (0, *range(2, 8)), subscribers={1: A})
+    world.unlink(0, 1)
+    world.run(15)
+    for host in range(2, 2 + flooders):
+        world.publish(host)
+    world.forget()
+    congest(world, 0)
+    world.publish(0, size=SIZE)
+    assert (0 in world.broadcasters()) == floods
+
+
 @pytest.mark.parametrize(("data_rate", "is_busy", "marked"), [(6e6, True, 1), (6e6, False, 0), (24e6, True, 0)])
 def test_a_busy_channel_gets_broadcasts_in_place_of_equally_slow_unicasts(data_rate, is_busy, marked):
     world = MeshWorld(8, (0, 1), (0, *range(2, 8)), subscribers={1: A}, data_rate=data_rate)
