@@ -127,6 +127,11 @@ class SourceRouting(Protocol):
         """Send a message along a route that starts at this node, with best effort (link/source_route.py)."""
 
 
+class PacedSourceRouting(SourceRouting, Protocol):
+    def send_paced(self, route: Route, message: wire.Message, on_failure: Callable[[bool], None] | None = None) -> bool:
+        """Queue a message like `send`. With `on_failure`, the first hop may be any node in range."""
+
+
 class Channels(Protocol):
     """The reliable channels of tree links (link/reliable/channels.py)."""
 

@@ -14,7 +14,7 @@ from roamcast.node import capacity, schema, wire
 from roamcast.node.component import Component
 from roamcast.node.durable.heartbeat_flood import HeartbeatFlood
 from roamcast.node.durable.participant import Message
-from roamcast.node.interfaces import LinkHandlers, ManagedChannels, Neighborhood, Radio, SourceRouting
+from roamcast.node.interfaces import LinkHandlers, ManagedChannels, Neighborhood, PacedSourceRouting, Radio
 from roamcast.node.link.airtime import AirtimeBudget
 from roamcast.node.types import LinkId, NodeId, Peer, Route, is_valid_route_record
 from roamcast.node.util.containers import BoundedDict, SeenSet
@@ -36,7 +36,7 @@ class DurableRouter(Component):
         self,
         endpoint: Radio,
         neighbors: Neighborhood,
-        source_router: SourceRouting,
+        source_router: PacedSourceRouting,
         channels: ManagedChannels,
         device_link: Callable[[NodeId], LinkId | None],
         receive: Callable[[Message], None],
@@ -107,9 +107,11 @@ class DurableRouter(Component):
         return link is not None
 
     def _learn(self, node: NodeId, route_here: Route) -> None:
-        self._routes.put(node, route_here[::-1])
+        route = route_here[::-1]
+        self._routes.put(node, route)
         if (request := self._unrouted.pop(node, None)) is not None:
-            self._forward(node, request)
+            # The first hop has just answered, although after a restart it may not count as a neighbor yet.
+            self._source_router.send_paced(route, request, lambda has_left: None)  # the subscriber retries
 
     def _on_request(self, route: Route, request: wire.LogRequest) -> None:
         self._learn(request.subscriber, route)
