@@ -27,14 +27,15 @@ from tests.support.command import ENVIRONMENT
 from tests.support.netns import TIMEOUT, until
 
 ROAMCAST = [sys.executable, "-P", "-m", "roamcast.cli"]
-HOLD_TRIGGER = """
+ALWAYS_UNSTABLE = """
 import sys
 from roamcast.cli.main import main
-from roamcast.node.adaptive.trigger import Trigger
-Trigger.update = lambda self, *_: setattr(self, "cause", "breaks")
+from roamcast.node.adaptive.conditions import Conditions
+assert Conditions.instability
+Conditions.instability = lambda self: 1.0
 main(sys.argv[1:])
 """
-MODES = {"default": ROAMCAST, "broadcast": [sys.executable, "-Pc", HOLD_TRIGGER]}
+MODES = {"default": ROAMCAST, "broadcast": [sys.executable, "-Pc", ALWAYS_UNSTABLE]}
 VICTIMS = {
     "node": ["node"],
     "clients": ["bridge", "sub"],
