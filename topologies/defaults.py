@@ -80,14 +80,21 @@ def apply(path: Path, tables: Tables, read_trace: Callable[[Tables], mobility.Mo
 
 def _is_explicit(workload: Tables) -> bool:
     """Return whether [workload] has explicit events or subscriptions, which switch the generator off by default."""
-    return "flows" in workload or any(workload.get(key) for key in ("subscribe", "publish", "log"))
+    return workload.get("flows") == {} or any(workload.get(key) for key in ("subscribe", "publish", "flows", "log"))
+
+
+def _flow_tables(workload: Tables) -> list[tuple[tuple[Any, ...], Tables]]:
+    """Return (location, table) for [workload.flows], or for each of [[workload.flows]]."""
+    flows = workload.get("flows")
+    rows = flows if isinstance(flows, list) else [flows]
+    return [(("workload", "flows", k), row) for k, row in enumerate(rows) if isinstance(row, dict)]
 
 
 def _inherit_payload(workload: Tables) -> None:
     """Give workload.payload to the tables without a payload of their own."""
     payload = workload.get("payload")
     publish = workload.get("publish")
-    for table in (workload.get("flows"), *(publish if isinstance(publish, list) else ())):
+    for table in (*dict(_flow_tables(workload)).values(), *(publish if isinstance(publish, list) else ())):
         if isinstance(table, dict) and type(payload) is int:
             table.setdefault("payload", payload)
 
@@ -202,7 +209,7 @@ def _resolve_host_names(path: Path, tables: Tables) -> tuple[list[str], set[str]
     for location, table, keys in _host_references(tables):
         for key in keys:
             if key in table:
-                depth = _FLOW_LIST_DEPTHS[key] if location == ("workload", "flows") else int(key in HOST_LISTS)
+                depth = _FLOW_LIST_DEPTHS[key] if location[:2] == ("workload", "flows") else int(key in HOST_LISTS)
                 table[key] = resolve_lists(table[key], (*location, key), depth)
     node = _table(tables, "node")
     if node.get("tree") == "fixed" and node.get("seeds", "") in ("", []):
@@ -254,8 +261,7 @@ def _host_references(tables: Tables) -> list[tuple[tuple[Any, ...], Tables, tupl
     radio = _table(tables, "radio")
     references: list[tuple[tuple[Any, ...], Tables, tuple[str, ...]]] = [(("workload",), workload, ("roam", "hosts"))]
     references.append((("node",), _table(tables, "node"), ("root",)))
-    if "flows" in workload:
-        references.append((("workload", "flows"), _table(workload, "flows"), tuple(_FLOW_LIST_DEPTHS)))
+    references += [(location, table, tuple(_FLOW_LIST_DEPTHS)) for location, table in _flow_tables(workload)]
     if "churn" in tables:
         references.append((("churn",), _table(tables, "churn"), ("hosts",)))
     references += [(("groups", name), group, ("hosts",)) for name, group in subtables(tables.get("groups")).items()]

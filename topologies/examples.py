@@ -75,7 +75,7 @@ def _contents(path: Path) -> dict[str, bytes]:
     text = path.read_text(encoding="utf-8")
     needed: dict[str, bytes] = {}
     for key, value in flatten(tomllib.loads(text)):
-        if key in ("base", *PATH_KEYS):
+        if key in ("base", *PATH_KEYS) and isinstance(value, str):
             needed |= _contents(path.parent / value)
             text = text.replace(f'"{value}"', f'"{Path(value).name}"')  # in the text, to keep the comments
     return {path.name: text.encode()} | needed

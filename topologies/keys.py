@@ -16,7 +16,14 @@ from roamcast.topologies.errors import ScenarioError, show
 Tables = dict[str, Any]
 MAX_KEY_PARTS = 8  # tomllib's memory grows with the square of a key's parts
 # The keys that name files.
-PATH_KEYS = ("mobility.trace", "workload.log", "radio.obstacles.file", "mininet.topology", "churn.trace")
+PATH_KEYS = (
+    "mobility.trace",
+    "workload.log",
+    "workload.flows",
+    "radio.obstacles.file",
+    "mininet.topology",
+    "churn.trace",
+)
 _KEY_PART = re.compile(r"""\s*+(?:("(?:[^"\\\n]|\\.)*+"|'[^'\n]*+')|([\w-]++))\s*+(\.|\Z)""")
 
 

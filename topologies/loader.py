@@ -14,8 +14,8 @@ from pydantic import TypeAdapter, ValidationError
 
 from roamcast.mobility import TraceError
 from roamcast.mobility.io.detect import format_of
-from roamcast.topologies import defaults, examples, inheritance
-from roamcast.topologies.errors import ScenarioError, format_problem, from_validation, show
+from roamcast.topologies import defaults, examples, inheritance, ns2_traffic
+from roamcast.topologies.errors import InputError, ScenarioError, format_problem, from_validation, show
 from roamcast.topologies.groups import inherit_area, subtables
 from roamcast.topologies.keys import (
     MAX_KEY_PARTS,
@@ -71,6 +71,12 @@ def build(tables: dict[str, Any], path: Path = Path("scenario"), replaced_lists:
     if "devices" in tables and "scenario" in tables:
         raise ScenarioError([f"{path}: a fleet file; use `roamcast fleet`, or give its scenario, {tables['scenario']}"])
     problems, broken = defaults.apply(path, tables, read_trace)
+    traffic = None
+    try:
+        traffic = _expand_traffic_file(path, tables, hosts_known="hosts" not in broken)
+    except InputError as error:
+        problems.append(format_problem(path, "workload.flows", error.found, error.hint))
+        broken.add("workload")
     aliases = Aliases(tables["mobility"])
     if aliases.conflicts:
         problems += [format_problem(path, *conflict) for conflict in aliases.conflicts]
@@ -89,9 +95,32 @@ def build(tables: dict[str, Any], path: Path = Path("scenario"), replaced_lists:
         scenario = _partial_scenario(tables, broken)
     problems += find_problems(path, scenario, lambda: read_trace(tables["mobility"]), broken)
     if problems := problems or find_obstacle_problems(path, scenario):
-        raise ScenarioError(map(aliases.as_written, problems), more)
+        raise ScenarioError((_without_single_index(aliases.as_written(line), tables) for line in problems), more)
     scenario.set_replaced_lists(tuple(replaced_lists))
+    scenario.set_traffic_file(traffic)
     return scenario
+
+
+def _expand_traffic_file(path: Path, tables: Tables, hosts_known: bool) -> ns2_traffic.TrafficFile | None:
+    """Replace a file name in workload.flows by the file's flows, and return the file. Raises InputError.
+
+    The scenario then holds the flows itself, so runs, workers and a sweep's cache do not need the file.
+    """
+    workload = tables["workload"]
+    if not isinstance(workload, dict) or not isinstance(name := workload.get("flows"), str):
+        return None
+    workload["flows"] = []
+    if not hosts_known or not isinstance(tables["hosts"], dict):
+        return None
+    traffic = ns2_traffic.read(path.parent / name, defaults.naming_of(tables["hosts"]))
+    workload["flows"] = traffic.flows
+    return traffic
+
+
+def _without_single_index(problem: str, tables: Tables) -> str:
+    """Name a single table of flows as it is written, although the schema holds it in a list."""
+    is_single = isinstance(tables["workload"], dict) and not isinstance(tables["workload"].get("flows"), list)
+    return problem.replace("workload.flows[0]", "workload.flows") if is_single else problem
 
 
 def _limit_errors(error: ValidationError, tables: dict[str, Any]) -> ValidationError:

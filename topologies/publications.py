@@ -25,7 +25,7 @@ from typing import NamedTuple
 from pydantic import Field, ValidationError
 
 from roamcast.node.schema.strict_parsing import loses_precision
-from roamcast.topologies import one_messages
+from roamcast.topologies import ns2_traffic, one_messages
 from roamcast.topologies.errors import InputError, show
 from roamcast.topologies.hosts import Naming
 from roamcast.topologies.schema.base import NotNegative, Section
@@ -91,6 +91,8 @@ def format_of(path: Path) -> str:
 def _read(
     path: Path, names: tuple[str, ...] | None, count: int, numbers: str | None, stamp: object
 ) -> Sequence[Publication]:
+    if ns2_traffic.is_traffic_file(path):
+        raise InputError(f"{show(path.name)}, an ns-2 traffic file", "give it as workload.flows")
     parse = {"jsonl": _read_json_lines, "events": _read_messages, "csv": _read_csv}[format_of(path)]
     return tuple(sorted(parse(path, Naming(names, count, numbers)), key=lambda row: row.time))
 

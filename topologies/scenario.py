@@ -18,6 +18,7 @@ from roamcast.topologies.churn import Schedule, Spans, churn, late_starters
 from roamcast.topologies.churn_model import draw_faults
 from roamcast.topologies.groups import combine, followers
 from roamcast.topologies.hosts import Naming
+from roamcast.topologies.ns2_traffic import TrafficFile
 from roamcast.topologies.schema.base import Section
 from roamcast.topologies.schema.churn import Churn
 from roamcast.topologies.schema.faults import AnyFault, Faults, HostFault
@@ -50,6 +51,7 @@ class Scenario(Section):
     parts: dict[str, str] = Field({}, description="SHA-256 of the node's plug-ins by name, recorded by a run")
     generated: bool = Field(False, description="set by a run, whose copy lists all defaults: they count as not given")
     _replaced_lists: tuple[str, ...] = PrivateAttr(())
+    _traffic_file: TrafficFile | None = PrivateAttr(None)
 
     def __eq__(self, other: object) -> bool:
         """Compare the keys only, whichever files they came from."""
@@ -63,6 +65,14 @@ class Scenario(Section):
     def set_replaced_lists(self, keys: tuple[str, ...]) -> None:
         """Store `replaced_lists`, which only the loader knows."""
         self._replaced_lists = keys
+
+    @property
+    def traffic_file(self) -> TrafficFile | None:
+        """The ns-2 traffic file from which workload.flows was read, if any."""
+        return self._traffic_file
+
+    def set_traffic_file(self, file: TrafficFile | None) -> None:
+        self._traffic_file = file
 
     @property
     def names(self) -> list[str]:
@@ -190,6 +200,8 @@ class Scenario(Section):
         tables = self.model_dump(mode="json", by_alias=True, exclude_none=True)
         tables["generated"] = True
         tables["hosts"].update(tables["hosts"].pop("each"))
+        if flows := tables["workload"].pop("flows"):  # `--set` and studies can name the keys of a single table
+            tables["workload"]["flows"] = flows if flows[1:] else flows[0]
         if isinstance(self.mobility, PluginModel):  # JSON has no dates
             tables["mobility"]["parameters"] = self.mobility.parameters
         tables["node"]["secret"] = secret.redacted(self.node.secret)

@@ -8,6 +8,7 @@ from roamcast.node.schema import config, stabilization
 from roamcast.topologies import churn_trace
 from roamcast.topologies.lint.radio import half_range
 from roamcast.topologies.scenario import Scenario
+from roamcast.topologies.schema.distributions import mean
 from roamcast.topologies.schema.radio import LogDistanceRadio
 
 
@@ -19,9 +20,23 @@ def derived_values(scenario: Scenario) -> Iterator[str]:
         yield f"in the open, half of the broadcasts reach {broadcast:.0f} m and half of the unicasts {unicast:.0f} m"
     if scenario.naming.is_ambiguous:
         yield f"records and captures use ids, not names: {scenario.naming.example()}"
+    yield from traffic_file_summary(scenario)
     yield from churn_trace_summary(scenario)
     yield from overridden_defaults(scenario)
     yield from _stabilization_time(scenario)
+
+
+def traffic_file_summary(scenario: Scenario) -> Iterator[str]:
+    """Yield a line on the flows of an ns-2 traffic file, if the scenario names one."""
+    if (file := scenario.traffic_file) is None:
+        return
+    tables = scenario.workload.flows
+    starts = [table.at for table in tables]
+    rate = sum(8 * mean(table.payload) / table.every for table in tables)
+    yield (
+        f"{file.name}: {len(tables):,} flow{'s' * (len(tables) != 1)} of {rate / 1000:,.4g} kbit/s in all, starting "
+        f"from {min(starts):.4g} to {max(starts):.4g} s"
+    )
 
 
 def churn_trace_summary(scenario: Scenario) -> Iterator[str]:

@@ -9,7 +9,7 @@ from typing import Any
 from roamcast.node.schema import config
 
 _VARIANTS = ("preset", "reconcile", "recovery", "carry", "optimize")  # keys of [node], named unless at their default
-_TABLE_PAYLOAD = re.compile(r"workload\.(flows|publish\[\d+\])\.payload(\.\w+)?")
+_TABLE_PAYLOAD = re.compile(r"workload\.(flows|publish)(\[\d+\])?\.payload(\.\w+)?")
 
 
 def setup_labels(keys: Mapping[str, Any]) -> list[str]:

@@ -159,7 +159,7 @@ def _refuse_with(mode: str, args: Arguments, *names: str) -> None:
 def _load(args: Arguments, seed: int | None) -> Scenario:
     """Load the scenario with the options applied, and print its trace's summary and its warnings."""
     from roamcast.emulation import runner
-    from roamcast.topologies.summary import churn_trace_summary, overridden_defaults
+    from roamcast.topologies.summary import churn_trace_summary, overridden_defaults, traffic_file_summary
 
     options = {
         "run.world": args.world,
@@ -178,7 +178,12 @@ def _load(args: Arguments, seed: int | None) -> Scenario:
     scenarios.prepare(args.scenario, [scenario], args.allow_commands)
     if not is_quiet():
         summary = [] if (trace := scenario.trace()) is None else [f"Trace: {trace.summary()}"]
-        for line in (*summary, *churn_trace_summary(scenario), *overridden_defaults(scenario)):
+        for line in (
+            *summary,
+            *traffic_file_summary(scenario),
+            *churn_trace_summary(scenario),
+            *overridden_defaults(scenario),
+        ):
             print(line, file=sys.stderr if args.json else sys.stdout, flush=True)
     for warning in runner.warnings(scenario):
         warn(warning)

@@ -50,7 +50,7 @@ SCENARIO_TABLES: dict[str, type[BaseModel]] = {
     "[workload]": workload.Workload,
     "[[workload.subscribe]]": workload.Subscribe,
     "[[workload.publish]]": workload.Publish,
-    "[workload.flows]": workload.Flows,
+    "[[workload.flows]]": workload.Flows,
     "[churn]": churn.Churn,
     "[[faults]] of a host": faults.HostFault,
     "[[faults]] of a link": faults.LinkFault,

@@ -115,9 +115,9 @@ class Driver:
         for host, text in flows.subscriptions(drawn, log).items():
             if host in driven:
                 self._at(0.0, self._subscribe, host, text)
-        for rank, flow in enumerate(drawn):
-            if workload.flows and flow.source in driven:
-                events = flow_events(workload.flows, flow, rank, len(drawn), seed, end)
+        for flow in drawn:
+            if flow.source in driven:
+                events = flow_events(flow, seed, end)
                 self._add_source(flow.source, events, 0.0, partial(advertisements.for_flow, flow.destinations))
         for host, rows in _group_by_host(log, driven).items():
             self._add_source(host, map(logged_event, rows), 0.0, partial(advertisements.for_log, rows))

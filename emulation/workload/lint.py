@@ -102,11 +102,17 @@ def _check_sources(scenario: Scenario, measured: set[str]) -> Iterator[Diagnosti
         sources.append("workload")
     if workload.log is not None:
         sources.append("workload.log")
-    for source in sources:
-        if source not in measured | _retained_sources(scenario):
-            message = f"no event is published in the measured window, {run.window[0]:g} to {run.last_measured:g} s"
-            hint = "change the times of the events, run.warm_up or run.duration"
-            yield Diagnostic("unmeasured-events", source, message, hint)
+    counted = measured | _retained_sources(scenario)
+    unmeasured = [source for source in sources if source not in counted]
+    window = f"in the measured window, {run.window[0]:g} to {run.last_measured:g} s"
+    hint = "change the times of the events, run.warm_up or run.duration"
+    tables = [source for source in unmeasured if source.startswith("workload.flows[")]
+    if len(tables) > 1 or (tables and scenario.traffic_file):  # a traffic file has a table per flow
+        message = f"no event of {len(tables)} of the {len(workload.flows)} flows is published {window}"
+        yield Diagnostic("unmeasured-events", "workload.flows", message, hint)
+        unmeasured = [source for source in unmeasured if source not in tables]
+    for source in unmeasured:
+        yield Diagnostic("unmeasured-events", source, f"no event is published {window}", hint)
 
 
 def _check_subscriptions(scenario: Scenario, downtime: Spans, events: Sequence[_Publication]) -> Iterator[Diagnostic]:

@@ -18,7 +18,7 @@ from roamcast.node.wire.options import NO_OPTIONS, EventOptions
 from roamcast.topologies import Scenario
 from roamcast.topologies.publications import Publication
 from roamcast.topologies.schema.distributions import Scalar
-from roamcast.topologies.schema.workload import DESTINATION, MAX_PAYLOAD, Flows, Publish, Workload
+from roamcast.topologies.schema.workload import DESTINATION, MAX_PAYLOAD, Publish, Workload
 
 MAX_COUNTED_EVENTS = 200_000  # `describe` estimates larger workloads instead of drawing them
 
@@ -82,14 +82,18 @@ def table_events(
     )
 
 
-def flow_events(table: Flows, flow: flows.Flow, rank: int, count: int, seed: int, end: float) -> Iterator[Event]:
-    """Yield the events before `end` (s) of the flow that has the position `rank` among `count` flows."""
-    key = f"flow{rank}"
+def flow_events(flow: flows.Flow, seed: int, end: float) -> Iterator[Event]:
+    """Yield a flow's events before `end` (s)."""
+    table = flow.table
+    key = f"flow{flow.rank}.{flow.table_index}" if flow.table_index else f"flow{flow.rank}"
     rng = keyed_random.stream(seed, f"workload.values/{key}")
     options = EventOptions(table.lifetime)
-    times = schedule.publication_times(table, key, flow.source, rank, count, seed, end)
+    kind = {} if flow.kind is None else {"kind": flow.kind}
+    times = schedule.publication_times(table, key, flow.source, flow.rank, flow.table_size, seed, end)
     for time, payload in zip(times, schedule.payloads(table, key, flow.source, seed)):
-        yield Event(time, {DESTINATION: flow.draw_destination(rng)}, payload, options)
+        yield Event(
+            time, {DESTINATION: flows.draw_destination(flow.source, flow.destinations, rng), **kind}, payload, options
+        )
 
 
 def logged_event(row: Publication) -> Event:
@@ -114,11 +118,10 @@ def all_events(scenario: Scenario) -> Iterator[tuple[str, int, Event]]:
             if runs_node(host):
                 for event in table_events(table, index, host, rank, len(hosts), seed, end):
                     yield f"workload.publish[{index}]", host, event
-    drawn = flows.draw(workload.flows, len(all_hosts), seed)
-    for rank, flow in enumerate(drawn):
-        if workload.flows and runs_node(flow.source):
-            for event in flow_events(workload.flows, flow, rank, len(drawn), seed, end):
-                yield "workload.flows", flow.source, event
+    for flow in flows.draw(workload.flows, len(all_hosts), seed):
+        if runs_node(flow.source):
+            for event in flow_events(flow, seed, end):
+                yield workload.flows_key(flow.table_index), flow.source, event
     for row in scenario.logged_publications():
         if row.time < end:
             yield "workload.log", row.host, logged_event(row)

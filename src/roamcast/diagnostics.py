@@ -44,6 +44,7 @@ SCENARIO_CODES: dict[str, str] = {
     "ineffective-fault": "A fault affects no running host or no existing link.",
     "unmeasured-healing": "The time to heal from a corruption cannot be measured.",
     "incomplete-workload": "The workload has publications but no subscriptions, or the reverse.",
+    "skipped-traffic": "An ns-2 traffic file has sources without a constant bit rate, such as FTP over TCP.",
     "unmatched-filter": "No event of the workload matches a subscription.",
     "unmeasured-events": "A source of events publishes nothing within the measured window.",
     "unmeasured-subscription": "Events match a subscription, but no delivery is expected there.",

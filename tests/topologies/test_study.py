@@ -228,4 +228,6 @@ def test_the_pause_time_study_grows_to_a_papers_size_as_its_comment_says():
     settings = study.build(path, tomllib.loads(text) | {"grid": grid}).settings
     assert len(settings) == 21
     assert settings[-1].label == "flooding: pause=900"
-    assert {(len(setting.scenario.names), setting.scenario.workload.flows.count) for setting in settings} == {(50, 20)}
+    assert {(len(setting.scenario.names), setting.scenario.workload.flows[0].count) for setting in settings} == {
+        (50, 20)
+    }

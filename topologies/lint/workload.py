@@ -15,6 +15,7 @@ def check(scenario: Scenario) -> Iterator[Diagnostic]:
     """Yield the warnings about [workload]."""
     yield from _check_completeness(scenario)
     yield from _check_messages(scenario)
+    yield from _check_traffic_file(scenario)
     yield from _check_capacity(scenario)
     yield from _check_misplaced_keys("workload", scenario.workload)
     for index, table in enumerate(scenario.workload.publish):
@@ -44,6 +45,15 @@ def _check_messages(scenario: Scenario) -> Iterator[Diagnostic]:
         message = f"the run begins at {shift:g} s of the trace, but at 0 s of the messages"
         hint = 'set mobility.time_zero = "file" without mobility.start, or shift the messages'
         yield Diagnostic("shifted-trace", "workload.log", message, hint)
+
+
+def _check_traffic_file(scenario: Scenario) -> Iterator[Diagnostic]:
+    if (file := scenario.traffic_file) and file.skipped:
+        message = (
+            f"{len(file.skipped)} of the sources in {file.name} are left out, because they have no constant bit rate "
+            f"({', '.join(sorted(set(file.skipped)))}), so the load is lower than in ns-2"
+        )
+        yield Diagnostic("skipped-traffic", "workload.flows", message, "replace them with CBR sources")
 
 
 def _check_capacity(scenario: Scenario) -> Iterator[Diagnostic]:

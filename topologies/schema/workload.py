@@ -7,9 +7,9 @@ events of a random kind. Explicit subscriptions, events, flows and a log switch 
 from __future__ import annotations
 
 import math
-from typing import Annotated, Literal
+from typing import Annotated, Any, Literal
 
-from pydantic import AfterValidator, Field
+from pydantic import AfterValidator, BeforeValidator, Field
 
 from roamcast.topologies.schema.base import AsTuple, Host, Hosts, NotNegative, Positive, Section, Share
 from roamcast.topologies.schema.distributions import Amount, Distribution, Value, mean
@@ -173,7 +173,7 @@ class Publish(Source):
 
 
 class Flows(Source):
-    """[workload.flows]: events for one host each. Without `count` or `pairs`, each event goes to a random host."""
+    """[[workload.flows]]: events for one host each. Without `count` or `pairs`, each event goes to a random host."""
 
     every: Annotated[float, Field(ge=MIN_INTERVAL)] = Field(1.0, description="s: interval between a flow's events")
     to: Hosts | None = Field(None, description="destinations to draw from, by id or name; by default all")
@@ -186,6 +186,13 @@ class Flows(Source):
 
     def source_count(self, hosts: int) -> int:
         return len(self.pairs) or self.count or super().source_count(hosts)
+
+
+def _one_or_several(tables: Any) -> Any:
+    return (tables,) if isinstance(tables, dict) else tables
+
+
+FlowTables = Annotated[tuple[Flows, ...], AsTuple, BeforeValidator(_one_or_several)]
 
 
 class Workload(Section):
@@ -237,15 +244,19 @@ class Workload(Section):
     )
     subscribe: Annotated[tuple[Subscribe, ...], AsTuple] = Field((), description="explicit subscriptions")
     publish: Annotated[tuple[Publish, ...], AsTuple] = Field((), description="explicit events")
-    flows: Flows | None = Field(None, description="one-to-one flows, or messages to random hosts")
+    flows: FlowTables = Field(
+        (), description="one-to-one flows: one table, several, or an ns-2 traffic file, relative to the scenario"
+    )
+
+    def flows_key(self, index: int) -> str:
+        """Return the scenario key of a table of flows."""
+        return "workload.flows" if len(self.flows) == 1 else f"workload.flows[{index}]"
 
     @property
     def sources(self) -> dict[str, Source]:
         """The tables that publish events, by scenario key."""
         tables: dict[str, Source] = {f"workload.publish[{index}]": table for index, table in enumerate(self.publish)}
-        if self.flows is not None:
-            tables["workload.flows"] = self.flows
-        return tables
+        return tables | {self.flows_key(index): table for index, table in enumerate(self.flows)}
 
     @property
     def uses_areas(self) -> bool:

@@ -52,15 +52,17 @@ def check(scenario: Scenario) -> Iterator[Finding]:
         f"workload.subscribe[{k}]": row for k, row in enumerate(workload.subscribe)
     }
     tables.update(workload.sources)
+    earliest_flows = min(workload.flows, key=lambda table: table.at, default=None)
     for key, table in tables.items():
         yield from _check_hosts(scenario, f"{key}.hosts", table.hosts or ())
-        if table.at >= duration:
+        # A traffic file serves runs of any length, so only the earliest flow must start in time.
+        if table.at >= duration and (not isinstance(table, Flows) or table is earliest_flows):
             yield f"{key}.at", f"{table.at:g} in a run of {duration:g} s", "expected a time within the run"
         if table.until is not None and table.until <= table.at:
             yield f"{key}.until", f"{table.until:g}", f"expected a time after at = {table.at:g}"
         yield from _check_table(key, table)
-    if workload.flows is not None:
-        yield from _check_flows(scenario, workload.flows)
+        if isinstance(table, Flows):
+            yield from _check_flows(scenario, key, table)
     yield from _check_hosts(scenario, "workload.hosts", workload.hosts or ())
     if workload.kinds and workload.until is not None and workload.until <= workload.start:
         yield "workload.until", f"{workload.until:g}", f"expected a time after start = {workload.start:g}"
@@ -80,20 +82,20 @@ def _check_hosts(scenario: Scenario, key: str, hosts: Sequence[int]) -> Iterator
         yield key, f"{scenario.naming.describe(first_duplicate(hosts))} twice", "give each host once"
 
 
-def _check_flows(scenario: Scenario, flows: Flows) -> Iterator[Finding]:
+def _check_flows(scenario: Scenario, key: str, flows: Flows) -> Iterator[Finding]:
     """Check that each flow has two distinct ends that run a node."""
     if flows.pairs:
         for k, pair in enumerate(flows.pairs):
-            yield from _check_hosts(scenario, f"workload.flows.pairs[{k}]", pair)
+            yield from _check_hosts(scenario, f"{key}.pairs[{k}]", pair)
         for name in ("count", "hosts", "to"):
             if getattr(flows, name):
-                yield f"workload.flows.{name}", "it beside `pairs`", "give one of the two"
+                yield f"{key}.{name}", "it beside `pairs`", "give one of the two"
         return
     everyone = range(len(scenario.names))
     destinations = flows.to or everyone
-    yield from _check_hosts(scenario, "workload.flows.to", destinations)
+    yield from _check_hosts(scenario, f"{key}.to", destinations)
     if len({*destinations, *(flows.hosts or everyone)}) < 2:
-        yield "workload.flows", "one host as the only source and destination", "give at least two hosts"
+        yield key, "one host as the only source and destination", "give at least two hosts"
 
 
 def _node_disabled_by(scenario: Scenario, host: int) -> str:

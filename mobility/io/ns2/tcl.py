@@ -48,6 +48,7 @@ _NO_MOVEMENT = re.compile(
             rf"\$\w+\s+initial_node_pos\s+{_NODE}\s+{_WORD}",
             rf"set\s+{_WORD}\s+{_WORD}",
             rf"set\s+\w+(?:\({_WORD}\))?\s+\[\s*new\s+\S+(?:\s+{_WORD})*\s*\]",
+            rf"set\s+\w+(?:\({_WORD}\))?\s+\[\s*{_ID}\s+(?:create-connection|attach-source|attach-app)\s[^\[\]]+\]",
             r"puts\s+(?:-nonewline\s+)?(?:stdout\s+|stderr\s+)?(?:\"[^\"\[]*\"|\{[^{}]*\}|" + _WORD + ")",
             rf"{_ID}\s+(?:start|stop|reset|halt|run|flush-trace|label|color|shape|add-mark|delete-mark)(?:\s+{_WORD})*",
             rf"{_ID}\s+(?:attach|attach-agent|connect|node-config|duplex-link|simplex-link|trace-all|namtrace-all|"
@@ -142,11 +143,11 @@ def parse_line(path: Path, number: int, line: str) -> list[Command]:
         return [Switch(match[2], parse_number(path, number, match[1]), match[3] == "start")]
     if _GOD.fullmatch(text):  # most lines of a file from setdest
         return []
-    return [_parse_command(path, number, command) for command in _expand(path, number, text)]
+    return [_parse_command(path, number, command) for command in split_commands(path, number, text)]
 
 
-def _expand(path: Path, number: int, text: str) -> Iterator[str]:
-    """Yield the commands of a line. Each one inside `at TIME "..."` gets that prefix."""
+def split_commands(path: Path, number: int, text: str) -> Iterator[str]:
+    """Yield the commands of a line. Each one inside `at TIME "..."` gets that prefix. Raises TraceError."""
     _refuse_control(path, number, text)
     for command in _split(path, number, text):
         match = re.fullmatch(r"(\$\w+\s+at\s+\S+)\s+[\"{](.*)[\"}]+", command)
