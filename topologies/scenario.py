@@ -135,8 +135,8 @@ class Scenario(Section):
         """Return [[faults]], followed by the faults that [churn] draws from the seed or reads from its trace."""
         faults = list(self.faults)
         if self.churn is not None and self.churn.trace is not None:
-            for host, sessions in churn_trace.read(self.churn, self.naming, self.churning_hosts).items():
-                faults += churn_trace.replay_faults(self.churn, host, sessions, self.run.duration, self.run.seed)
+            replay = churn_trace.read(self.churn, self.naming, self.churning_hosts)
+            faults += replay.faults(self.run.duration, self.churn.crash_share, self.run.seed)
         elif self.churn is not None:
             for host in self.churning_hosts:
                 faults += draw_faults(self.churn, host, self.run.duration, self.run.seed)

@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from datetime import UTC, datetime
 
+from roamcast.mobility.io.tables.availability import MIN_UNIX_TIME
 from roamcast.node.schema import config, stabilization
 from roamcast.topologies import churn_trace
 from roamcast.topologies.lint.radio import half_range
 from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.schema.distributions import mean
 from roamcast.topologies.schema.radio import LogDistanceRadio
+
+MAX_UNIX_TIME = 1e11  # s; a later time is shown as a number, because dates end with the year 9999
 
 
 def derived_values(scenario: Scenario) -> Iterator[str]:
@@ -43,13 +47,22 @@ def churn_trace_summary(scenario: Scenario) -> Iterator[str]:
     """Yield a line on the content of churn.trace and on the part that the run replays, if there is such a trace."""
     if (churn := scenario.churn) is None or churn.trace is None:
         return
-    by_host = churn_trace.read(churn, scenario.naming, scenario.churning_hosts)
-    sessions = [session for own in by_host.values() for session in own]
-    yield (
-        f"churn.trace: {len(sessions):,} sessions of {len(by_host)} of the {len(scenario.names)} hosts, from "
-        f"{min(sessions).start:.12g} to {max(session.end for session in sessions):.12g} s; the run replays "
-        f"{churn.start:.12g} to {churn.start + scenario.run.duration / churn.time_scale:.12g} s"
+    replay = churn_trace.read(churn, scenario.naming, scenario.churning_hosts)
+    trace = replay.trace
+    duration = scenario.run.duration
+    departures = sum(end < duration for host in replay.sessions for _, end in replay.uptime(host, duration))
+
+    def span(start: float, end: float) -> str:
+        if not MIN_UNIX_TIME <= start <= end <= MAX_UNIX_TIME:
+            return f"{start:.12g} to {end:.12g} s"
+        return " to ".join(f"{datetime.fromtimestamp(time, UTC):%Y-%m-%d %H:%M:%S}" for time in (start, end)) + " UTC"
+
+    content = (
+        f"churn.trace: {sum(map(len, replay.sessions.values())):,} sessions of {len(replay.sessions)} of the "
+        f"{len(scenario.names)} hosts, from {span(trace.first, trace.last)}"
     )
+    replayed = f"the run replays {span(replay.start, replay.start + duration / churn.time_scale)}"
+    yield "; ".join([content, f"{replayed}, with {departures:,} departure{'s' * (departures != 1)}", *trace.notes])
 
 
 def overridden_defaults(scenario: Scenario) -> Iterator[str]:

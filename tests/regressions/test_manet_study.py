@@ -41,6 +41,12 @@ def test_measured_churn_runs_and_its_run_directory_repeats_it(tmp_path):
         assert numbers["host_churn"] == pytest.approx(2 * 60 / uptime)
 
 
+def test_churn_from_rows_of_time_host_and_state():
+    numbers = measure("changes.toml", {"workload.publish_interval": 0, "node.strategy": "flood"})["numbers"]
+    assert numbers["availability"] == pytest.approx(0.843, abs=0.0005)
+    assert numbers["host_churn"] == pytest.approx(0.28, abs=0.005)
+
+
 @pytest.mark.extended
 def test_the_messages_of_the_one_are_delivered(tmp_path):
     directory = runs.run(CASES / "mail.toml", tmp_path / "run")
@@ -97,7 +103,7 @@ def test_the_header_shows_the_protocol_and_the_payload(tmp_path):
 
 @pytest.mark.parametrize(
     "table, message",
-    [('churn.trace = "up.csv"', "overlapping sessions"), ("workload.flows.pairs = [[0, 99]]", "found host 99")],
+    [('churn.trace = "up.csv"', "overlaps another"), ("workload.flows.pairs = [[0, 99]]", "found host 99")],
 )
 def test_invalid_input_gives_one_error_and_no_run_directory(tmp_path, table, message):
     (tmp_path / "up.csv").write_text("host,start,end\n0,0,20\n0,10,30\n")

@@ -54,6 +54,6 @@ def _unused_keys(scenario: Scenario) -> Iterator[tuple[str, tuple[str, ...], str
     if scenario.churn and scenario.churn.trace:
         yield "churn", ("uptime", "downtime", "distribution", "shape"), "random churn, which churn.trace replaces"
     elif scenario.churn:
-        yield "churn", ("start", "time_scale", "assign"), "churn.trace"
+        yield "churn", ("columns", "time_unit", "start", "time_scale", "assign"), "churn.trace"
     if not scenario.run.capture:
         yield "run", ("capture_limit",), "captures (run.capture = false)"

@@ -2,13 +2,26 @@
 
 from __future__ import annotations
 
-from typing import Literal
+from contextlib import suppress
+from datetime import date
+from pathlib import Path
+from typing import Annotated, Literal
 
-from pydantic import Field
+from pydantic import BeforeValidator, Field
 
+from roamcast.mobility import TraceError
+from roamcast.mobility.io.values import timestamp
 from roamcast.topologies.schema.base import Hosts, NotNegative, Positive, Section, Share
 
 SESSIONS = "sessions.csv"  # the copy of churn.trace in a run directory
+
+
+def _unix_time(value: object) -> object:
+    """Convert a date, from TOML or as text, to s since 1970. Without a zone, it is UTC."""
+    if isinstance(value, date | str):
+        with suppress(TraceError):
+            return timestamp(Path(), 0, str(value))
+    return value
 
 
 class Churn(Section):
@@ -25,9 +38,18 @@ class Churn(Section):
         description="the distribution's shape, where less means a heavier tail; by default 0.5 (weibull) or 3 (pareto)",
     )
     trace: str | None = Field(
-        None, min_length=1, description="measured sessions: CSV with host, start and end, relative to the scenario"
+        None, min_length=1, description="a table of sessions, outages or up/down rows, relative to the scenario"
     )
-    start: NotNegative = Field(0.0, description="s: the time in the trace at which the run begins")
+    columns: str | None = Field(
+        None, max_length=1000, description='the trace\'s columns, such as `"time,node,state"`; `-` skips one'
+    )
+    time_unit: Literal["s", "ms", "us", "ns", "min", "h"] | None = Field(
+        None, description="unit of the trace's times, if the file does not state it"
+    )
+    start: Annotated[NotNegative, BeforeValidator(_unix_time)] = Field(
+        0.0,
+        description="s: the time in the trace at which the run begins; with dates, a date or the time since the first",
+    )
     time_scale: Positive = Field(1.0, description="seconds of the run for each second of the trace")
     assign: Literal["name", "order"] = Field(
         "name", description="match the trace's hosts to the scenario's by name or id, or in order of appearance"

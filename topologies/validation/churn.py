@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from roamcast.mobility import TraceError
 from roamcast.topologies import churn_trace
-from roamcast.topologies.errors import Finding, InputError
+from roamcast.topologies.errors import Finding, show
 from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.schema.churn import Churn
 from roamcast.topologies.schema.faults import HostFault
@@ -35,19 +36,21 @@ def check(scenario: Scenario) -> Iterator[Finding]:
 
 def _check_trace(scenario: Scenario, churn: Churn) -> Iterator[Finding]:
     try:
-        by_host = churn_trace.read(churn, scenario.naming, scenario.churning_hosts)
-    except InputError as error:
-        yield "churn.trace", error.found, error.hint
+        replay = churn_trace.read(churn, scenario.naming, scenario.churning_hosts)
+    except TraceError as error:
+        found, _, hint = error.problem.partition("; ")
+        name = error.path.name
+        if found.startswith("found "):
+            found = f"{found.removeprefix('found ')} in {f'line {error.line} of ' if error.line else ''}{name}"
+        else:
+            found = f"{show(name)}: {found}"
+        yield "churn.trace", found, hint
         return
-    sessions = [session for own in by_host.values() for session in own]
-    if not sessions:
-        yield "churn.trace", "no session of a host under [churn]", "add rows with host, start and end"
-    elif not churn_trace.run_periods(churn, sessions, scenario.run.duration):
-        yield (
-            "churn.trace",
-            "no session within the run",
-            f"set churn.start; the first begins at {min(sessions).start:.15g}",
-        )
+    if not replay.sessions:
+        yield "churn.trace", "no session of a host under [churn]", "add rows for these hosts, or change churn.hosts"
+    elif not any(replay.uptime(host, scenario.run.duration) for host in replay.sessions):
+        span = f"{replay.trace.first:.15g} to {replay.trace.last:.15g} s"
+        yield "churn.trace", "no session within the run", f"set churn.start or time_scale; the trace lasts from {span}"
 
 
 def _check_means(scenario: Scenario, churn: Churn) -> Iterator[Finding]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Container, Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 
@@ -15,7 +15,7 @@ Rows = Iterator[tuple[int, Sequence[str]]]  # the line or row number, and the ce
 WRITTEN_HEADINGS = ("time_s", "node")  # the first columns of our own tables
 
 # The headings of each role, in lower case and without punctuation. Of several in one table, the earliest here wins.
-_HEADINGS = {
+HEADINGS = {
     "time": "timestamp datetime time t ts unixtime unixtimestamp epoch epochtime utc basedatetime fixtime recordedat "
     "localtime simtime elapsedtime secondselapsed seconds",
     "date": "date localdate",
@@ -30,7 +30,6 @@ _HEADINGS = {
     "lon": "longitude lon lng long",
     "fix": "fix valid",
 }
-_ROLES = {heading: role for role, headings in _HEADINGS.items() for heading in headings.split()}
 _QUALIFIERS = re.compile(r"^(gps|location|position|pos|utc|utm|decimal|lcl)|(utc|gmt|wgs84|position|pos|coord)$")
 _DEGREES = {"deg": 1.0, "e7": 1e-7, "semicircles": 180 / 2**31}
 _SPELLINGS = {
@@ -50,7 +49,15 @@ _HEMISPHERE = "N/S|E/W"  # after the heading of a coordinate, or as the heading 
 _COLUMNS_HINT = 'name them in order, such as columns = "node,time,x,y" or "time,-,lat,lon" (- skips one)'
 
 
-def parse_heading(cell: str) -> tuple[str | None, str | None]:
+def roles_by_heading(headings: Mapping[str, str]) -> dict[str, str]:
+    """Invert a table such as HEADINGS."""
+    return {heading: role for role, words in headings.items() for heading in words.split()}
+
+
+_ROLES = roles_by_heading(HEADINGS)
+
+
+def parse_heading(cell: str, known: Container[str] = _ROLES) -> tuple[str | None, str | None]:
     """Return the known name and the unit in a heading such as `x_km`, `timestampMs` or `GPS Latitude (deg)`."""
     label, *brackets = re.split(r"[(\[\])]", cell)
     label = re.sub(rf"\s(?:{_HEMISPHERE})", "", label)
@@ -59,10 +66,10 @@ def parse_heading(cell: str) -> tuple[str | None, str | None]:
     if len(words) > 1 and words[-1] in UNITS:
         unit = words.pop()
     name = "".join(words)
-    if name not in _ROLES:
+    if name not in known:
         name = _QUALIFIERS.sub("", name)
     unknown_unit = unit if unit.isalpha() and unit not in _NOT_UNITS else None
-    return name if name in _ROLES else None, UNITS.get(unit, unknown_unit)
+    return name if name in known else None, UNITS.get(unit, unknown_unit)
 
 
 def is_header(cells: Sequence[str]) -> bool:

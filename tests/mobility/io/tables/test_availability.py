@@ -1,0 +1,86 @@
+"""Availability traces in the layouts of measurement studies and fault logs."""
+
+import gzip
+import json
+from math import inf
+
+import pandas as pd
+import pytest
+
+from roamcast.mobility import Options, TraceError
+from roamcast.mobility.io.tables import availability
+
+MARCH = 1_709_280_000  # 2024-03-01T08:00:00Z
+
+
+@pytest.fixture
+def read(tmp_path):
+    def read(content, **options):
+        (tmp_path / "log").write_bytes(content.encode() if isinstance(content, str) else content)
+        trace = availability.read(tmp_path / "log", Options(**options))
+        zero = MARCH if trace.is_dated else 0
+        return {host: [(start - zero, end - zero) for start, end, _ in own] for host, own in trace.sessions.items()}
+
+    return read
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "60 ann down\n90 ann up",
+        "# host, time, state\nann,90,UP\nann,60,DOWN",
+        "2024-03-01 08:01:00 ann down power cut\n2024-03-01 08:01:30 ann up",
+        "2024-03-01T09:01:00+01:00\tann\toffline\n2024-03-01T09:01:30+01:00\tann\tonline",
+        "time host state\n2024-03-01 08:01:00 ann down\n2024-03-01 08:01:30 ann up",
+        "Exported by a monitor\nDate;Time;Hostname;Status\n01.03.2024;08:01:00;ann;Down\n01.03.2024;08:01:30;ann;Up",
+        "timestamp,device,online\n1709280060000,ann,0\n1709280075000,ann,0\n1709280090000,ann,1\n1709280099000,ann,1",
+        "time (min),node,event\n1,ann,crash\n1.5,ann,boot",
+        "host,down,up\nann,60,80\nann,70,90",
+        "System,nodenum,Prob Started,Prob Fixed,Down Time\n2,ann,3/1/2024 8:01,3/1/2024 8:01:30,1\n"
+        "2,bob,3/2/2024 8:00,3/2/2024 9:00,60",
+        "node,start,duration,state\nann,60,30,down",
+        json.dumps(
+            [
+                {"node_id": "ann", "event_time": time, "event_type": f"fault_{edge}", "fault_type": {"Class": "fan"}}
+                for time, edge in [(60, "start"), (70, "start"), (80, "end"), (90, "end")]
+            ]
+        ),
+    ],
+)
+def test_an_outage_is_read_in_every_layout(read, text):
+    assert read(text)["ann"] == [(-inf, 60), (90, inf)]
+
+
+@pytest.mark.parametrize(
+    "text",
+    ["10 7 up\n20 7 down\n30 7 up", "host,start,end\n7,30,\n7,10,20", "node,up,down\n7,10,20\n7,30,NA"],
+)
+def test_a_host_is_down_before_its_first_session_and_its_last_may_be_open(read, text):
+    assert read(text) == {"7": [(10, 20), (30, inf)]}
+
+
+def test_options_name_the_columns_and_the_unit(read):
+    assert read("a,b,c,d\nann,x,1,2\nann,x,3,", columns="node,-,down,up", time_unit="min") == {
+        "ann": [(-inf, 60), (120, 180)]
+    }
+
+
+def test_parquet_and_gzip_are_recognized_by_content(read):
+    table = pd.DataFrame({"host": ["ann"], "start": [pd.Timestamp("2024-03-01 08:00")], "duration": [5]})
+    assert read(table.to_parquet()) == read(gzip.compress(table.to_csv().encode())) == {"ann": [(0, 5)]}
+
+
+@pytest.mark.parametrize(
+    "text, message",
+    [
+        ("0 1 up\n5 1 sleepy", ':2: found the state "sleepy"; use up or down'),
+        ("0 1 up\nsoon 1 down", ':2: found "soon"; expected a number'),
+        ("0 1 up\n5 1", ":2: found 2 columns; expected 3"),
+        ("0 1 1\n5 1 0", ':1: found no columns for a host and its times; .*columns = "time,node,state"'),
+        ("host,down,up\nann,,", ':2: found ""'),
+        ("", "found no row"),
+    ],
+)
+def test_a_malformed_table_is_refused_with_its_line(read, text, message):
+    with pytest.raises(TraceError, match=message):
+        read(text)
