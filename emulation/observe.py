@@ -20,7 +20,7 @@ Listener = Callable[[float, int, str, dict[str, Any]], None]
 
 
 def observe(scenario: Scenario, listener: Listener, involvement: Involvement | None = None) -> None:
-    """Run a scenario in virtual time. The records equal those of a run with a directory.
+    """Run a scenario in virtual time. The records equal those of a run with a directory, except for single frames.
 
     `involvement` tracks the brokers affected by each tree change. Raises WorkloadError, TraceError or TooDense.
     """

@@ -35,7 +35,7 @@ class Channel(ABC):
 
     @abstractmethod
     def finish(self, transmission: Transmission) -> Sequence[int]:
-        """Complete `transmission.collided`, and return the hosts that could decode the frame on a quiet channel."""
+        """Complete `transmission.collided`, and return the addressees that could decode it on a quiet channel."""
 
     @abstractmethod
     def acknowledge(self, transmission: Transmission, receiver: int) -> bool:
@@ -88,8 +88,8 @@ class DiskChannel(Channel):
             if heard.end <= idle_before:
                 busy_since[host] = now
             elif heard.end > now:
-                heard.mark_collision(host)
-                transmission.mark_collision(host)
+                heard.mark_collision(host, sender)
+                transmission.mark_collision(host, heard.frame.sender)
                 if heard.end > end:
                     continue
             on_air[host] = transmission

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from roamcast.node.mypyc import mypyc_attr
 
+NOISE = -1  # Stands for the interferer if noise alone has masked a frame's preamble.
+
 
 @mypyc_attr(allow_interpreted_subclasses=True)
 class Frame:
@@ -37,7 +39,8 @@ class Frame:
 class Transmission:
     """One attempt to send a frame, from `start` to `end` (s), which includes the wait for an acknowledgement.
 
-    `receivers` are the hosts in range at the start. `collided` has those that lost it to another frame, or is None.
+    `receivers` are the hosts in range at the start. `collided` maps those that lost it to another frame
+    to that frame's sender, which is the host itself if it was transmitting. It is None without a collision.
     """
 
     __slots__ = ("end", "frame", "receivers", "collided", "start")
@@ -47,9 +50,9 @@ class Transmission:
         self.start = start
         self.end = end
         self.receivers = receivers
-        self.collided: set[int] | None = None
+        self.collided: dict[int, int] | None = None
 
-    def mark_collision(self, host: int) -> None:
+    def mark_collision(self, host: int, interferer: int) -> None:
         if self.collided is None:
-            self.collided = set()
-        self.collided.add(host)
+            self.collided = {}
+        self.collided[host] = interferer

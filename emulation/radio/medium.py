@@ -39,6 +39,7 @@ class Capture(Protocol):
 Deliver = Callable[[int, Frame], None]  # the receiver and the frame
 Tried = Callable[[Transmission, Sequence[int]], None]  # a finished attempt, and the hosts reached
 Done = Callable[[Frame], None]  # the sender's radio has finished with the frame
+Dropped = Callable[[Frame, str], None]  # a frame that its queue has lost, and "overflow" or "host_down"
 
 
 class _Radio:
@@ -75,6 +76,7 @@ class Medium:
         capture: Capture | None = None,
         tried: Tried | None = None,
         done: Done | None = None,
+        dropped: Dropped | None = None,
     ) -> None:
         """Create the medium, and record the links that exist at time 0.
 
@@ -88,6 +90,7 @@ class Medium:
             overhead: The header bytes added to each payload.
             tried: Called with (transmission, hosts reached) after each attempt, before `done` and `deliver`.
             done: Called once for each queued frame, when it has been sent, given up, or lost with its queue.
+            dropped: Called for a frame that finds the queue full, or is still in it when the radio goes off.
         """
         self._now = scheduler.now
         self._call_at = scheduler.call_at
@@ -96,6 +99,7 @@ class Medium:
         self._capture = capture
         self._tried = tried
         self._done = done
+        self._dropped = dropped
         self._queue_limit = radio.queue
         self._delay = radio.delay
         self._max_tries = radio.retries + 1
@@ -167,8 +171,15 @@ class Medium:
         else:
             self.counts["overflowed"] += 1
             self._overflowed[frame.sender] = self._overflowed.get(frame.sender, 0) + 1
+            if self._dropped is not None:
+                self._dropped(frame, "overflow")
             return False
         return True
+
+    def queued(self, host: int) -> list[Frame]:
+        """Return the frames that a host's radio has accepted and not finished, oldest first."""
+        radio = self._radios[host]
+        return [*radio.waiting] if radio.frame is None else [radio.frame, *radio.waiting]
 
     def host_leaves(self, host: int) -> None:
         """Switch a host's radio off once its queue is empty."""
@@ -180,7 +191,7 @@ class Medium:
     def host_down(self, host: int) -> None:
         """Switch a host's radio off, and drop its queued frames."""
         radio = self._radios[host]
-        lost = [*radio.waiting] if radio.frame is None else [radio.frame, *radio.waiting]
+        lost = self.queued(host)
         radio.on = radio.leaving = False
         radio.generation += 1
         radio.frame = None
@@ -188,8 +199,10 @@ class Medium:
         self._backoffs.pop(host, None)
         self._channel.busy_time.switch_off(host, self._now())
         self.neighborhood.down(host)
-        if self._done is not None:
-            for frame in lost:
+        for frame in lost:
+            if self._dropped is not None:
+                self._dropped(frame, "host_down")
+            if self._done is not None:
                 self._done(frame)
 
     def host_up(self, host: int) -> None:

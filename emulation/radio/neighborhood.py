@@ -67,6 +67,10 @@ class Neighborhood:
         probability = self._propagation.probability(sender, receiver, self._scheduler.now())
         return probability * (1.0 - self._losses(sender, receiver))
 
+    def linked(self, sender: int) -> set[int]:
+        """Return the hosts in reach to which the sender's link is good enough to be recorded."""
+        return self._recorded.up[sender]
+
     # ---- faults ------------------------------------------------------------------------------
     def cut(self, a: int, b: int) -> None:
         """Block all frames between two hosts until `restore`."""

@@ -18,7 +18,7 @@ from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.radio.backoff import ROUNDING, Backoff
 from roamcast.emulation.radio.busy_time import BusyTime
 from roamcast.emulation.radio.channel import Channel
-from roamcast.emulation.radio.frame import Transmission
+from roamcast.emulation.radio.frame import NOISE, Transmission
 from roamcast.emulation.radio.neighborhood import Neighborhood
 from roamcast.emulation.radio.propagation import LogDistance
 from roamcast.topologies.schema.radio import LogDistanceRadio
@@ -33,9 +33,14 @@ FADING_SAMPLES = 8192
 class _Signal:
     """A frame or an acknowledgement on the air. Times are in s."""
 
-    __slots__ = ("audible", "end", "peaks", "power", "power_array", "reach_mask", "reserved_until", "start")
+    __slots__ = (
+        "audible", "end", "overlaps", "peaks", "power", "power_array", "reach_mask", "reserved_until", "sender", "start"
+    )  # fmt: skip
 
-    def __init__(self, start: float, end: float, reserved_until: float, power: np.ndarray, reach_mask: int) -> None:
+    def __init__(
+        self, sender: int, start: float, end: float, reserved_until: float, power: np.ndarray, reach_mask: int
+    ) -> None:
+        self.sender = sender
         self.start = start
         self.end = end
         self.reserved_until = reserved_until  # including the acknowledgement
@@ -44,6 +49,7 @@ class _Signal:
         self.reach_mask = reach_mask  # a bitmap of the hosts that get any power
         self.audible: list[int] = []  # the hosts that would sense this signal alone
         self.peaks: dict[int, float] = {}  # the highest total power so far, at the hosts synchronized to this signal
+        self.overlaps: list[tuple[int, list[float]]] = []  # the `sender` and `power` of the signals that interfere
 
 
 class SinrChannel(Channel):
@@ -75,7 +81,7 @@ class SinrChannel(Channel):
         self._gains = _fading_gains(propagation.fading.quantile, seed, count)
         self._signals: list[_Signal] = []  # on the air
         self._latest: dict[int, _Signal] = {}  # each sender's latest data frame
-        self._silence = _Signal(-1.0, -1.0, -1.0, np.zeros(count), 0)
+        self._silence = _Signal(-1, -1.0, -1.0, -1.0, np.zeros(count), 0)
         self._locked = [self._silence] * count  # the signal to which each host last synchronized
         self._busy_since = [-1.0] * count
         self._busy_until = [-1.0] * count
@@ -104,8 +110,13 @@ class SinrChannel(Channel):
         signal = self._latest[frame.sender]
         sinr = self._base_sinr if frame.destination is None else self._unicast_sinr[frame.bitrate]
         weakest = sinr * self._noise
-        hosts = [host for host in signal.audible if signal.power[host] >= weakest]
-        transmission.collided = {host for host in hosts if not self._receives(host, signal, sinr)} or None
+        hosts = []
+        for host in signal.audible:
+            if signal.power[host] < weakest or (frame.destination is not None and host != frame.destination):
+                continue
+            hosts.append(host)
+            if not self._receives(host, signal, sinr):
+                transmission.mark_collision(host, self._interferer(host, signal))
         return hosts
 
     def acknowledge(self, transmission: Transmission, receiver: int) -> bool:
@@ -125,11 +136,23 @@ class SinrChannel(Channel):
         """Return whether the host is synchronized to the signal, with an SINR of at least `sinr` (a ratio) so far."""
         return host in signal.peaks and signal.power[host] * (1 + 1 / sinr) >= signal.peaks[host] + self._noise
 
+    def _interferer(self, host: int, signal: _Signal) -> int:
+        """Return the host itself if it transmitted during the signal, or else the strongest other sender, or NOISE."""
+        if self._deaf_until[host] > signal.start + ROUNDING:
+            return host
+        interferer = NOISE
+        strongest = 0.0
+        for sender, power in signal.overlaps:
+            if power[host] > strongest:
+                interferer = sender
+                strongest = power[host]
+        return interferer
+
     def _emit(self, sender: int, now: float, end: float, reserved_until: float) -> _Signal:
         offset = int(FADING_SAMPLES * keyed_random.uniform(self._keys[sender], int(now * 1e9)))
         power = self._mean_power(sender, now) * self._gains[offset : offset + self._count]
         in_reach = power.astype(bool)
-        signal = _Signal(now, end, reserved_until, power, int.from_bytes(in_reach.tobytes()))
+        signal = _Signal(sender, now, end, reserved_until, power, int.from_bytes(in_reach.tobytes()))
         signal.audible = (power >= self._sensitivity).nonzero()[0].tolist()
         self._occupancy[sender] += end - now
         self._defer([sender], now, reserved_until)
@@ -153,6 +176,8 @@ class SinrChannel(Channel):
         array = signal.power_array
         for other in others:
             array = array + other.power_array
+            signal.overlaps.append((other.sender, other.power))
+            other.overlaps.append((signal.sender, signal.power))
         total: list[float] = array.tolist()
         for other in others:
             peaks = other.peaks

@@ -2,6 +2,7 @@
 
 Fields: t (start), from, to (null for a broadcast), bytes, try, and the host lists delivered, lost, collided and
 out_of_range. The last appears only for unicasts; for a broadcast, every unlisted host was out of range.
+`interferers` has for each host in collided the sender of the other frame, as in `Transmission.collided`.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ class FrameLog:
         frame = transmission.frame
         to = frame.destination
         receivers = transmission.receivers
-        collided = transmission.collided or ()
+        collided = transmission.collided or {}
         addressed = receivers if to is None else (to,) if to in receivers else ()
         failed = [host for host in addressed if host not in arrived] if len(arrived) < len(addressed) else ()
         line = {
@@ -36,6 +37,7 @@ class FrameLog:
             "delivered": arrived,
             "lost": [host for host in failed if host not in collided],
             "collided": [host for host in failed if host in collided],
+            "interferers": [collided[host] for host in failed if host in collided],
         }
         if to is not None and not addressed:
             line["out_of_range"] = [to]

@@ -36,7 +36,8 @@ def test_observed_records_equal_those_of_a_run_directory(tmp_path, watched):
     )
     files = {-1: path / "world.jsonl"} | {host: path / "nodes" / f"{host}.jsonl" for host in range(9)}
     for node, file in files.items():
-        assert json.loads(json.dumps(heard[node])) == [json.loads(line) for line in file.read_text().splitlines()]
+        written = map(json.loads, file.read_text().splitlines())
+        assert json.loads(json.dumps(heard[node])) == [row for row in written if row["kind"] != "radio_transmission"]
 
 
 def line(hosts: int, gap: float = 100.0):

@@ -13,6 +13,7 @@ from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.radio.frame import Frame
 from roamcast.emulation.radio.medium import Capture, Medium
 from roamcast.emulation.scheduler import Clock, Timer
+from roamcast.emulation.worlds.sim.transmission_recorder import TransmissionRecorder
 from roamcast.emulation.worlds.sim.underlay import Packet, Underlay
 from roamcast.mobility import Movement
 from roamcast.node import wire
@@ -71,11 +72,13 @@ class Simulation:
         make_broker: Callable[..., Any] = Broker,
         off: Iterable[int] = (),
         radio_overrides: Mapping[int, float] = {},
+        record_transmissions: bool = False,
     ) -> None:
         """Set up the hosts without starting them.
 
         `recorders[host]` and `world_record` take (kind, **fields). `make_broker` takes (host, epoch, config,
-        environment, decode). The radios of the hosts in `off` stay off until those start.
+        environment, decode). The radios of the hosts in `off` stay off until those start. With
+        `record_transmissions`, the world records the fate of each frame that carries an event.
         """
         self.clock = clock or Clock()
         self.seed = seed
@@ -92,6 +95,9 @@ class Simulation:
         self.disks = [Disk() for _ in movement.names]
         self._epochs = [0] * len(movement.names)
         self.started: list[Callable[[int, Broker | Device], None]] = []  # called after each start of a node
+        recorder = None
+        if record_transmissions:
+            recorder = TransmissionRecorder(world_record, self._decode, config, lambda: self.medium)
         self.medium = Medium(
             self.clock,
             movement,
@@ -103,6 +109,8 @@ class Simulation:
             end=end,
             capture=capture,
             off=off,
+            tried=None if recorder is None else recorder.tried,
+            dropped=None if recorder is None else recorder.dropped,
         )
         self.underlay = Underlay(self.medium, self.clock.now) if config.tree == "fixed" else None
         if self.underlay is not None:

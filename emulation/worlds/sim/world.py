@@ -56,6 +56,7 @@ class ScenarioSimulation:
         progress: Report | None = None,
         make_broker: Callable[..., Broker] = Broker,
         captures: Captures | None = None,
+        record_transmissions: bool = False,
     ) -> None:
         hosts = len(movement)
         self._clock = clock
@@ -79,6 +80,7 @@ class ScenarioSimulation:
             clock=clock,
             make_broker=devices.node_factory(scenario.run.seed, roaming, make_broker),
             off=schedule.late,
+            record_transmissions=record_transmissions,
         )
         self._schedule_churn(
             schedule, hosts
@@ -190,7 +192,14 @@ class SimRun:
                 {host: directory.journal(host) for host in range(hosts) if host not in scenario.workload.roam}
             )
         return ScenarioSimulation(
-            scenario, self._movement, directory, self._clock, self._progress, make_broker, captures
+            scenario,
+            self._movement,
+            directory,
+            self._clock,
+            self._progress,
+            make_broker,
+            captures,
+            record_transmissions=True,
         )
 
     def manifest_entries(self) -> dict[str, object]:

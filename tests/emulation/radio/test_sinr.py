@@ -105,3 +105,19 @@ def test_cached_powers_follow_movement_and_shadowing():
     for time in np.arange(0, 20, 0.75):
         expected = [10 ** (model.power(2, host, time) / 10) * (host in receivers) for host in range(5)]
         assert model.powers(2, receivers, time) == pytest.approx(expected, rel=1e-9, abs=0)
+
+
+def test_a_collision_names_the_strongest_interferer_or_the_transmitting_host():
+    sent = []
+    air = Air(standing((0, 0), (-150, 0), (0, 260), (160, 0), (-160, 0)), tried=lambda t, _: sent.append(t), **STEADY)
+    air.at(1, 1, None, bytes(1000))
+    air.at(1, 4, None)
+    air.at(1.0004, 2, None)
+    air.at(1.0008, 3, None)
+    air.at(2, 1, None, bytes(1000))
+    air.at(2.0004, 2, None)
+    air.at(2.0008, 3, None)
+    air.run()
+    first, second = (transmission for transmission in sent if transmission.frame.sender == 1)
+    assert first.collided[4] == 4
+    assert second.collided == {0: 3}

@@ -1,0 +1,150 @@
+"""Records what happens to each frame that carries an event: the kinds `radio_transmission` and `radio_dropped`."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Sequence
+from typing import Any, Final
+
+import cbor2
+
+from roamcast.emulation.radio.frame import NOISE, Frame, Transmission
+from roamcast.emulation.radio.medium import Medium
+from roamcast.node import schema, wire
+from roamcast.node.auth.keys import Keyring
+from roamcast.node.config import NodeConfig
+from roamcast.node.util.containers import BoundedDict
+from roamcast.node.wire.events import id_text
+
+MAX_FRAGMENTED = 4096  # This many fragmented messages can be under way at once.
+_ENVELOPES: Final = frozenset({"DATA", "ONCE", "RELAY", "ROUTED"})  # as in the records `traffic`
+_FRAGMENTS: Final = frozenset({"CHANNEL_EVENT_FRAGMENT", "BROADCAST_FRAGMENT", "ROUTED_FRAGMENT"})
+# By message type, the field that holds another message.
+_NESTED: Final = {
+    spec.name: field.name
+    for spec in schema.messages().values()
+    for field in spec.fields
+    if field.type.kind == "message"
+}
+# By message type, the field that holds a list of messages.
+_LISTS: Final = {
+    spec.name: field.name
+    for spec in schema.messages().values()
+    for field in spec.fields
+    if field.type.kind == "list" and field.type.items[0].kind == "message"
+}
+# The start of an encoded event (RFC 8949): the array's head, the code, the id's three integers, and a float's head.
+_UNSIGNED = rb"([\x00-\x17]|\x18.|\x19..|\x1a....)"
+_CODES = b"|".join(re.escape(cbor2.dumps(code)) for code in (wire.Event.code, wire.TaggedEvent.code))
+_EVENT_START: Final = re.compile(rb"[\x88-\x8f](?:%b)%b[\xf9-\xfb]" % (_CODES, 3 * _UNSIGNED), re.DOTALL)
+
+Carried = tuple[str, str, list[int] | None]  # the event's id, the type of its message, and the recipients
+
+
+class TransmissionRecorder:
+    """Provides the medium's callbacks `tried` and `dropped`."""
+
+    def __init__(
+        self, record: Callable[..., None], cache: wire.DecodeCache, config: NodeConfig, medium: Callable[[], Medium]
+    ) -> None:
+        """`cache` and `config` are those of the nodes. `medium` returns the medium, which is created later."""
+        self._record = record
+        self._cache = cache
+        self._is_keyed = bool(config.secret)
+        self._keys = Keyring.from_passphrase(config.secret) if config.encryption else None
+        self._medium = medium
+        self._fragmented: BoundedDict[tuple[int, str, int], list[str]] = BoundedDict(MAX_FRAGMENTED)
+        self._missed_first_fragment = False
+
+    def tried(self, transmission: Transmission, arrived: Sequence[int]) -> None:
+        frame = transmission.frame
+        carried = self._carried(frame)
+        if not carried:
+            return
+        fields: dict[str, object] = {"start": round(transmission.start, 6), "sender": frame.sender, "received": arrived}
+        if frame.destination is not None:
+            fields["attempt"] = frame.tries
+            if not arrived:
+                self._add_failures(fields, transmission, [frame.destination])
+        elif len(arrived) < len(transmission.receivers):
+            self._add_failures(fields, transmission, sorted(set(transmission.receivers).difference(arrived)))
+        for event, message, recipients in carried:
+            self._record("radio_transmission", event=event, message=message, recipients=recipients, **fields)
+
+    def dropped(self, frame: Frame, reason: str) -> None:
+        self._missed_first_fragment = False
+        carried = self._carried(frame)
+        if self._missed_first_fragment:  # it is still in the queue
+            for earlier in self._medium().queued(frame.sender):
+                self._carried(earlier)
+            carried = self._carried(frame)
+        for event, _, recipients in carried:
+            self._record("radio_dropped", event=event, host=frame.sender, recipients=recipients, reason=reason)
+
+    def _add_failures(self, fields: dict[str, object], transmission: Transmission, hosts: list[int]) -> None:
+        interferers = transmission.collided or {}
+        in_range = self._medium().neighborhood.linked(transmission.frame.sender)
+        if collided := [host for host in hosts if interferers.get(host, NOISE) != NOISE]:
+            fields["collided"] = collided
+            fields["interferers"] = [interferers[host] for host in collided]
+        if faded := [host for host in hosts if host in in_range and host not in collided]:
+            fields["faded"] = faded
+
+    def _carried(self, frame: Frame) -> list[Carried]:
+        """Return the events in a frame, or parts of them."""
+        datagram = frame.payload if self._keys is None else wire.decrypt(frame.payload, self._keys)
+        try:
+            messages = self._cache.decode(datagram, self._is_keyed).messages
+        except wire.Malformed:  # a plug-in's mistake, which the receivers count
+            return []
+        carried: list[Carried] = []
+        for outer in messages:
+            message: Any = outer
+            origin = frame.sender
+            while message.name in _ENVELOPES:
+                if type(message) is wire.Routed:
+                    origin = message.route[0]
+                message = message.message
+            if events := self._events(message, origin):
+                recipients = _recipients(frame, outer, messages[-1])
+                carried += [(event, message.name, recipients) for event in events]
+        return carried
+
+    def _events(self, message: Any, origin: int) -> list[str]:
+        """Return the ids of the events in a message that the host `origin` has made."""
+        while message.name in _NESTED:
+            message = getattr(message, _NESTED[message.name])
+        name = message.name
+        if name == "EVENT" or name == "TAGGED_EVENT":
+            return [id_text(message)]
+        if name in _FRAGMENTS:  # only the first has the id
+            key = origin, name, message.number
+            if name == "CHANNEL_EVENT_FRAGMENT":  # which has no index
+                if events := _encoded_events(message.data):
+                    self._fragmented.put(key, events)
+            elif message.index == 0:
+                self._fragmented.put(key, _encoded_events(message.data))
+            self._missed_first_fragment |= key not in self._fragmented
+            return self._fragmented.get(key) or []
+        if name in _LISTS:
+            return [event for inner in getattr(message, _LISTS[name]) for event in self._events(inner, origin)]
+        if name == "CHANNEL_FRAGMENT":
+            return _encoded_events(message.data)
+        if name == "LOG_REPLY":
+            return [event for *_, data in message.entries for event in _encoded_events(data)]
+        return []
+
+
+def _recipients(frame: Frame, message: wire.Message, last: wire.Message) -> list[int] | None:
+    """Return the hosts that a message of this frame is meant for, or None for all. `last` ends the datagram."""
+    if frame.destination is not None:
+        return [frame.destination]
+    if type(last) is wire.Addressed:
+        return [last.recipient]
+    recipients = getattr(message, "recipients", None)
+    return None if recipients is None else [recipient[0] for recipient in recipients]
+
+
+def _encoded_events(data: bytes) -> list[str]:
+    """Return the ids of the events that begin in a piece of an encoded message."""
+    return [".".join([str(cbor2.loads(number)) for number in numbers]) for numbers in _EVENT_START.findall(data)]

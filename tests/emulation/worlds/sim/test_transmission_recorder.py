@@ -1,0 +1,72 @@
+"""The simulator records each frame that carries an event, whatever message holds the event."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+import pytest
+
+from roamcast import topologies
+from roamcast.emulation import records, runner
+
+CHAIN = [[0, 0], [100, 0], [200, 0]]
+FLOOD = {"strategy": "flood"}
+
+
+def simulate(folder, node, positions=CHAIN, publish=None, **tables):
+    """Host 0 publishes at 6 s for host 2. Return the world's records of single frames."""
+    workload = {
+        "subscribe": [{"hosts": [2], "filter": "x = 1"}],
+        "publish": [{"hosts": [0], "at": 6, "event": {"x": 1}} | (publish or {})],
+    }
+    tables |= {"run": {"duration": 8, "deadline": 1}, "mobility": {"positions": positions}, "workload": workload}
+    path = runner.run(topologies.build(tables | {"node": dict(node)}), folder / "run")
+    return [row for row in records.read(path / "world.jsonl") if row["kind"] in ("radio_transmission", "radio_dropped")]
+
+
+@pytest.mark.extended_after(2)
+@pytest.mark.parametrize(
+    ("node", "payload", "message", "frames"),
+    [
+        ({"strategy": "subscription"}, 100, "EVENT", 1),
+        (FLOOD, 3000, "BROADCAST_FRAGMENT", 3),
+        (FLOOD | {"secret": "a long enough passphrase", "encryption": True}, 100, "STRATEGY_EVENT", 1),
+        ({"strategy": "subscription"}, 3000, "CHANNEL_EVENT_FRAGMENT", 3),
+        ({"strategy": "subscription", "recovery": "combined"}, 100, "TAGGED_EVENT", 1),
+        ({"strategy": "subscription", "recovery": "combined"}, 3000, "CHANNEL_EVENT_FRAGMENT", 3),
+        ({"strategy": "shortest_path"}, 100, "STRATEGY_EVENT", 1),
+        ({"strategy": "shortest_path"}, 3000, "ROUTED_FRAGMENT", 3),
+    ],
+)
+def test_every_frame_of_an_event_is_recorded_at_each_hop(tmp_path, node, payload, message, frames):
+    rows = simulate(tmp_path, node, publish={"payload": payload})
+    assert {(row["event"], row["message"]) for row in rows} == {("0.1.1", message)}
+    hops = Counter((row["sender"], host) for row in rows for host in row["received"])
+    assert (hops[0, 1], hops[1, 2]) == (frames, frames)
+    assert all(6 <= row["start"] < row["t"] for row in rows)
+
+
+def test_a_collision_names_the_other_sender(tmp_path):
+    rows = simulate(tmp_path, FLOOD, publish={"hosts": [0, 2], "spread": 0})
+    assert [(row["sender"], row["received"], row["collided"], row["interferers"]) for row in rows] == [
+        (0, [], [1], [2]),
+        (2, [], [1], [0]),
+    ]
+
+
+def test_a_frame_fades_only_at_hosts_in_range(tmp_path):
+    radio = {"model": "log_distance", "shadowing": 0, "fading": 0, "links": [{"from": 0, "to": 1, "loss": 0.8}]}
+    publish = {"every": 0.1, "until": 7}
+    rows = simulate(tmp_path, FLOOD, [[0, 0], [100, 0], [250, 0]], publish, radio=radio)
+    assert {(*row["received"], "|", *row.get("faded", ())) for row in rows if row["sender"] == 0} == {
+        (1, "|"),
+        ("|", 1),
+    }
+
+
+def test_a_full_queue_and_a_crash_drop_frames(tmp_path):
+    faults = [{"at": 6.0001, "host": 0, "action": "crash"}]
+    rows = simulate(tmp_path, FLOOD, publish={"payload": 3000}, radio={"queue": 1}, faults=faults)
+    assert [(row["event"], row["host"], row["reason"]) for row in rows] == [
+        ("0.1.1", 0, reason) for reason in ("overflow", "host_down", "host_down")
+    ]
