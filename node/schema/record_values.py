@@ -226,6 +226,8 @@ def enumerations() -> dict[str, dict[str, frozenset[str]]]:
         "interface": {"state": _STATE},
         "host_down": {"cause": "stop crash died"},
         "host_interface": {"state": _STATE},
+        "radio_transmission": {"message": message_families()},
+        "radio_dropped": {"reason": "overflow host_down"},
     }
     return {
         kind: {name: frozenset(known.split() if isinstance(known, str) else known) for name, known in fields.items()}
