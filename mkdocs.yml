@@ -81,6 +81,7 @@ nav:
       - concepts/mpl.md
       - concepts/adaptive.md
       - concepts/mesh.md
+      - concepts/baselines.md
       - concepts/congestion.md
       - concepts/guarantees.md
       - concepts/recovery.md

@@ -129,6 +129,7 @@ class Broker:
             is_congested=lambda: self.relay.is_congested() or self.source_router.has_backlog(),
             observe=self._observe,
             signal=self.qualities.signal,
+            last_signal=self.qualities.last_signal,
         )
         self.tree = core.tree
         self.routing = core.routing

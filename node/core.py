@@ -98,6 +98,7 @@ class RoutingCore:
         is_busy: Callable[[], bool] = lambda: False,
         is_congested: Callable[[], bool] = lambda: False,
         signal: Callable[[NodeId], float | None] = lambda node: None,
+        last_signal: Callable[[NodeId], float | None] = lambda node: None,
         observe: EventObserver = _ignore_event,
     ) -> None:
         config = endpoint.config
@@ -131,6 +132,7 @@ class RoutingCore:
             neighbors=neighbors,
             transport=transport,
             signal=signal,
+            last_signal=last_signal,
             has_room=channels.accepts_control,
             is_busy=is_busy,
             is_congested=is_congested,

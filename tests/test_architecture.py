@@ -216,7 +216,7 @@ def test_mesh_strategies_and_the_example_use_only_the_public_interface():
     internal = {"table", "links", "hop_handlers", "routed_handlers", "message", *vars(Strategy)}.union(
         *map(private_names, bases)
     )
-    examples = modules("docs/examples")
+    examples = [*modules("docs/examples"), *modules("node/baselines")]
     for path in [ROOT / "node/mesh/structureless.py", ROOT / "node/mesh/semi_probabilistic.py", *examples]:
         used = {name for _, name in imports(parsed(path)) if name.partition(".")[0] not in sys.stdlib_module_names}
         assert path not in examples or used <= {"node.strategy"}, path

@@ -50,9 +50,11 @@ def apply(path: Path, tables: Tables, read_trace: Callable[[Tables], mobility.Mo
             node.setdefault(rate, rates[rate])
     workload = _table(tables, "workload")
     strategy = config.keys()["strategy"].choices.get(str(node.get("strategy")))
-    if strategy and "flood_beacons" in strategy.keys:
+    if strategy and "force_beacons" in strategy.keys:
         # The analysis needs no beacons, because the world records the radio links.
-        node.setdefault("flood_beacons", bool(workload.get("roam") or workload.get("catch_up")))
+        node.setdefault("force_beacons", bool(workload.get("roam") or workload.get("catch_up")))
+    if strategy and "positions" in strategy.supplies:
+        workload.setdefault("positions", True)
     if strategy:
         node.setdefault("tree", config.suitable_trees(strategy.name)[0])
     for name, parameter in config.declared_parameters(node).items():

@@ -1,4 +1,4 @@
-"""The shipped scenarios and studies: finding them by name, and copying them for editing."""
+"""The shipped scenarios, studies and strategies: finding them by name, and copying them for editing."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ import tomllib
 from itertools import takewhile
 from pathlib import Path
 
+from roamcast.node import schema
 from roamcast.topologies.errors import ScenarioError, suggest
 from roamcast.topologies.keys import PATH_KEYS, flatten
 
@@ -22,6 +23,11 @@ def scenarios() -> dict[str, Path]:
 def studies() -> dict[str, Path]:
     """Return the files of the shipped studies, by name."""
     return {path.stem: path for path in sorted(FOLDER.glob("studies/*.toml"))}
+
+
+def strategies() -> dict[str, Path]:
+    """Return the files of the strategies whose copies run as plug-ins, by name."""
+    return {path.stem: path for path in sorted(Path(schema.__file__).parents[1].glob("baselines/[!_]*.py"))}
 
 
 def locate(name: str | Path, folder: Path = Path()) -> Path:
@@ -40,9 +46,9 @@ def locate(name: str | Path, folder: Path = Path()) -> Path:
 
 
 def describe(path: Path) -> str:
-    """Return the first sentence of an example's opening comment."""
-    comment = takewhile(lambda line: line.startswith("#"), path.read_text(encoding="utf-8").splitlines())
-    return re.split(r"(?<=[.?]) ", " ".join(line.lstrip("# ") for line in comment))[0]
+    """Return the first sentence of an example's opening comment or docstring."""
+    comment = takewhile(lambda line: line.startswith(("#", '"""')), path.read_text(encoding="utf-8").splitlines())
+    return re.split(r"(?<=[.?]) ", " ".join(line.lstrip('#" ') for line in comment))[0]
 
 
 def copy(name: str, folder: Path) -> dict[Path, bool]:
@@ -55,7 +61,7 @@ def copy(name: str, folder: Path) -> dict[Path, bool]:
         ScenarioError: The name is unknown, or `folder` has an edited copy of the example itself. Nothing was written.
         OSError: The folder is not writable.
     """
-    known = scenarios() | studies()
+    known = scenarios() | studies() | strategies()
     if name not in known:
         raise ScenarioError([f"{name}: no such example; {suggest(name, known)}"])
     copies = {folder / file: data for file, data in _contents(known[name]).items()}

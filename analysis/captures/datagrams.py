@@ -17,6 +17,7 @@ import cbor2
 
 from roamcast.node import schema
 from roamcast.node.schema import canonical, encryption, secret
+from roamcast.node.schema.record_values import counted_type
 
 HEADER = schema.header()
 PORT = HEADER.port
@@ -152,7 +153,8 @@ def _message(value: Any, size: int, with_fields: bool) -> Message:
         envelope = envelope or spec.name
         spec, inner = _validate(inner[index])
     as_json = _to_json(dict(zip(_field_names(spec.name), inner))) if with_fields else None
-    return Message(spec.name, envelope, size, to, _event(spec, inner), as_json)
+    name = counted_type(inner[0]) if spec.name == "STRATEGY_CONTROL" else spec.name
+    return Message(name, envelope, size, to, _event(spec, inner), as_json)
 
 
 def _validate(value: Any) -> tuple[schema.MessageSchema, list[Any]]:

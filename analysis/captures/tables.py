@@ -149,7 +149,7 @@ def airtime(transmissions: DataFrame) -> DataFrame:
         wireless="every(wireless)",
     )
     families = ", ".join(f"'{spec.name}', '{spec.family}'" for spec in wire_schema.messages().values())
-    family = f"try_element_at(map({families}), type) AS family"
+    family = f"try_element_at(map({families}), substring_index(type, ':', 1)) AS family"
     share = "try_divide(airtime, sum(airtime) OVER (PARTITION BY run_id)) AS share"
     times = ("first_attempt_airtime", "if(wireless, airtime, NULL) AS airtime")
     return totals.selectExpr("*", share).selectExpr("run_id", "type", family, "messages", "bytes", *times, "share")

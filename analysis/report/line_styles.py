@@ -40,6 +40,8 @@ PROTOCOLS = {
     "shortest_path": LineStyle("#9a3412", "8", DASHES[5]),
     "structureless": LineStyle("#56b4e9", "P", DASHES[7]),
     "semi_probabilistic": LineStyle("#65a30d", "X", DASHES[4]),
+    "aodv": LineStyle("#e11d48", "d", DASHES[3]),
+    "odmrp": LineStyle("#0f766e", "h", DASHES[6]),
 }
 # For the other protocols, and for further variants of one.
 _SPARE = tuple(map(LineStyle, ("#db2777", "#8c6d00", "#b5b500", "#7c2d12", "#818cf8", "#14b8a6"), "p*hd+H", DASHES[2:]))

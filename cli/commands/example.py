@@ -1,4 +1,4 @@
-"""`roamcast example`: list the shipped scenarios and studies, or copy one to edit."""
+"""`roamcast example`: list the shipped scenarios, studies and strategies, or copy one to edit."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from pathlib import Path
 
 from roamcast.cli.errors import UserError
 
-HELP = "list the shipped scenarios and studies, or copy one to edit"
+HELP = "list the shipped scenarios, studies and strategies, or copy one to edit"
 
 
 class Arguments(argparse.Namespace):
@@ -30,6 +30,7 @@ def run(args: Arguments) -> int:
         for title, files in (
             ("Scenarios, for `run`", examples.scenarios()),
             ("Studies, for `sweep`", examples.studies()),
+            ("Strategies, to edit as plug-ins", examples.strategies()),
         ):
             print(f"{title}:")
             for name, path in files.items():
@@ -41,8 +42,11 @@ def run(args: Arguments) -> int:
         copies = examples.copy(name, args.out)
     except OSError as error:
         raise UserError(f"{error.filename or args.out}: {error.strerror}; give a writable folder with --out") from None
-    command = "sweep" if name in examples.studies() else "run"
     for path, written in copies.items():
         print(f"Wrote {path}" if written else f"Kept your edited {path}")
-    print(f"After editing: roamcast {command} {shlex.quote(str(next(iter(copies))))}")
+    file = shlex.quote(str(next(iter(copies))))
+    if name in examples.strategies():
+        print(f"After editing: ROAMCAST_ROUTING_PLUGINS={file} roamcast run SCENARIO --set node.strategy=my_{name}")
+    else:
+        print(f"After editing: roamcast {'sweep' if name in examples.studies() else 'run'} {file}")
     return 0

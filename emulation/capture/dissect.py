@@ -244,9 +244,17 @@ class RoamcastEncrypted(Packet):
 
 
 def _nested_name(message: Packet) -> str:
-    """Return a message's name with that of the message it encapsulates, as in DATA(EVENT)."""
+    """Return a message's name with that of the message it encapsulates, as in DATA(EVENT).
+
+    A strategy's own message also shows its class and values, and an event its id and the strategy's header.
+    """
     inner = getattr(message, "message", None)
     name = str(message.name)
+    if name == "STRATEGY_CONTROL":
+        return f"{name}:{message.kind}{message.sprintf('%data%')}"
+    if name == "STRATEGY_EVENT" and (event := message.event).name == "EVENT":
+        header = f" {message.sprintf('%header%')}" if message.header else ""
+        return f"{name}({event.source}.{event.epoch}.{event.sequence}{header})"
     return f"{name}({_nested_name(inner)})" if isinstance(inner, Message) else name
 
 

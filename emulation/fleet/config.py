@@ -163,8 +163,8 @@ def _load_scenario(path: Path, file: _FleetFile) -> Scenario:
     if scenario.node.preset != "published" and "catch_up" not in given.get("workload", {}):
         values["workload.catch_up"] = True
         scenario = loader.extend(path, layers, values)
-    if not scenario.node.flood_beacons and "flood_beacons" not in given.get("node", {}):
-        scenario = loader.extend(path, layers, values | {"node.flood_beacons": True})  # beacons reveal the contacts
+    if not scenario.node.force_beacons and "force_beacons" not in given.get("node", {}):
+        scenario = loader.extend(path, layers, values | {"node.force_beacons": True})  # beacons reveal the contacts
     if scenario.workload.roam:
         raise ScenarioError.at(path, "workload.roam", "roaming clients", "a fleet runs only brokers; leave it out")
     if "middleware" in given:

@@ -113,7 +113,7 @@ def radio_error(status: DeviceStatus, fleet: Fleet) -> str | None:
         if interface["state"] != "up" and (interface["name"] == status.device.radio or len(node["interfaces"]) == 1):
             fix = "it keeps trying to rejoin; if this lasts, reboot it" if status.device.radio else "bring it up"
             return f"its radio is dead ({interface['name']} is {interface['state']}); {fix}"
-    expects_neighbors = len(fleet.devices) > 1 and not fleet.desk and fleet.scenario.node.flood_beacons
+    expects_neighbors = len(fleet.devices) > 1 and not fleet.desk and fleet.scenario.node.force_beacons
     discovery_time = DISCOVERY * fleet.scenario.node.hello_interval * fleet.scenario.node.time_scale
     if expects_neighbors and not node["neighbors"] and node["uptime"] > discovery_time:
         return "it is isolated: it has no neighbor; move it closer to another running device"

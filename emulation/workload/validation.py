@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable, Iterator, Mapping
 
-from roamcast.emulation.workload import advertisements
+from roamcast.emulation.workload import advertisements, strategy_support
 from roamcast.errors import RoamcastError
 from roamcast.node.capacity import CLIENT_ADVERTISEMENTS
 from roamcast.node.filters import FilterError, parse
@@ -23,11 +23,13 @@ class WorkloadError(RoamcastError):
 
 
 def check(scenario: Scenario) -> None:
-    """Raise WorkloadError if a node would refuse a filter, an event or an advertisement of the workload."""
+    """Raise WorkloadError if a node would refuse a filter, an event or an advertisement, or cannot deliver an event."""
     check_tables(scenario.workload)
     _check_log(scenario)
     _check_positions(scenario)
     _check_advertisements(scenario)
+    if problem := strategy_support.first_problem(scenario):
+        raise WorkloadError(one_line(problem))
 
 
 def check_tables(workload: Workload) -> None:

@@ -70,7 +70,7 @@ async def _main(settings: Settings) -> None:
         if settings.key_file or settings.roster:
             tasks.append(partial(_reload_keys, settings, env, broker))
         receiver: Receiver = broker
-        if settings.records is not None and (settings.config.flood_beacons or settings.keyed):
+        if settings.records is not None and (settings.config.force_beacons or settings.keyed):
             receiver = ContactRecorder(receiver, env, settings.config)
         if settings.schedule is not None:
             from roamcast.node.host.schedule import ScheduleFilter

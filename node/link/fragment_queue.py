@@ -17,13 +17,16 @@ OnFailure = Callable[[bool], None]  # takes True if the recipient seems to have 
 
 
 class Transfer:
-    """The unsent fragments of one message."""
+    """The unsent fragments of one message. For `is_direct`, see `SourceRouter.send_direct`."""
 
-    def __init__(self, fragments: list[wire.Routed], queued_at: float, on_failure: OnFailure | None) -> None:
+    def __init__(
+        self, fragments: list[wire.Routed], queued_at: float, on_failure: OnFailure | None, is_direct: bool = False
+    ) -> None:
         self.queued_at = queued_at  # s
         self.fragments = deque(fragments)
         self.is_fragmented = len(fragments) > 1
         self.on_failure = on_failure
+        self.is_direct = is_direct
 
 
 class FragmentQueue:

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import math
+from functools import partial
+
 from roamcast.node import schema, wire
 from roamcast.node.interfaces import Neighborhood, Radio, SourceRouteListener
 from roamcast.node.link.fragment_queue import OnFailure
@@ -66,8 +69,22 @@ class OneHopTransport:
         self._endpoint.unicast(neighbor, message)
         return True
 
-    def broadcast_once(self, message: wire.StrategyEvent) -> bool:
-        """Broadcast an event, in fragments if it is long, and return whether it was accepted. Needs no beacons."""
+    def send(self, node: NodeId, message: wire.Message, retransmit: bool, on_failure: OnFailure | None) -> bool:
+        """Like `unicast`, but to any node that was heard, and `on_failure` does not shorten the attempts."""
+        if node in self._neighbors.two_way and on_failure is None:
+            return self.unicast(node, message, retransmit)
+        if self._neighbors.heard_at(node) == -math.inf:  # a real host would not know the address
+            self._endpoint.dropped("not_relayed")
+            if on_failure is not None:
+                self._endpoint.env.call_later(0.0, partial(on_failure, True))
+            return False
+        if retransmit or on_failure is not None or not wire.fits(message):
+            return self._router.send_direct(node, message, on_failure)
+        self._endpoint.unicast(node, message)
+        return True
+
+    def broadcast_once(self, message: wire.Message) -> bool:
+        """Broadcast a message, in fragments if it is long, and return whether it was accepted. Needs no beacons."""
         if wire.fits(message):
             self._endpoint.broadcast(message)
             return True
@@ -91,13 +108,13 @@ class OneHopTransport:
             self._endpoint.env.call_later(BURST_INTERVAL, lambda: self._send_burst(remaining))
 
     def fragment_received(self, sender: Peer, fragment: wire.BroadcastFragment) -> None:
-        """Pass a completed event to the listener as if it had been source-routed, so that its signature is verified."""
+        """Pass a completed message to the listener as if it had been source-routed, which verifies a signature."""
         try:
             message = self._fragmenter.put(sender, fragment)
         except wire.Malformed as error:
             self._endpoint.dropped(error.reason)
             return
-        if isinstance(message, wire.StrategyEvent):
+        if isinstance(message, (wire.StrategyEvent, wire.StrategyControl)):
             self._listener.routed_message((sender.node, self._endpoint.local.node), message)
         elif message is not None:
             self._endpoint.dropped("misplaced")

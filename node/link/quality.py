@@ -30,11 +30,12 @@ MAX_PEERS = 256
 class Trend:
     """Exponentially weighted linear regression. A sample's weight falls to 1/e in `time_constant` seconds."""
 
-    __slots__ = ("_sampled_at", "_time_constant", "_t", "_tt", "_ty", "_y", "weight")
+    __slots__ = ("_sampled_at", "_time_constant", "_t", "_tt", "_ty", "_y", "latest", "weight")
 
     def __init__(self, time_constant: float) -> None:
         self._time_constant = time_constant
         self._sampled_at = -math.inf
+        self.latest = 0.0  # the last sample
         self.weight = self._t = self._tt = self._y = self._ty = 0.0  # sums, with time counted from `_sampled_at`
 
     def add(self, now: float, value: float, weight: float = 1.0) -> None:
@@ -48,6 +49,7 @@ class Trend:
             self._y *= decay
             self.weight *= decay
         self._sampled_at = now
+        self.latest = value
         self.weight += weight
         self._y += weight * value
 
@@ -98,6 +100,11 @@ class QualityEstimator:
         """Return the smoothed signal strength (dBm) of a node, or None if the radio does not report it."""
         trend = self._signals.get(node)
         return None if trend is None else trend.predict(0.0)
+
+    def last_signal(self, node: NodeId) -> float | None:
+        """Return the signal strength (dBm) of a node's latest datagram, or None if the radio does not report it."""
+        trend = self._signals.get(node)
+        return None if trend is None else trend.latest
 
     def of_neighbor(self, node: NodeId) -> Quality:
         """Return the quality by signal strength and beacon loss."""

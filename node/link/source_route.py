@@ -65,6 +65,11 @@ class SourceRouter(Component):
         fragments = self._split(route, message)
         return bool(fragments) and self._enqueue(message, fragments, MAX_PACED_FRAGMENTS, on_failure)
 
+    def send_direct(self, node: NodeId, message: wire.Message, on_failure: OnFailure | None) -> bool:
+        """Like `send_paced`, to any node in range, but always by unicast and with all tries."""
+        fragments = self._split((self._local, node), message)
+        return bool(fragments) and self._enqueue(message, fragments, MAX_PACED_FRAGMENTS, on_failure, is_direct=True)
+
     def is_sending(self, neighbor: NodeId) -> bool:
         """Return whether fragments are waiting for this first hop."""
         return neighbor in self._waiting
@@ -88,6 +93,7 @@ class SourceRouter(Component):
         fragments: list[wire.Routed],
         limit: int,
         on_failure: OnFailure | None = None,
+        is_direct: bool = False,
     ) -> bool:
         neighbor = fragments[0].route[1]
         flow = flow_of_message(message, self._endpoint.config)
@@ -101,7 +107,7 @@ class SourceRouter(Component):
         if not self._waiting:
             self._endpoint.env.call_later(0.0, self._send_fragments)
         self._waiting.setdefault(neighbor, FragmentQueue()).add(
-            flow, Transfer(fragments, self._endpoint.env.now(), on_failure)
+            flow, Transfer(fragments, self._endpoint.env.now(), on_failure, is_direct)
         )
         return True
 
@@ -135,12 +141,12 @@ class SourceRouter(Component):
 
     def _send_fragment(self, neighbor: NodeId, transfer: Transfer, fragment: wire.Routed, is_paced: bool) -> None:
         failed = partial(self._on_fragment_failed, neighbor, transfer)
-        is_reroutable = transfer.on_failure is not None
+        is_reroutable = transfer.on_failure is not None and not transfer.is_direct
         # The radio has retried already, and the relay goes on while it hears the neighbor. Another path costs less.
         tries = 1 if is_reroutable and not transfer.is_fragmented else len(ACK_TIMEOUTS)
         # Among paced fragments, the radio's retries find a pause much sooner than the relay's.
         may_broadcast = is_reroutable and self._may_broadcast and not is_paced
-        self._relay.send(neighbor, fragment, failed, is_reroutable, tries, may_broadcast)
+        self._relay.send(neighbor, fragment, failed, is_reroutable or transfer.is_direct, tries, may_broadcast)
 
     def _on_fragment_failed(self, neighbor: NodeId, transfer: Transfer) -> None:
         queue = self._waiting.get(neighbor) or FragmentQueue()

@@ -1,7 +1,7 @@
 """Traffic counters per message type, for the overhead metric (cugola-frey-murphy-picco-dynamic-topology, section V).
 
 An envelope such as DATA or RELAY counts as the message that it carries. A datagram's header and MAC count towards its
-first message, so the bytes of all types add up to the UDP payload.
+first message, so the bytes of all types add up to the UDP payload. A strategy's own messages count by class.
 """
 
 from __future__ import annotations
@@ -13,8 +13,10 @@ from typing import Final
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Runtime
+from roamcast.node.schema.record_values import counted_type
 from roamcast.node.util.timers import DriftFreeSchedule
 
+MAX_CLASSES: Final = 64  # of a strategy's messages; further names count together, because any sender can invent some
 _ENVELOPES: Final = {
     wire.Data,
     wire.Once,
@@ -50,8 +52,8 @@ _FILTERS: dict[type[wire.Message], tuple[str, ...]] = {
 class _TypeCounter:
     __slots__ = ("name", "carries_event", "filter_fields", "messages", "size", "filters")
 
-    def __init__(self, kind: type[wire.Message]) -> None:
-        self.name = kind.name
+    def __init__(self, kind: type[wire.Message], name: str = "") -> None:
+        self.name = name or kind.name
         self.carries_event = kind.family == "events" or kind in _EVENT_CARRIERS
         self.filter_fields = _FILTERS.get(kind, ())
         self.messages = self.size = self.filters = 0
@@ -60,13 +62,14 @@ class _TypeCounter:
 class Counters:
     """The datagrams of one direction since the last record."""
 
-    __slots__ = ("datagrams", "control_datagrams", "_beats", "_by_type", "_sorted")
+    __slots__ = ("datagrams", "control_datagrams", "_beats", "_by_type", "_by_class", "_sorted")
 
     def __init__(self) -> None:
         self.datagrams = 0
         self.control_datagrams = 0  # those without an event
         self._beats = _TypeCounter(wire.Beat)  # most datagrams
         self._by_type: dict[type[wire.Message], _TypeCounter] = {wire.Beat: self._beats}
+        self._by_class: dict[str, _TypeCounter] = {}
         self._sorted = [self._beats]  # by name
 
     def count(self, messages: tuple[wire.Message, ...], size: int) -> None:
@@ -90,7 +93,9 @@ class Counters:
         """Count a message, and return whether it carries an event."""
         while (kind := type(message)) in _ENVELOPES:
             message = message.message  # type: ignore[attr-defined]  # every envelope has one
-        counter = self._by_type.get(kind)
+        counter = self._class_counter(message.kind) if type(message) is wire.StrategyControl else None
+        if counter is None:
+            counter = self._by_type.get(kind)
         if counter is None:
             counter = self._by_type[kind] = _TypeCounter(kind)
             insort(self._sorted, counter, key=attrgetter("name"))
@@ -99,6 +104,13 @@ class Counters:
         for field in counter.filter_fields:
             counter.filters += len(getattr(message, field))
         return counter.carries_event
+
+    def _class_counter(self, name: str) -> _TypeCounter | None:
+        counter = self._by_class.get(name)
+        if counter is None and len(self._by_class) < MAX_CLASSES and name.isidentifier():
+            counter = self._by_class[name] = _TypeCounter(wire.StrategyControl, counted_type(name))
+            insort(self._sorted, counter, key=attrgetter("name"))
+        return counter
 
     def take_rows(self) -> list[dict[str, object]]:
         """Return a row for each type that was counted, and reset the counters."""

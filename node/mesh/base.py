@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Any, ClassVar
 
 from roamcast.node import wire
-from roamcast.node.filters import Filter
+from roamcast.node.filters import Attributes, Filter
 from roamcast.node.mesh.event import Event
 from roamcast.node.mesh.subscribers import WILDCARD, Subscribers
 from roamcast.node.routing import message_codec
@@ -60,6 +60,17 @@ class MeshStrategy(BaseStrategy):
     def on_subscriptions_changed(self) -> None:
         """Called after local or roaming clients have subscribed or unsubscribed."""
 
+    @classmethod
+    def why_undeliverable(
+        cls, attributes: Attributes, subscriber: int | None, wanted: Filter, parameters: Any
+    ) -> str | None:
+        """Return why the protocol cannot bring such an event to a node whose filter matches, and what would work.
+
+        Called before a run, which is refused unless the result is None for all of its workload. `subscriber` is the
+        node's id, or None for a roaming client.
+        """
+        return None
+
     # ---- services
     @property
     def subscriptions(self) -> tuple[Filter, ...]:
@@ -76,11 +87,10 @@ class MeshStrategy(BaseStrategy):
     def broadcast_event(self, event: Event, header: Any = None, retransmit: bool = True) -> None:
         """Send an event once to all nodes in range. Raises ValueError unless `header` has the declared class.
 
-        `retransmit` matters only if the event exceeds a datagram. Each neighbor then gets its own, acknowledged
-        fragments. Without it, the fragments are broadcast once, and a node that misses one loses this copy.
+        `retransmit` matters only if the event exceeds a datagram and the strategy uses "neighbors". Each neighbor then
+        gets its own, acknowledged fragments. Otherwise they are broadcast once, and a node needs all of them.
         """
-        broadcast = self.__transport.broadcast if retransmit else self.__transport.broadcast_once
-        if (envelope := self.__wrap(event, header)) and broadcast(envelope):
+        if (envelope := self.__wrap(event, header)) and self._broadcast_envelope(envelope, retransmit):
             self._env.record("event_sent", **record_fields(event.message), recipient=None)
 
     def send_event(
@@ -91,14 +101,9 @@ class MeshStrategy(BaseStrategy):
         retransmit: bool = True,
         on_failure: Callable[[bool], None] | None = None,
     ) -> None:
-        """Send an event to a neighbor, like `send`. Raises ValueError unless `header` has the declared class.
-
-        With `retransmit` and `on_failure`, any node in range may be the recipient. If that node seems to have left,
-        the attempts end early, and `on_failure(True)` is called so that the strategy can choose another. If the queue
-        is too long, the event leaves the queue with `on_failure(False)`.
-        """
+        """Send an event to one node, like `send`. Raises ValueError unless `header` has the declared class."""
         envelope = self.__wrap(event, header)
-        if envelope and self.__transport.unicast(neighbor, envelope, retransmit, on_failure):
+        if envelope and self.__transport.send(neighbor, envelope, retransmit, on_failure):
             self._env.record("event_sent", **record_fields(event.message), recipient=neighbor)
 
     def store_event(self, event: Event, lifetime: float | None = None) -> bool:
@@ -138,6 +143,14 @@ class MeshStrategy(BaseStrategy):
     def unsubscribe_all(self, client: str, keys: Sequence[bytes]) -> None:
         super().unsubscribe_all(client, keys)
         self.__schedule_change()
+
+    def _unicast_event(
+        self, neighbor: int, event: Event, header: Any, on_failure: Callable[[bool], None] | None = None
+    ) -> None:
+        """Like `send_event`, but give up early, as `OneHopTransport.unicast` does."""
+        envelope = self.__wrap(event, header)
+        if envelope and self.__transport.unicast(neighbor, envelope, True, on_failure):
+            self._env.record("event_sent", **record_fields(event.message), recipient=neighbor)
 
     def _broadcast_together(self, events: Sequence[Event], header: Any) -> None:
         """Broadcast one event of any size, or several that fit a datagram together."""

@@ -35,7 +35,6 @@ class Flooding(MeshStrategy):
         super().__init__(ctx)
         rate = self.parameters.flood_rate
         ctx.endpoint.limiter.configure(FLOOD_RATE, Limit(total=rebroadcast_rate(rate) if rate else None))
-        self.needs_beacons = self.parameters.flood_beacons
 
     def on_event(self, event: Event, sender: int | None, header: None) -> None:
         if sender is None:

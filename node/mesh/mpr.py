@@ -38,10 +38,11 @@ def select_relays(local: NodeId, neighbors: Mapping[NodeId, Set[NodeId]]) -> lis
 class MprFlooding(Flooding):
     """Rebroadcasts an event if the first two-way neighbor to send it has selected this node as a relay."""
 
+    uses = ("neighbors",)
+
     def __init__(self, ctx: Context) -> None:
         super().__init__(ctx)
         assert ctx.neighbors is not None, "flooding needs a radio"
-        self.needs_beacons = True
         self._two_way = ctx.neighbors.two_way
         self._neighbors: dict[NodeId, set[NodeId]] = {}  # the neighbors of each neighbor
         self._selectors: set[NodeId] = set()

@@ -17,6 +17,8 @@ from roamcast.node.types import NodeId, Peer
 from roamcast.node.util.timers import PeriodicTimer
 
 MAX_NAME_BYTES = schema.bound("STRATEGY_CONTROL", "kind")
+SERVICES = ("neighbors", "position", "signal")  # the values of `uses`
+_NEIGHBOR_CALLBACKS = ("on_neighbor_up", "on_neighbor_down", "on_beacon")
 
 
 class BaseStrategy(Strategy):
@@ -27,6 +29,9 @@ class BaseStrategy(Strategy):
     Attributes:
         messages: The NamedTuple classes of the strategy's own messages. Set this in the class body.
         counters: The names of the strategy's own counters; see `count`. Set this in the class body.
+        uses: Which of "neighbors", "position" and "signal" the strategy reads. Set this in the class body. A node
+            provides only those, and sends beacons only for "neighbors". A tree implies "neighbors", and so does
+            defining `on_neighbor_up`, `on_neighbor_down` or `on_beacon`.
         node: This node's id.
         epoch: A number that changes when this node restarts.
         parameters: The plug-in's own parameters and the keys of `[node]`, as attributes.
@@ -35,6 +40,7 @@ class BaseStrategy(Strategy):
 
     messages: ClassVar[Sequence[type]] = ()
     counters: ClassVar[Sequence[str]] = ()
+    uses: ClassVar[Sequence[str]] = ()
 
     def __init__(self, ctx: Context) -> None:
         super().__init__(ctx)
@@ -46,6 +52,12 @@ class BaseStrategy(Strategy):
         # Mangled names, so that the attributes of plug-ins cannot collide with them.
         self.__neighbors = ctx.neighbors
         self.__transport = ctx.transport
+        self.__last_signal = ctx.last_signal
+        self.__position: tuple[float, float] | None = None
+        if isinstance(self.uses, str) or not set(self.uses).issubset(SERVICES):
+            raise TypeError(f"uses: found {self.uses!r}; expected a list with any of {', '.join(map(repr, SERVICES))}")
+        self.__services = self.used_services()
+        self.needs_beacons = "neighbors" in self.__services or ctx.endpoint.config.force_beacons
         if isinstance(self.messages, type):
             raise TypeError(f"messages: found one class; expected a list, such as [{self.messages.__name__}]")
         for cls in self.messages:
@@ -72,7 +84,7 @@ class BaseStrategy(Strategy):
         return ()
 
     def on_message(self, sender: int, message: Any) -> None:
-        """Called for each received instance of `messages`. The sender is in range, but may not be a neighbor yet."""
+        """Called for each received instance of `messages`. The sender need not be a neighbor to get an answer."""
 
     # ---- services
     def now(self) -> float:
@@ -91,26 +103,47 @@ class BaseStrategy(Strategy):
 
     @property
     def neighbors(self) -> list[int]:
-        """The ids of the two-way radio neighbors, sorted."""
+        """The ids of the two-way radio neighbors, sorted. Needs "neighbors" in `uses`."""
+        self.__require("neighbors")
         return sorted(self.__neighbors.two_way)
 
+    @property
+    def position(self) -> tuple[float, float] | None:
+        """This node's x and y (m), or None before its first fix. Needs "position" in `uses`."""
+        self.__require("position")
+        return self.__position
+
+    def last_signal(self, node: int) -> float | None:
+        """Return the signal strength (dBm) of a node's latest frame. Needs "signal" in `uses`.
+
+        In `on_message` and `on_event`, the sender's latest frame is the one being handled. The result is None if the
+        radio reports no signal, as on the unit disk and in `netns`.
+        """
+        self.__require("signal")
+        return self.__last_signal(node)
+
     def last_heard(self, node: int) -> float:
-        """Return when a node was last heard (s), or minus infinity. A node is forgotten after ten silent minutes."""
+        """Return when a node was last heard (s), or minus infinity. Ten silent minutes may erase that time."""
         return self.__neighbors.heard_at(node)
 
     def broadcast(self, message: Any) -> None:
         """Send a message once to all nodes in range. Raises ValueError if it does not match its declaration."""
         if envelope := self.__wrap(message):
-            self.__transport.broadcast(envelope)
+            self._broadcast_envelope(envelope, True)
 
-    def send(self, neighbor: int, message: Any, retransmit: bool = True) -> None:
-        """Send a message to a neighbor. Raises ValueError if it does not match its declaration.
+    def send(
+        self, neighbor: int, message: Any, retransmit: bool = True, on_failure: Callable[[bool], None] | None = None
+    ) -> None:
+        """Send a message to any node that this one has heard. Raises ValueError if it does not match its declaration.
 
         With `retransmit`, the message waits in a queue and is tried five times or more until it is acknowledged.
         Otherwise it leaves at once, and only the radio retries it. Either way, it can be lost.
+
+        `on_failure` implies `retransmit`. It is called later with True if the node did not acknowledge or was never
+        heard, and with False if the queue was full or the message waited there for a second.
         """
         if envelope := self.__wrap(message):
-            self.__transport.unicast(neighbor, envelope, retransmit)
+            self.__transport.send(neighbor, envelope, retransmit, on_failure)
 
     def count(self, name: str, amount: float = 1) -> None:
         """Add to a counter. Raises ValueError unless `name` is in `counters` and `amount` is finite.
@@ -124,6 +157,15 @@ class BaseStrategy(Strategy):
         self._env.record("counted", name=name, amount=float(amount))
 
     # ---- the broker's side
+    @classmethod
+    def used_services(cls) -> frozenset[str]:
+        """Return `uses`, with the services that the class implies."""
+        overrides = any(getattr(cls, name) is not getattr(BaseStrategy, name) for name in _NEIGHBOR_CALLBACKS)
+        return frozenset([*cls.uses, "neighbors"] if overrides or cls.uses_tree else cls.uses)
+
+    def position_changed(self, x: float, y: float) -> None:
+        self.__position = x, y
+
     def start(self) -> None:
         super().start()
         for name in self.counters:
@@ -148,6 +190,17 @@ class BaseStrategy(Strategy):
     def _register_handler(self, kind: type[wire.Message], handler: Callable[[NodeId, Any], None]) -> None:
         self.hop_handlers[kind] = lambda sender, message: handler(sender.node, message)
         self.routed_handlers[kind] = lambda route, message: handler(route[-2], message)
+
+    def _broadcast_envelope(self, envelope: wire.Message, retransmit: bool) -> bool:
+        """Return whether the message was accepted. Retransmitting a long one takes the neighbor table."""
+        if retransmit and "neighbors" in self.__services:
+            return self.__transport.broadcast(envelope)
+        return self.__transport.broadcast_once(envelope)
+
+    def __require(self, service: str) -> None:
+        if service not in self.__services:
+            uses = ", ".join(f'"{name}"' for name in (*self.uses, service))
+            raise ValueError(f"{type(self).__name__} reads the {service}, so add `uses = [{uses}]` to its class body")
 
     def __wrap(self, message: Any) -> wire.StrategyControl | None:
         name = type(message).__name__

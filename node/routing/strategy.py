@@ -56,6 +56,7 @@ class Context:
     neighbors: Neighborhood | None  # in a world with a radio
     transport: OneHopTransport | None  # likewise
     signal: Callable[[NodeId], float | None]  # a neighbor's smoothed signal strength (dBm), if the radio reports it
+    last_signal: Callable[[NodeId], float | None]  # likewise, of its latest datagram
     has_room: Callable[[LinkId], bool]  # the channels' flow control for subscription changes
     is_busy: Callable[[], bool]  # whether traffic takes much of the airtime
     is_congested: Callable[[], bool]  # whether round trips to the neighbors are long, or unicasts wait

@@ -40,6 +40,7 @@ TREE_PROTOCOL_KEYS = (
     "retransmission",
 )
 MIN_BACKFILL = 1.0  # s of backfill_window with advertisements
+_SERVICE_FEATURES = {"position": "positions", "signal": "signals"}  # by the names in a strategy's `uses`
 PLUGIN_HINT = f"a plugin, whose file {plugins.PARTS[1]} names (docs/how-to/simulate/plugins.md)"
 
 
@@ -146,6 +147,12 @@ def _plugin_choice(plugin: Plugin, where: str, name: object, table: object) -> C
             choice = choice._replace(needs=(*choice.needs, "links"))
         else:
             choice = choice._replace(excludes=(*choice.excludes, "links"))
+    if hasattr(cls, "used_services"):
+        used = cls.used_services()
+        supplied = (feature for service, feature in _SERVICE_FEATURES.items() if service in used)
+        choice = choice._replace(supplies=(*choice.supplies, *supplied))
+        if "neighbors" not in used:
+            choice = choice._replace(keys=(*choice.keys, "force_beacons"))
     return choice._replace(plugin=plugin._replace(name=name, value=cls), parameters=parameters)
 
 

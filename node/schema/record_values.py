@@ -191,6 +191,16 @@ def message_families() -> dict[str, str]:
     return {name: message.family for name, message in messages().items()}
 
 
+def counted_type(message_class: str) -> str:
+    """Return the type under which records and tables count a STRATEGY_CONTROL with this `kind`."""
+    return f"STRATEGY_CONTROL:{message_class}" if message_class.isidentifier() else "STRATEGY_CONTROL"
+
+
+def schema_type(counted: str) -> str:
+    """Return the name in messages.toml of a counted type."""
+    return "STRATEGY_CONTROL" if counted.startswith("STRATEGY_CONTROL:") else counted
+
+
 @cache
 def enumerations() -> dict[str, dict[str, frozenset[str]]]:
     """Return the allowed values by record kind and field. `a.b` is the field b of each item in the list a."""
@@ -245,4 +255,6 @@ def unknown_values(record: Mapping[str, Any]) -> Iterator[str]:
     for field, known in enumerations().get(record["kind"], {}).items():
         outer, _, inner = field.partition(".")
         found = [item[inner] for item in record[outer]] if inner else [record[outer]]
+        if inner == "type":
+            found = list(map(schema_type, found))
         yield from (describe_value(record["kind"], field, value) for value in found if value not in known)

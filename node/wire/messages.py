@@ -1815,7 +1815,7 @@ class Addressed(Message):
 
 @final
 class StrategyControl(Message):
-    """A message that a strategy defines for itself, in structure-less and semi-probabilistic routing and in plug-ins."""
+    """A message that a strategy defines for itself. Records and tables count it by class, as STRATEGY_CONTROL:kind."""
 
     __slots__ = ("kind", "data")
     _fields: ClassVar = ("kind", "data")
@@ -1856,7 +1856,7 @@ class StrategyEvent(Message):
 
 @final
 class BroadcastFragment(Message):
-    """One fragment of a STRATEGY_EVENT that is too large for a datagram; broadcast without acknowledgement."""
+    """One fragment of a STRATEGY_EVENT or STRATEGY_CONTROL that is too large for a datagram; broadcast without acknowledgement."""
 
     __slots__ = ("number", "index", "count", "data")
     _fields: ClassVar = ("number", "index", "count", "data")

@@ -70,7 +70,8 @@ def test_decimal_literals(text, tmp_path):
 
 SCENARIO = '[run]\nduration = 60\n[mobility]\nmodel = "static"\npositions = [[0, 0]]\n'
 CHOICES = {name: list(key.choices) for name, key in config.keys().items() if key.choices}
-TREELESS = (*config.FLOODING_STRATEGIES, "structureless", "semi_probabilistic", "mpl", "shortest_path")
+WITHOUT_BEACONS = ("flood", "counter_flood", "probabilistic_flood", "aodv", "odmrp")
+TREELESS = (*WITHOUT_BEACONS, "mpr_flood", "structureless", "semi_probabilistic", "mpl", "shortest_path")
 DEFAULT_TREES = dict.fromkeys(TREELESS, "none") | {"colored": "colored"}
 
 
@@ -81,7 +82,7 @@ def verdicts(table: dict[str, object], folder: Path) -> tuple[list[str], str]:
     (folder / "node.toml").write_text(text)
     try:
         node = topologies.load(folder / "x.toml").node
-        beacons = {"flood_beacons": False} if node.strategy in ("flood", "counter_flood", "probabilistic_flood") else {}
+        beacons = {"force_beacons": False} if node.strategy in WITHOUT_BEACONS else {}
         seeds = {"seeds": "10.0.0.1"} if node.tree == "fixed" else {}
         assert NodeConfig(**node.model_dump()) == NodeConfig(**table | beacons | seeds)
         problems = []

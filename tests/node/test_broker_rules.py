@@ -138,7 +138,7 @@ def test_signed_events_of_any_size_arrive_until_the_publisher_changes_to_an_unkn
 def test_a_carrier_turns_beacons_on_and_a_contact_creates_the_peers_carrier():
     world = ClientWorld(2, strategy="flood")
     world.crash(0)
-    world.config = replace(world.config, flood_beacons=False, carry="epidemic")
+    world.config = replace(world.config, force_beacons=False, carry="epidemic")
     world.boot(0)
     world.publish(0, 1, retain="a")
     world.subscribe(1)
@@ -149,7 +149,7 @@ def test_a_carrier_turns_beacons_on_and_a_contact_creates_the_peers_carrier():
 
 def test_a_strategys_messages_travel_in_the_beacons():
     world, _ = subscriber(strategy="structureless")
-    assert world.sent("STRATEGY_CONTROL")
+    assert world.sent("STRATEGY_CONTROL:Filters")
 
 
 def test_leases_of_local_clients_are_renewed():

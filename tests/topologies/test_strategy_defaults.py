@@ -20,7 +20,7 @@ def test_the_tree_default_follows_the_strategy_even_in_a_saved_scenario(tmp_path
 
 
 def test_flooding_sends_beacons_for_roaming_clients():
-    assert topologies.load(ROAMING, {"node.strategy": "flood"}).node.flood_beacons
+    assert topologies.load(ROAMING, {"node.strategy": "flood"}).node.force_beacons
 
 
 @pytest.mark.parametrize(
@@ -28,7 +28,7 @@ def test_flooding_sends_beacons_for_roaming_clients():
     [
         ({"strategy": "semi_probabilistic", "horizon": -1}, r"node.horizon: found -1; .*\b0\b"),
         ({"strategy": "structureless", "tree": "maodv"}, 'use node.tree = "none"'),
-        ({"strategy": "flood", "flood_beacons": False}, "clients find their brokers by beacons"),
+        ({"strategy": "flood", "force_beacons": False}, "clients find their brokers by beacons"),
         ({"parameters": {"horizon": 1}}, "expected node.horizon"),
     ],
 )

@@ -48,7 +48,7 @@ def _node_conflicts(scenario: Scenario) -> Iterator[tuple[str, str, str]]:
     node = scenario.node
     radio = scenario.radio
     run = scenario.run
-    discovery = node.hello_interval * node.time_scale * node.hello_up if node.flood_beacons else 0.0
+    discovery = node.hello_interval * node.time_scale * node.hello_up if node.force_beacons else 0.0
     if node.time_scale > 1 and discovery > max(run.window[0], run.grace):
         message = f"neighbor discovery takes {discovery:g} s, but events are measured from {run.window[0]:g} s"
         hint = f"use run.warm_up = {10 * node.time_scale:g}, and scale run.duration, deadline and grace too"

@@ -228,7 +228,8 @@ class Workload(Section):
         None, description="m: deliver the generator's events only within this distance of their publisher"
     )
     positions: bool | None = Field(
-        None, description="give the nodes their positions; by default only if the workload has an area or a radius"
+        None,
+        description="give the nodes their positions; by default only if an area, a radius or the strategy needs them",
     )
     log: str | None = Field(
         None,

@@ -132,10 +132,10 @@ def _check_roaming(scenario: Scenario) -> Iterator[Finding]:
         yield "workload.roam", found, 'use node.tree = "maodv", because devices find brokers by their broadcasts'
     if (
         roam
-        and not scenario.node.flood_beacons
-        and "flood_beacons" in keys()["strategy"].choices[scenario.node.strategy].keys
+        and not scenario.node.force_beacons
+        and "force_beacons" in keys()["strategy"].choices[scenario.node.strategy].keys
     ):
-        found = "hosts that roam with node.flood_beacons = false"
+        found = "hosts that roam with node.force_beacons = false"
         yield "workload.roam", found, "set it to true, because clients find their brokers by beacons"
     if roam and scenario.node.tree == "colored":
         found = 'hosts that roam with node.tree = "colored"'

@@ -171,7 +171,7 @@ class Mpl(MeshStrategy):
                 max_delay = REPLY_JITTERS * self._transmitter.max_jitter(size) if request.recipient is None else 0.0
                 self._transmitter.repair(tag, event, size, max_delay * self.random.random())
             elif may_unicast:
-                self.send_event(sender.node, event, Header(is_repair=True))
+                self._unicast_event(sender.node, event, Header(is_repair=True))
 
     def _is_receiving(self) -> bool:
         return self.now() < self._transport.last_fragment_at + FRAGMENT_GAP

@@ -209,7 +209,7 @@ class ShortestPath(Mpl):
             self._hold(event, unroutable)
         for neighbor, targets in branches.items():
             on_failure = partial(self._unicast_failed, neighbor, transfer._replace(targets=targets))
-            self.send_event(neighbor, event, Header(transfer.is_late, tuple(targets)), on_failure=on_failure)
+            self._unicast_event(neighbor, event, Header(transfer.is_late, tuple(targets)), on_failure)
             if onward := [host for host in targets if host != neighbor]:
                 self._relayed.append(_Relayed(self.now(), neighbor, event.id, onward))
 

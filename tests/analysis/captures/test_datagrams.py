@@ -79,3 +79,8 @@ def test_another_wire_version_is_malformed():
     recorded = bytes.fromhex("5263060000000008000000010000000c818504011a78b8b5370200")
     with pytest.raises(datagrams.Malformed, match="version: 6"):
         datagrams.decode_datagram(recorded)
+
+
+def test_a_strategys_message_has_the_same_type_as_in_the_records():
+    payload = wire.encode(Peer(1, 1), 1, [wire.Relay(1, wire.Routed((1, 2), wire.StrategyControl("Ping", b"\x80")))])
+    assert [message.type for message in datagrams.decode_datagram(payload).messages] == ["STRATEGY_CONTROL:Ping"]

@@ -89,7 +89,7 @@ def test_a_repeated_host_is_left_out(tmp_path):
 
 
 def test_flooding_keeps_its_beacons(tmp_path):
-    assert load(tmp_path, "[run]", 'node = {strategy = "flood", tree = "none"}\n[run]').scenario.node.flood_beacons
+    assert load(tmp_path, "[run]", 'node = {strategy = "flood", tree = "none"}\n[run]').scenario.node.force_beacons
 
 
 def test_the_tutorials_replay_broadcasts_like_a_pi(tmp_path):

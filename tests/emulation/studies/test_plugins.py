@@ -19,6 +19,7 @@ from rule import probability
 
 class Degree(MeshStrategy):
     counters = ["heard", "unused"]
+    uses = ["neighbors"]
 
     def on_event(self, event, sender, header):
         if sender is not None:
@@ -41,7 +42,7 @@ seeds = "1"
 settings = [{ node.parameters.k = 0.0 }, { node.parameters.k = 2.0 }, { node.strategy = "flood" }]
 """
 PLUGIN = "ROAMCAST_ROUTING_PLUGINS=degree.py"
-DIVISION = r"on host 1 at 5\.00\d+ s: ZeroDivisionError: .*, at \S*rule\.py:2, called from \S*degree\.py:10"
+DIVISION = r"on host 1 at 5\.00\d+ s: ZeroDivisionError: .*, at \S*rule\.py:2, called from \S*degree\.py:11"
 
 
 @pytest.fixture

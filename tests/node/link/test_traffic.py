@@ -81,3 +81,11 @@ def test_a_datagram_is_one_control_packet_unless_it_carries_an_event():
     for messages in [(control, control), (control, event), (event, control)]:
         counters.count(messages, 200)
     assert (counters.datagrams, counters.control_datagrams) == (3, 1)
+
+
+def test_a_strategys_messages_count_by_class_up_to_a_limit():
+    counters = Counters()
+    for name in ("Ping", "Ping", "no name", *(f"Forged{number}" for number in range(100))):
+        counters.count((wire.Relay(1, wire.Routed((1, 2), wire.StrategyControl(name, b"\x80"))),), 50)
+    rows = {row["type"]: row["messages"] for row in counters.take_rows()}
+    assert (rows["STRATEGY_CONTROL:Ping"], rows["STRATEGY_CONTROL"], len(rows)) == (2, 1 + 100 - 63, 65)

@@ -104,7 +104,7 @@ def test_fragments_from_before_and_after_a_restart_are_not_joined():
     assert [event.payload for event in received] == [bytes([2]) * 100]
 
 
-@pytest.mark.parametrize("reason", [{"secret": "emulated"}, {"flood_beacons": True}])
+@pytest.mark.parametrize("reason", [{"secret": "emulated"}, {"force_beacons": True}])
 def test_beacons_are_sent_where_they_are_needed(reason):
     delivered, sent = run("flood", CHAIN[:3], **reason)
     assert "HELLO" in sent

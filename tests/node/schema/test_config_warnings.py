@@ -49,7 +49,7 @@ def choices():
 def other_value(key, value):
     if key.choices:
         return next(choice for choice in key.choices if choice != value)
-    if key.name == "seeds":
+    if key.kind == "text":
         return "10.0.0.1"
     return not value if key.kind == "bool" else value + 1 if key.kind == "int" else value / 2 + 0.001
 

@@ -42,6 +42,7 @@ def history(strategy, seed):
         refresh=1.0,
         hop_delay_max=0.05,
         diameter=HOSTS,
+        odmrp_groups="x",
     )
     wanted = defaultdict(set)
     delivered = Counter()
@@ -66,7 +67,7 @@ def history(strategy, seed):
     for action in draw.choices(["publish", "toggle", "link", "unlink", "restart"], [10, 4, 3, 3, 1], k=60):
         host, other = draw.sample(range(HOSTS), 2)
         if action == "publish":
-            world.brokers[host].publish("app", {"x": other % 2})
+            world.brokers[host].publish("app", {"x": other % 2, **({"to": other} if strategy == "aodv" else {})})
         elif action == "toggle":
             toggle(host, other % 2)
         elif action == "restart":

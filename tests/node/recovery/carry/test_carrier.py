@@ -21,7 +21,7 @@ def apart(nodes, subscribers, carry="epidemic", **config):
         {},
         {"loss": 0.2, "backfill_window": 120},
         {"recovery": "combined"},
-        {"strategy": "flood", "tree": "none", "flood_beacons": False},
+        {"strategy": "flood", "tree": "none", "force_beacons": False},
         {"strategy": "structureless", "tree": "none"},
         {"secret": "emulated", "signatures": True},
     ],

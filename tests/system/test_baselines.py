@@ -1,0 +1,77 @@
+"""AODV and ODMRP from a scenario to its tables, as copies, and on real sockets."""
+
+import re
+from collections import Counter
+
+import pytest
+
+from roamcast.analysis.driver import analyse_run
+from roamcast.node.schema.record_values import unknown_values
+from tests.support import runs
+from tests.support.command import ENVIRONMENT, here, roamcast
+from tests.support.netns import LIMITS, needs_netns
+
+pytestmark = pytest.mark.extended
+
+CHAIN = f"""
+mobility.positions = [[0, 0], [100, 0], [200, 0], [300, 0]]
+workload.flows = {{ pairs = [[0, 3]], at = 3, until = 5, every = 0.5 }}
+[run]
+duration = 7
+deadline = 2
+capture = true
+{LIMITS}"""
+# Four events cross three hops. AODV's rings have 1 and 3 hops, and ODMRP's destination also repeats the query.
+PACKETS = {
+    "aodv": {
+        "STRATEGY_CONTROL:RouteRequest": 1 + 3,
+        "STRATEGY_CONTROL:RouteReply": 3,
+        "STRATEGY_EVENT": 4 * 3,
+        "RELAY_ACK": 4 * 3,
+    },
+    "odmrp": {"STRATEGY_CONTROL:JoinReply": 3, "STRATEGY_EVENT": 4 * 3 + 1},
+}
+CAPTURED = {
+    "aodv": ["STRATEGY_CONTROL:RouteRequest[3, 0, 2, 3, -1, 0, 2]", "RELAY(ROUTED(STRATEGY_EVENT(0.1.1)))"],
+    "odmrp": ["STRATEGY_CONTROL:JoinReply[[[[0, 1, 1], 0]]]", "STRATEGY_EVENT(0.1.1 [True])"],
+}
+
+
+def sent(run):
+    counts = Counter()
+    for record in runs.of_kind(run, "traffic"):
+        assert not list(unknown_values(record))
+        counts.update({row["type"]: row["messages"] for row in record["sent"]})
+    return counts
+
+
+@pytest.mark.parametrize("strategy", PACKETS)
+def test_tables_and_captures_show_the_packets_of_a_chain_by_name(tmp_path, strategy):
+    run = runs.run(runs.scenario_file(tmp_path, CHAIN), tmp_path / "run", node__strategy=strategy)
+    table = analyse_run(run).sent
+    assert dict(zip(table["type"], table["messages"])) == PACKETS[strategy]
+    assert "other" not in set(table["family"])
+    lines = here("capture", "dissect", run / "captures/1.pcap", cwd=tmp_path).stdout
+    assert [text for text in CAPTURED[strategy] if text not in lines] == []
+
+
+@pytest.mark.parametrize("strategy", PACKETS)
+def test_a_copy_runs_as_a_plug_in(tmp_path, monkeypatch, strategy):
+    advice = here("example", strategy, cwd=tmp_path).stdout
+    variable, file, command = re.search(r"After editing: (\w+)=(\S+) roamcast (.*)", advice).groups()
+    monkeypatch.setitem(ENVIRONMENT, variable, file)
+    command = command.replace("SCENARIO", runs.scenario_file(tmp_path, CHAIN).name)
+    done = roamcast(*command.split(), "--no-analysis", "--out", "run", cwd=tmp_path)
+    assert done.returncode == 0, done.stderr
+    assert sent(tmp_path / "run") == PACKETS[strategy]
+
+
+@needs_netns
+@pytest.mark.real_time
+@pytest.mark.parametrize("secret", ["", "emulated"])
+@pytest.mark.parametrize("strategy", PACKETS)
+def test_real_nodes_deliver_and_send_beacons_only_with_a_key(tmp_path, strategy, secret):
+    scenario = runs.scenario_file(tmp_path, CHAIN)
+    run = runs.run(scenario, tmp_path / "run", run__world="netns", node__strategy=strategy, node__secret=secret)
+    assert [(record["node"], record["hops"]) for record in runs.of_kind(run, "delivered")] == [(3, 3)] * 4
+    assert ("HELLO" in sent(run)) == bool(secret)
