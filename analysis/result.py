@@ -62,6 +62,7 @@ class RunResult:
     # Overhead in the measurement window
     sums: WindowSums
     sent: pd.DataFrame  # overhead.by_type
+    energy: pd.DataFrame  # energy.by_host
 
     # Recovery from corrupted state
     episodes: list[recovery_time.Episode]

@@ -29,7 +29,7 @@ from roamcast.analysis.io.filesystem import AnyPath, local_copy
 from roamcast.analysis.io.ingest import RecordSummary
 from roamcast.analysis.io.run import Run, with_end
 from roamcast.analysis.io.warehouse import RunTables, read_batches
-from roamcast.analysis.metrics import aggregate, overhead, recovery
+from roamcast.analysis.metrics import aggregate, energy, overhead, recovery
 from roamcast.analysis.metrics.collect import run_metrics
 from roamcast.analysis.metrics.window import SUMMED_KINDS, WindowSums
 from roamcast.analysis.network import modes, outages, roaming, tree, uptime
@@ -144,6 +144,8 @@ def build_result(network: Network, buckets: Sequence[BucketResult], tables: RunT
     signals = read_signals(run)
     if len(signals.table):
         tables.write("signals", signals.table)
+    host_energy = energy.by_host(run.scenario.get("radio", {}), records, run.window)
+    tables.write("energy", host_energy)
     suspended = modes.suspensions(records, spans.uptime)
     tree_outages = outages.find_outages(spans.tree_links, broker_contacts, broker_uptime, network.end)
     result = RunResult(
@@ -154,6 +156,7 @@ def build_result(network: Network, buckets: Sequence[BucketResult], tables: RunT
         violations=totals.safety.violations(),
         order=order,
         sums=sums,
+        energy=host_energy,
         sent=overhead.by_type(sums, totals.counts["misrouted"]),
         repairs=tree.repairs(records, run.window),
         seeking_times=tree.seeking_times(records, run.window),

@@ -33,7 +33,7 @@ def observe(scenario: Scenario, listener: Listener, involvement: Involvement | N
         )
         with locate_plugin_errors(scenario, simulated.simulation):
             clock.run(scenario.run.duration)
-        simulated.simulation.flush_records()
+        simulated.flush_records()
         del simulated, clock
 
 

@@ -25,7 +25,7 @@ HOST_LISTS = ("hosts", "link", "roam", "pairs")  # keys that name several hosts
 HOST_KEYS = ("host", "from", "to", *HOST_LISTS)
 MAX_LISTED = 32  # known words in one line
 # The prefixes of field descriptions.
-UNITS = ("bit/s", "bytes", "dB", "dB/m", "dBm", "degrees", "m", "m/s", "rad", "s", "W")
+UNITS = ("bit/s", "bytes", "dB", "dB/m", "dBm", "degrees", "J", "m", "m/s", "rad", "s", "W")
 MAX_KEY_LENGTH = 64  # characters of one part of a key that are shown
 _TYPE_HINTS = {
     "float_type": "expected a number",
@@ -214,7 +214,8 @@ def _unknown_key_hint(location: tuple[Any, ...], schema: type[BaseModel]) -> str
     model = _model_at(location[:-1], schema)
     if len(location) == 1 and (qualified := _qualified_keys(location[0], schema)):
         return _did_you_mean(*qualified)
-    if location[0] == "groups" and len(location) == 3 and (qualified := _qualified_keys(location[-1], model)):
+    is_own_table = (location[0], len(location)) in (("groups", 3), ("hosts", 4))  # [groups.NAME] or [hosts.N]
+    if is_own_table and (qualified := _qualified_keys(location[-1], model)):
         return _did_you_mean(*qualified)
     if location[-1] == "model" and "<trace>" in location:
         return "give either a trace or a model, not both"

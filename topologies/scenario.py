@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache
 from pathlib import Path
 from typing import Any
@@ -18,6 +18,7 @@ from roamcast.topologies.churn import Schedule, Spans, churn, late_starters
 from roamcast.topologies.churn_model import draw_faults
 from roamcast.topologies.groups import combine, followers
 from roamcast.topologies.hosts import Naming
+from roamcast.topologies.inheritance import merge
 from roamcast.topologies.ns2_traffic import TrafficFile
 from roamcast.topologies.schema.base import Section
 from roamcast.topologies.schema.churn import Churn
@@ -25,7 +26,7 @@ from roamcast.topologies.schema.faults import AnyFault, Faults, HostFault
 from roamcast.topologies.schema.groups import Group
 from roamcast.topologies.schema.middleware import Middleware
 from roamcast.topologies.schema.mobility import Mobility, PluginModel, Static, Trace, reader_options
-from roamcast.topologies.schema.node import Node
+from roamcast.topologies.schema.node import Node, NodeOverrides
 from roamcast.topologies.schema.obstacles import Obstacles
 from roamcast.topologies.schema.radio import LogDistanceRadio, Radio, UnitDiskRadio
 from roamcast.topologies.schema.run import Hosts, Run
@@ -39,7 +40,7 @@ class Scenario(Section):
     run: Run = Field(description="duration, measurement window and output")
     hosts: Hosts = Field(description="number, names and programs of the hosts; by default those of [mobility]")
     mobility: Mobility = Field(description="a mobility model, fixed positions or a trace")
-    groups: dict[str, Group] = Field(default_factory=dict, description="groups with their own mobility or radio")
+    groups: dict[str, Group] = Field(default_factory=dict, description="groups with their own mobility, radio or node")
     radio: Radio = Field(default_factory=UnitDiskRadio, description="propagation, rates and losses")
     node: Node = Field(default_factory=Node, description="protocols and timers of the nodes")
     workload: Workload = Field(description="subscriptions and publications; by default the generator")
@@ -124,6 +125,45 @@ class Scenario(Section):
         return {host: value for host, value in values if value is not None}
 
     @property
+    def batteries(self) -> dict[int, float]:
+        """The energy (J) of the hosts that have a battery."""
+        values = [(host, self.hosts.battery) for host in range(len(self.names))]
+        values += [(host, group.battery) for group in self.groups.values() for host in group.hosts]
+        values += [(int(host), table.battery) for host, table in self.hosts.each.items()]
+        return {host: value for host, value in values if value is not None}
+
+    @property
+    def node_tables(self) -> dict[str, tuple[dict[str, Any], Sequence[int]]]:
+        """The given keys and the hosts of each table that overrides [node], by its name. Later ones take precedence."""
+        names = self.names
+        tables: list[tuple[str, object, Sequence[int]]] = [
+            *((f"groups.{name}", group.node, group.hosts) for name, group in self.groups.items()),
+            *(
+                (f"hosts.{names[int(host)] if int(host) < len(names) else host}", table.node, [int(host)])
+                for host, table in self.hosts.each.items()
+            ),
+        ]
+        return {
+            f"{name}.node": (table.model_dump(exclude_none=True), hosts)
+            for name, table, hosts in tables
+            if isinstance(table, NodeOverrides)
+        }
+
+    @property
+    def node_overrides(self) -> dict[int, dict[str, Any]]:
+        """The keys of [node] that a host has from its group and its own table, for the hosts that have any."""
+        overrides: dict[int, dict[str, Any]] = {}
+        for given, hosts in self.node_tables.values():
+            overrides |= {host: merge(overrides.get(host, {}), given, inner=True) for host in hosts}
+        return overrides
+
+    def node_settings(self, hosts: Iterable[int]) -> dict[int, dict[str, Any]]:
+        """Return all keys of [node] for each of these hosts, with its overrides applied."""
+        common = self.node.model_dump()
+        overrides = self.node_overrides
+        return {host: merge(common, overrides.get(host, {}), inner=True) for host in hosts}
+
+    @property
     def churning_hosts(self) -> list[int]:
         """The hosts that [churn] takes down and restarts."""
         if self.churn is None:
@@ -205,6 +245,9 @@ class Scenario(Section):
         if isinstance(self.mobility, PluginModel):  # JSON has no dates
             tables["mobility"]["parameters"] = self.mobility.parameters
         tables["node"]["secret"] = secret.redacted(self.node.secret)
+        for table in (*tables["groups"].values(), *tables["hosts"].values()):
+            if isinstance(table, dict) and isinstance(table.get("node"), dict):
+                table["node"].pop("secret", None)  # it can only repeat node.secret
         tables["parts"] = {part.name: part.sha256 for part in config.selected_plugins(tables["node"]).values()}
         if not self.node.parameters:
             del tables["node"]["parameters"]

@@ -22,6 +22,7 @@ EVENT_FIELDS = {
     "undelivered": ["t", "node", "client"],
     "duplicate": ["t", "node", "link"],
     "event_dropped": ["t", "node", "link", "reason"],
+    "event_withheld": ["t", "node"],
     "event_recovered": ["node"],
     "event_carried": ["node"],
     "event_evicted": ["node"],

@@ -40,6 +40,7 @@ class EventTrace:
                 "event_received",
                 "duplicate",
                 "event_dropped",
+                "event_withheld",
                 "delivered",
                 "undelivered",
             )
@@ -108,6 +109,7 @@ class Evidence(NamedTuple):
     progress: Mapping[LinkEnd, LinkProgress]  # by incoming link
     onward_progress: Mapping[tuple[int, str, str], LinkProgress]  # by (host, incoming link, outgoing link)
     catches_up: bool = False  # whether the workload's subscriptions are durable
+    selfish_hosts: frozenset[int] = frozenset()  # those that withheld any event
 
     def is_durable(self, client: str) -> bool:
         """Return whether the client of this name has durable subscriptions."""
@@ -146,6 +148,7 @@ def collect_evidence(
         progress=_progress(records.sums["last_forwarded"], ["node", "from"]),
         onward_progress=_progress(records.sums["last_forwarded"], ["node", "from", "to"]),
         catches_up=run.scenario.get("workload", {}).get("catch_up", False),
+        selfish_hosts=frozenset(records.sums["event_withheld"].get("node", ())),
     )
 
 

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from roamcast.analysis.delivery.congestion import RADIO_REPORT_INTERVAL
 from roamcast.analysis.delivery.evidence import EventTrace, Evidence, LinkProgress
 from roamcast.analysis.delivery.mesh import MeshTrace
-from roamcast.analysis.delivery.reasons import REASONS
+from roamcast.analysis.delivery.reasons import REASONS, withheld_by
 from roamcast.analysis.stabilization.routing import TableHop
 from roamcast.node.schema import messages
 
@@ -104,6 +104,7 @@ class LossClassifier:
         cause = (
             self._at_endpoints(client, bound, source_down)
             or self._rejected(host, remaining, by_broadcast)
+            or self._withheld(host, None if by_broadcast else path)
             or self._in_store(bound)
             or self._detached(host)
             or self._disconnected(host, bound, needs_tree=path is None and not by_broadcast)
@@ -189,6 +190,17 @@ class LossClassifier:
             index = bisect_left(rejected.times, seen - REJECTION_INTERVAL)
             if index < len(rejected.times) and rejected.times[index] <= seen + REJECTION_INTERVAL:
                 return "rejected", "the next host was dropping events from the same neighbor for their signatures"
+        return None
+
+    def _withheld(self, host: int, path: list[Hop] | None) -> Cause | None:
+        """Blame selfish hosts if one lay on the tree's `path`, or if no radio path avoided them."""
+        selfish = self._selfish_holders
+        if not selfish or host in self._trace.seen:
+            return None
+        if on_path := [hop.near for hop in path or () if hop.near in selfish]:
+            return withheld_by(on_path[:1])
+        if self._config.radio_known and not self._reachable_without_selfish[host]:
+            return withheld_by(selfish)
         return None
 
     def _in_store(self, bound: float | None) -> Cause | None:
@@ -290,7 +302,7 @@ class LossClassifier:
 
     @cached_property
     def _mesh(self) -> MeshTrace:
-        return MeshTrace(self._state, self._event, self._trace.seen.keys())
+        return MeshTrace(self._state, self._event, self._trace.seen.keys(), self._selfish_holders)
 
     @cached_property
     def _devices(self) -> set[int]:
@@ -452,6 +464,25 @@ class LossClassifier:
         devices = state.attachments.devices
         arrivals = state.radio.earliest_arrivals(self._event.source, self._event.published, self._deadline, devices)
         return {host for host, time in enumerate(arrivals.time) if time == math.inf}
+
+    @cached_property
+    def _selfish_holders(self) -> set[int]:
+        """The selfish hosts that had the event and never sent it.
+
+        They need not have recorded this event, because withholding an earlier one may have kept a route from forming.
+        """
+        if not (holders := self._trace.seen.keys() & self._evidence.selfish_hosts):
+            return holders
+        senders = {record[1] for kind in ("forwarded", "event_sent") for record in self._event.records(kind)}
+        return holders - senders - {self._event.source}
+
+    @cached_property
+    def _reachable_without_selfish(self) -> list[bool]:
+        """By host, whether the event could have arrived by its deadline without the hosts that withheld it."""
+        event = self._event
+        selfish = self._selfish_holders
+        arrivals = self._state.radio.earliest_arrivals(event.source, event.published, self._deadline, selfish)
+        return [time < math.inf for time in arrivals.time]
 
     @cached_property
     def _only_at_source(self) -> bool:

@@ -10,17 +10,20 @@ from collections import defaultdict
 from collections.abc import Set
 from typing import TYPE_CHECKING
 
+from roamcast.analysis.delivery.reasons import withheld_by
+
 if TYPE_CHECKING:
     from roamcast.analysis.delivery.event import PublishedEvent
     from roamcast.analysis.delivery.state import NetworkState
 
 
 class MeshTrace:
-    """The transmissions of one event. `holders` are the hosts that had it."""
+    """The transmissions of one event. `holders` are the hosts that had it, and `selfish` those that withheld it."""
 
-    def __init__(self, state: NetworkState, event: PublishedEvent, holders: Set[int]) -> None:
+    def __init__(self, state: NetworkState, event: PublishedEvent, holders: Set[int], selfish: Set[int]) -> None:
         self._state = state
         self._holders = holders
+        self._selfish = selfish
         deadline = event.published + state.config.deadline
         self._sent = sorted((row for row in event.records("event_sent") if row[0] <= deadline), key=lambda row: row[:2])
         devices = state.attachments.devices if state.attachments else ()
@@ -33,6 +36,11 @@ class MeshTrace:
         """Return the reason why a broker never got the event, and the detail."""
         if cause := self._failure({broker}, "the subscriber's host"):
             return cause
+        if self._selfish:
+            region = self._region(broker)
+            beside = {sender for host in region for sender in self._hears[host]} & self._selfish
+            if beside or not self._state.config.radio_known:
+                return self._failure(region, "a host on the way") or withheld_by(beside or self._selfish)
         if self._sent and not self._state.config.radio_known:
             if self._holders <= {sender for _, sender, recipient in self._sent if recipient is None}:
                 return "radio", "every host that had the event broadcast it"

@@ -1,5 +1,7 @@
 """The values of the outcomes' column `reason`, with their descriptions. loss_causes.py assigns them."""
 
+from collections.abc import Collection
+
 REASONS = {
     "partitioned": "out of range: no path over space and time led from publisher to subscriber before the deadline",
     "weak_link": "every path before the deadline needed a link that loses more than half of its frames",
@@ -10,6 +12,7 @@ REASONS = {
     "separate_trees": "a radio path connected the two, but their trees had not merged",
     "stale_route": "a node on the way did not know where to send the event",
     "not_forwarded": "a strategy without a tree chose not to send the event towards the subscriber",
+    "selfish": "a host with the setting `selfish` had the event, and did not pass it on",
     "corrupted": "an injected fault had removed its route from a table on the way",
     "congestion": "the channel was overloaded, so queues dropped or delayed the event, or working links timed out",
     "overflow": "a queue on the way was full, or the client read too slowly",
@@ -26,3 +29,8 @@ WITHOUT_RADIO = {
     "separate_trees": "the two were in different trees, perhaps out of range of each other",
     "radio": "sent and not received, perhaps with no host in range",
 }
+
+
+def withheld_by(hosts: Collection[int]) -> tuple[str, str]:
+    """Return the reason and the detail of a loss at these selfish hosts."""
+    return "selfish", f"selfish host{'s' * (len(hosts) > 1)} {', '.join(map(str, sorted(hosts)))} did not pass it on"

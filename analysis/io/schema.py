@@ -202,6 +202,20 @@ TABLES = {
             Column("bytes", "int64", "B", "their total size"),
         ),
     ),
+    "energy": Table(
+        "one row per host, with its radio's time and energy in the measured window; empty in `mininet` and the field",
+        (
+            Column("node", "int64", "", "the host"),
+            Column("transmit", "double", "s", "time in which the radio sent"),
+            Column("receive", "double", "s", "time in which it sensed frames"),
+            Column("idle", "double", "s", "the rest of the time in which it was on"),
+            Column("energy", "double", "J", "energy in all three states"),
+            Column("above_idle", "double", "J", "the part that traffic causes"),
+            Column("battery", "double", "J", "energy in the battery at the run's start; null without a battery"),
+            Column("battery_left", "double", "J", "likewise at the run's end"),
+            Column("empty_at", "double", "s", "when the battery ran out; null if it did not"),
+        ),
+    ),
     "warnings": Table(
         "one row per warning or note about a run",
         (
@@ -239,4 +253,6 @@ def record_fields(kind: str) -> tuple[Column, ...]:
 
 
 def _unit(field: pa.Field) -> str:
-    return {"unix_time": "s since 1970", "bytes": "B"}.get(field.name, "s" if field.type == pa.float64() else "")
+    return {"unix_time": "s since 1970", "bytes": "B", "battery": "J"}.get(
+        field.name, "s" if field.type == pa.float64() else ""
+    )

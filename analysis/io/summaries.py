@@ -31,6 +31,8 @@ KEPT = {
     "radio_weak": ["from", "to"],
     "radio_strong": ["from", "to"],
     "radio_load": ["load_max", "congested"],
+    "radio_time": ["host", "transmit", "receive", "idle", "battery"],
+    "battery_empty": ["host"],
     "unheard": ["neighbor", "seconds"],
     "link_gained": ["link", "neighbor"],
     "link_lost": ["link", "neighbor", "reason"],
@@ -61,6 +63,7 @@ KEPT = {
 }
 # The kinds that are only counted: the fields to group by (besides `node`), to sum, and to take the maximum of.
 COUNTED = {
+    "event_withheld": ([], [], []),
     "identity_conflict": (["peer", "epochs"], [], []),
     "limit_reached": (["name", "limit"], [], []),
     "queue_overflow": (["message"], [], []),

@@ -124,6 +124,7 @@ def _overhead(measured: Measurements) -> Iterator[object]:
         deliveries=deliveries,
     )
     yield energy.energy_facts(measured.radio, traffic, sent)
+    yield energy.host_facts(energy.by_host(measured.radio, measured.records, config.window))
     yield overhead.protocol_facts(sums.counts, by_type)
     yield facts.Counters(dict(sums.counters))
 

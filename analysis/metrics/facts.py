@@ -142,6 +142,14 @@ class Airtime(NamedTuple):
     deliveries: float  # as in Sent
 
 
+class HostEnergy(NamedTuple):
+    """The energy of single radios."""
+
+    highest: float  # J
+    empty_batteries: float  # in the whole run; NaN if no host has one
+    first_empty_at: float  # s; NaN if none ran out
+
+
 class Energy(NamedTuple):
     """The energy (J) of all radios."""
 

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from roamcast.analysis.io.run import Run
     from roamcast.analysis.result import RunResult
 
-MAX_ROWS = 200  # The report lists this many gap notices, and changes of access point.
+MAX_ROWS = 200  # The report lists this many gap notices, changes of access point, and hosts by energy.
 _OUTCOMES = {
     "complete": "The run completed.",
     "interrupted": "The run was interrupted; the analysis covers what it had recorded by then.",
@@ -81,6 +81,7 @@ def render(result: RunResult) -> str:
         message_types=_overhead_rows(result, result.sent),
         families=_overhead_rows(result, families.sort_values("bytes", ascending=False)),
         drops=overhead.drops(result.sums).to_dict("records"),
+        energy=result.energy.nlargest(MAX_ROWS, "energy").to_dict("records") if len(result.energy) else [],
         codes=record_values,
         headline=run_details.headline(run),
         provenance=run_details.provenance(run),

@@ -25,6 +25,7 @@ HEADLINE = {
     *("expected", "delivered", "ratio", "bound", "ratio_to_bound", "gap_notices"),
     *("latency_mean", "latency_p95", "airtime_per_delivery", "bytes_per_delivery"),
     *("roam_moves", "heal_tables", "heal_bound", "heal_late", "heal_never"),
+    *("batteries_empty", "network_lifetime"),
 }
 # If hosts went down, the table starts with these rows.
 CHURN_HEADLINE = ("host_churn", "link_churn", "ratio", "ratio_all")

@@ -144,6 +144,7 @@ def collect(
         names = _host_names([*nodes, *(observed.unrecorded if observed else ())], names)
         if scenario is not None:
             tables["radio"] = {"standard": scenario.radio.standard}
+            tables["hosts"] = {str(node): {"node": own} for node, own in scenario.node_overrides.items()}
         replayable = observed is not None and _write_replay(out, tables, histories, observed, names, notes)
         start = start or (times.begins if times and has_scenario_time else None) or positions.gps_start(histories)
         if start is None and times and tracks:

@@ -35,7 +35,7 @@ def write_inputs(
 ) -> Tables:
     """Write the contact trace and the publications, and return the scenario that replays them, with all defaults.
 
-    `settings` has [run], [node] and perhaps [radio].
+    `settings` has [run], [node], [hosts] with any tables by node id, and perhaps [radio].
     Raises ScenarioError if the walk cannot be simulated, or TraceError.
     """
     tables = copy.deepcopy(settings)
@@ -49,6 +49,8 @@ def write_inputs(
     ignored = {"unmatched-filter", "unmeasured-subscription"}  # recorded subscriptions are facts, not typing errors
     tables["run"]["ignore_warnings"] = sorted(ignored.union(tables["run"].get("ignore_warnings") or ()))
     tables["hosts"] = {"names": [names[node] for node in hosts], "numbers": "ids"}
+    own_tables = settings.get("hosts", {})
+    tables["hosts"] |= {str(host): own_tables[str(node)] for node, host in hosts.items() if str(node) in own_tables}
     tables["mobility"] = {"trace": CONTACTS, "format": "contacts", "time_zero": "file"}
     tables["radio"] = tables.get("radio", {}) | {rate: tables["node"][rate] for rate in ("base_rate", "data_rate")}
     tables["node"]["root"] = hosts.get(tables["node"]["root"], 0)

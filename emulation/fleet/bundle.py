@@ -70,7 +70,7 @@ def files(fleet: Fleet, device: Device, root: str = "") -> dict[Path, bytes]:
         **{key: root + str(agent.CONFIG / name) for key, (name, _) in keys.items()},
         **({"schedule": root + str(agent.SCHEDULE)} if fleet.desk else {}),
         **device.node_file,
-        "node": _node_table(fleet),  # comes last, because device/start_command.py replaces it
+        "node": _node_table(fleet, device),  # comes last, because device/start_command.py replaces it
     }
     return {
         agent.NODE_FILE: tomli_w.dumps(node_file).encode(),
@@ -106,7 +106,7 @@ def setup(fleet: Fleet, device: Device) -> Setup:
     schedule = fleet.schedules[device.id]._asdict() if fleet.desk else None
     return Setup(
         deployment_digest(fleet, device),
-        tomli_w.dumps({"node": _node_table(fleet)}).encode(),
+        tomli_w.dumps({"node": _node_table(fleet, device)}).encode(),
         fleet.scenario.to_toml().encode(),
         workload.encode(fleet.scenario, device.id, fleet.desk),
         json.dumps(schedule).encode(),
@@ -146,8 +146,9 @@ def _key_files(fleet: Fleet, device: Device) -> dict[str, tuple[str, Path]]:
     return keys
 
 
-def _node_table(fleet: Fleet) -> dict[str, Any]:
-    values = fleet.scenario.node.model_dump(exclude={"secret"})
+def _node_table(fleet: Fleet, device: Device) -> dict[str, Any]:
+    values = fleet.scenario.node_settings([device.id])[device.id]
+    del values["secret"]
     defaults = NodeConfig(**preset_defaults(values))
     return {key: value for key, value in values.items() if key == "strategy" or value != getattr(defaults, key)}
 

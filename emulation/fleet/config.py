@@ -157,7 +157,7 @@ def _load_scenario(path: Path, file: _FleetFile) -> Scenario:
     values: dict[str, Any] = {"node.secret": "emulated", "node.encryption": file.encryption}
     if "mobility" not in given and not file.desk:  # the walkers supply the movement
         values["mobility"] = {"model": "random_waypoint", "area": [10, 10], "speed": [1, 1]}
-        if "hosts" not in given:
+        if isinstance(hosts := given.get("hosts", {}), dict) and hosts.keys().isdisjoint(("count", "names")):
             values["hosts.count"] = max(len(file.devices), 1 + max(device.id for device in file.devices))
     scenario = loader.extend(path, layers, values)
     if scenario.node.preset != "published" and "catch_up" not in given.get("workload", {}):

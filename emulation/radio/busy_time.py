@@ -7,27 +7,27 @@ from collections.abc import Iterable
 
 
 class BusyTime:
-    """Sums the time for which radios are on, and the part of that time in which they send or sense a frame.
+    """Sums the time for which each radio is on, and the part of that time in which it sends or senses a frame.
 
     Overlapping frames count once at a host. All radios are on at time 0. Times are in s, and `now` never decreases.
     """
 
     def __init__(self, hosts: int) -> None:
         self._until = [0.0] * hosts  # the end of each host's busy period; infinite while its radio is off
-        self._busy = 0.0  # up to the ends of the busy periods
+        self._busy = [0.0] * hosts  # up to the end of that period
         self._on_since = dict.fromkeys(range(hosts), 0.0)
-        self._on = 0.0  # of the radios that were switched off since the last `take`
+        self._on = [0.0] * hosts  # until each radio was last switched off
+        self._taken = 0.0, 0.0
 
     def add(self, hosts: Iterable[int], now: float, end: float) -> None:
         """Keep these hosts busy until at least `end`."""
         until = self._until
-        added = 0.0
+        busy = self._busy
         for host in hosts:
             previous = until[host]
             if previous < end:
-                added += end - (previous if previous > now else now)
+                busy[host] += end - (previous if previous > now else now)
                 until[host] = end
-        self._busy += added
 
     def switch_on(self, host: int, now: float) -> None:
         """Start counting for a radio that was off."""
@@ -36,17 +36,20 @@ class BusyTime:
 
     def switch_off(self, host: int, now: float) -> None:
         """Stop counting for a radio, unless it is off already."""
-        if host in self._on_since:
-            self._on += now - self._on_since.pop(host)
-            self._busy -= max(self._until[host] - now, 0.0)
-            self._until[host] = math.inf
+        self._busy[host], self._on[host] = self.of(host, now)
+        self._on_since.pop(host, None)
+        self._until[host] = math.inf
+
+    def of(self, host: int, now: float) -> tuple[float, float]:
+        """Return a radio's busy time and its time switched on, since time 0."""
+        if host not in self._on_since:
+            return self._busy[host], self._on[host]
+        return self._busy[host] - max(self._until[host] - now, 0.0), self._on[host] + (now - self._on_since[host])
 
     def take(self, now: float) -> tuple[float, float]:
         """Return the busy time and the time switched on since the previous call, both summed over hosts."""
-        ahead = sum(max(self._until[host] - now, 0.0) for host in self._on_since)
-        busy = self._busy - ahead
-        on = self._on + sum(now - since for since in self._on_since.values())
-        self._busy = ahead
-        self._on = 0.0
-        self._on_since = dict.fromkeys(self._on_since, now)
-        return busy, on
+        ahead = sum([until - now for until in self._until if now < until < math.inf])
+        busy = math.fsum(self._busy) - ahead
+        on = math.fsum(self._on) + len(self._on_since) * now - math.fsum(self._on_since.values())
+        (busy_before, on_before), self._taken = self._taken, (busy, on)
+        return max(busy - busy_before, 0.0), max(on - on_before, 0.0)

@@ -45,7 +45,7 @@ Dropped = Callable[[Frame, str], None]  # a frame that its queue has lost, and "
 class _Radio:
     """The transmitter of one host: the current frame, the queue and the back-off state."""
 
-    __slots__ = ("backoff", "frame", "host", "leaving", "generation", "on", "waiting")
+    __slots__ = ("backoff", "frame", "host", "leaving", "generation", "on", "sent", "waiting")
 
     def __init__(self, host: int, backoff: Backoff) -> None:
         self.host = host
@@ -53,6 +53,7 @@ class _Radio:
         self.waiting: deque[Frame] = deque()
         self.backoff = backoff
         self.on = True
+        self.sent = 0.0  # s of frames and acknowledgements, in the whole run
         self.leaving = False  # switches off once the queue is empty
         self.generation = 0  # incremented on switch-off, which cancels pending actions
 
@@ -110,6 +111,7 @@ class Medium:
         self._base_rate = radio.base_rate
         self._airtimes: dict[tuple[float, int], float] = {}
         self._ack = phy.ack_time(radio.base_rate)
+        self._ack_airtime = self._ack - phy.sifs
         count = len(movement.names)
         self._loss = radio.loss
         self._link_loss = {(link.from_, link.to): link.loss for link in radio.links}
@@ -226,6 +228,12 @@ class Medium:
         draw = keyed_random.uniform(self._keys[sender] + 5 * self._keys[receiver], int(now * 1e9))
         return round(propagation.power(sender, receiver, now) + propagation.fading.quantile(max(draw, 1e-16)))
 
+    def radio_time(self, host: int) -> tuple[float, float, float]:
+        """Return for how long a radio has transmitted, received and been idle since time 0."""
+        busy, on = self._channel.busy_time.of(host, self._now())
+        sent = min(self._radios[host].sent, busy)  # a frame counts from its start
+        return sent, busy - sent, on - busy
+
     def record_traffic(self) -> None:
         """Record the counts and the load since the last call, and which queues overflowed."""
         counts, self.counts = self.counts, dict.fromkeys(COUNTS, 0)
@@ -237,7 +245,7 @@ class Medium:
                 **counts,
                 airtime=round(airtime, 6),
                 retry_airtime=round(self._retry_airtime, 6),
-                ack_airtime=round(self._acks * (self._ack - self._phy.sifs), 6),
+                ack_airtime=round(self._acks * self._ack_airtime, 6),
                 busy_time=round(busy_time, 6),
                 on_time=round(on_time, 6),
             )
@@ -301,6 +309,7 @@ class Medium:
         if airtime is None:
             airtime = self._airtimes[rate, size] = self._phy.frame_time(self._overhead + size, rate)
         self.airtime += airtime
+        radio.sent += airtime
         if frame.tries > 1:
             self._retry_airtime += airtime
         if to is None:
@@ -348,7 +357,9 @@ class Medium:
         else:
             arrived = False
             self.counts["lost"] += to in transmission.receivers
-        self._acks += arrived
+        if arrived:
+            self._acks += 1
+            self._radios[to].sent += self._ack_airtime
         frame.acknowledged = (
             arrived
             and self._channel.acknowledge(transmission, to)

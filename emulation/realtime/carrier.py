@@ -11,6 +11,7 @@ from os import read
 from pathlib import Path
 from typing import Protocol
 
+from roamcast.emulation.radio.energy import EnergyMeter
 from roamcast.emulation.radio.frame import Frame
 from roamcast.emulation.radio.medium import Capture, Medium
 from roamcast.emulation.realtime import probe, virtual
@@ -91,6 +92,7 @@ class RadioModel:
             done=devices.done,
             tried=None if self._frame_log is None else self._frame_log.tried,
         )
+        self._energy = EnergyMeter(plan.scenario, scheduler, self.air, context.record, context.battery_empty)
         self._active = self.air
         for descriptor in context.endpoints:
             plan.poll.register(descriptor, select.EPOLLIN)
@@ -159,7 +161,8 @@ class RadioModel:
         self.air.record_traffic()
 
     def end(self) -> None:
-        """Do nothing: the hosts keep their devices until their programs have ended."""
+        """Record the radios' times. The hosts keep their devices until their programs have ended."""
+        self._energy.record_times()
 
     def files(self) -> Iterable[AppendOnlyFile]:
         if self._captures is not None and self._frame_log is not None:

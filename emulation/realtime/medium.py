@@ -55,7 +55,9 @@ class MediumProcess:
         world = RecordWriter(plan.path / "world.jsonl", -1, self.scheduler.now)
         self._record = world.record
         self.carrier = plan.backend.carrier(
-            CarrierContext(plan, endpoints, namespaces, self.stations, self.scheduler, world.record)
+            CarrierContext(
+                plan, endpoints, namespaces, self.stations, self.scheduler, world.record, self._battery_empty
+            )
         )
         self._files: list[Flushable] = [world, *self.carrier.files()]
         self._initial_drops = Drops([0] * plan.hosts, [0] * plan.hosts)
@@ -135,6 +137,9 @@ class MediumProcess:
         for host, stats in enumerate(self._plan.nodes):
             stats.counters[NEIGHBORS] = len(air.neighborhood.of[host])
         self.scheduler.call_at(self.scheduler.now() + TICK, self._tick)
+
+    def _battery_empty(self, host: int) -> None:
+        self._channel.send({"battery_empty": host})
 
     def _flush(self, turn: int) -> None:
         self._files[turn % len(self._files)].flush()

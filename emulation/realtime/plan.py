@@ -98,6 +98,7 @@ class CarrierContext:
     stations: Stations
     scheduler: RealTimeScheduler  # of the run
     record: Callable[..., None]  # record(kind, **fields) of the world
+    battery_empty: Callable[[int], None]  # asks the supervisor to take this host down
 
 
 class PathLoss(NamedTuple):

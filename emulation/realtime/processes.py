@@ -152,6 +152,7 @@ class Hosts:
         self._now = now
         self._began = math.inf
         self.all = [Host(number) for number in range(plan.hosts)]
+        self._powerless: set[int] = set()  # the hosts with an empty battery
         self.disturbances: list[str] = []
         self.started: Callable[[int], None] = lambda number: None  # called at each restart
         self.creation_cpu = 0.0  # s
@@ -216,8 +217,10 @@ class Hosts:
 
     # ---- faults ----------------------------------------------------------------------------------
     def start(self, number: int) -> None:
-        """Start a host in its next epoch, unless it is already up."""
+        """Start a host in its next epoch, unless it is already up or its battery is empty."""
         host = self.all[number]
+        if number in self._powerless:
+            return
         if host.stopping is not None:
             host.deferred = [self.start]
             host.end_handover()
@@ -262,6 +265,11 @@ class Hosts:
         host.ended_frozen |= host.frozen
         host.up = host.frozen = False
         self._notify(number, "down", "host_down", cause="crash")
+
+    def power_off(self, number: int) -> None:
+        """Crash a host, and keep it down for the rest of the run."""
+        self._powerless.add(number)
+        self.crash(number)
 
     def freeze(self, number: int) -> None:
         """Suspend a host's programs until `thaw`. Its radio and network stack keep working."""

@@ -217,7 +217,11 @@ class Supervisor:
                 if self._caller in ready:
                     return True
                 if self._medium in ready:
-                    self._report = self._from_medium("report")
+                    message = self._medium.receive(REPORT_TIMEOUT)
+                    if message and "battery_empty" in message:
+                        self._hosts.power_off(message["battery_empty"])
+                        continue
+                    self._report = self._value_of(message, "report")
                     return self._now() < duration
             self._plan.supervisor.late(self._now() - duration, duration)
         return False
@@ -225,6 +229,11 @@ class Supervisor:
     def _from_medium(self, key: str) -> Any:
         """Return the value of `key` in the medium's next message. Raises Failed if its process died."""
         reply = self._medium.receive(REPORT_TIMEOUT)
+        while reply and "battery_empty" in reply:  # in the run's last moment
+            reply = self._medium.receive(REPORT_TIMEOUT)
+        return self._value_of(reply, key)
+
+    def _value_of(self, reply: dict[str, Any] | None, key: str) -> Any:
         if not reply or key not in reply:
             reason = (reply or {}).get("failed") or ("it does not answer" if reply == {} else "it was killed")
             raise Failed(f"the medium's process ended at {max(self._now(), 0.0):.1f} s: {reason}")

@@ -68,7 +68,7 @@ class _Worker:
         self._namespaces = namespaces
         self._exits = exits
         self._supervisor = supervisor
-        self._config = NodeConfig(**plan.scenario.node.model_dump())
+        self._configs = {host: NodeConfig(**values) for host, values in plan.scenario.node_settings(namespaces).items()}
         downtime = plan.churn.down()
         self._clients = {host: Client(plan, host, downtime) for host in namespaces}
         self._nodes: dict[int, Node] = {}  # by host, until they are closed
@@ -100,7 +100,7 @@ class _Worker:
             os._exit(0)  # closing hundreds of nodes one by one would only take time
 
     def _open(self, host: int, epoch: int, began: float | None) -> Node:
-        return Node(self._plan, self._config, self._clients[host], self._namespaces[host], epoch, began)
+        return Node(self._plan, self._configs[host], self._clients[host], self._namespaces[host], epoch, began)
 
     async def _skip_downtimes(self) -> None:
         while True:

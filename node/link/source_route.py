@@ -29,6 +29,7 @@ MAX_WAIT = 1.0  # Seconds after which a waiting message is handed back, so that 
 NODE_BYTES = 6  # Bytes by which a further node lengthens an encoded route, at most.
 MAX_QUEUED_FRAGMENTS = 512  # for all neighbors together
 MAX_PACED_FRAGMENTS = 4096  # likewise for `send_paced`: the largest event, to ten neighbors
+_EVENT_CARRIERS = (wire.GossipAnswer, wire.LogReply, wire.RoutedFragment)  # which a selfish node does not relay
 
 
 class SourceRouter(Component):
@@ -171,7 +172,10 @@ class SourceRouter(Component):
         if not index:
             self._endpoint.dropped("bad_route")
         elif index + 1 < len(route):
-            self._forward(index + 1, message)
+            if self._endpoint.config.selfish and isinstance(message.message, _EVENT_CARRIERS):
+                self._endpoint.dropped("not_relayed")
+            else:
+                self._forward(index + 1, message)
         elif type(message.message) is wire.RoutedFragment:
             self.last_fragment_at = self._endpoint.env.now()
             try:

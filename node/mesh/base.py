@@ -12,6 +12,7 @@ from roamcast.node.mesh.subscribers import WILDCARD, Subscribers
 from roamcast.node.routing import message_codec
 from roamcast.node.routing.services import BaseStrategy
 from roamcast.node.routing.strategy import Context
+from roamcast.node.selfishness import withholds
 from roamcast.node.types import NodeId
 from roamcast.node.util.containers import SeenSet
 from roamcast.node.wire.events import AnyEvent, EventVersion, age_of, key_of, record_fields, untagged, version_of
@@ -181,6 +182,8 @@ class MeshStrategy(BaseStrategy):
     def __wrap(self, event: Event, header: Any) -> wire.StrategyEvent | None:
         if type(header) is not (self.header or type(None)):
             raise ValueError(f"found the header {header!r}, but {type(self).__name__}.header is {self.header}")
+        if withholds(self._endpoint, event.message):
+            return None
         if event.hop_count >= self._hop_limit:
             self._endpoint.dropped("not_repeated")
             return None

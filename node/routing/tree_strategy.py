@@ -20,6 +20,7 @@ from roamcast.node.routing.announcements.announced import AnnouncedFilters
 from roamcast.node.routing.overrides import AllFilters
 from roamcast.node.routing.strategy import Context, Strategy
 from roamcast.node.routing.table import FilterHash
+from roamcast.node.selfishness import withholds
 from roamcast.node.types import LinkId, NodeId, link_text
 from roamcast.node.wire.events import AnyEvent, age_of, id_text, record_fields
 
@@ -132,6 +133,8 @@ class TreeStrategy(Strategy):
     def _forward(
         self, event: AnyEvent, in_link: LinkId | None, links: list[LinkId], published_at: float | None = None
     ) -> None:
+        if withholds(self._endpoint, event):
+            return
         record = self._env.record
         if event.hop_count >= self._hop_limit:
             for link in links:

@@ -50,6 +50,7 @@ class Keys:
     backfill_window: float = 120.0  # s: the longest outage whose events are backfilled when hosts meet again, within cache_bytes; 0: no backfill
     location_tables: bool = False  # send subscriptions and events for an area only towards that area; areas work without the tables too
     location_margin: int = 50  # m: the grid size of the location tables, and about how far a broker moves between two updates
+    selfish: bool = False  # take part in routing, but forward, carry and resend no event that was published at another node; for experiments with single hosts or groups
     overhearing: bool = True  # deliver an event that was heard on its way to others if the tree does not bring it within a second; not with recovery or order
     unsubscription_timer: float = 2.0  # s: T_u, the delay before a lost link's subscriptions are withdrawn
     subscription_timer: float = 2.0  # s: T_s, the delay before informed sends held-back subscriptions over a new link

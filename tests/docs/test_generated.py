@@ -24,5 +24,5 @@ def test_every_generator_is_used_once_and_produces_text():
 
 def test_every_table_of_a_scenario_is_listed():
     listed = {model.__name__ for model in HOOK["SCENARIO_TABLES"].values()}
-    on_other_pages = {"Node", *vars(distributions)}
+    on_other_pages = {"Node", "NodeOverrides", *vars(distributions)}
     assert Scenario.model_json_schema()["$defs"].keys() - listed - on_other_pages == set()

@@ -23,6 +23,12 @@ def check(scenario: Scenario) -> Iterator[Diagnostic]:
         for name in names:
             if name in explicit or getattr(section, name) != preset.get(name, fields[name].default):
                 yield Diagnostic("unused-key", f"{table}.{name}", f"has no effect without {requirement}")
+    requirements = {
+        name: needed for table, names, needed in _unused_keys(scenario) if table == "node" for name in names
+    }
+    for table, (given, _) in scenario.node_tables.items():
+        for name in filter(requirements.get, given):
+            yield Diagnostic("unused-key", f"{table}.{name}", f"has no effect without {requirements[name]}")
     for key in scenario.replaced_lists:
         message = "this list replaces that of the base scenario"
         yield Diagnostic("replaced-list", key, message, "repeat the tables that you want to keep")

@@ -1,11 +1,12 @@
-"""[groups.NAME]: hosts that share a mobility model, a range or a transmit power."""
+"""[groups.NAME]: hosts that share a mobility model, or settings of the radio, the battery or the node."""
 
 from __future__ import annotations
 
 from pydantic import Field
 
-from roamcast.topologies.schema.base import Hosts, Section
+from roamcast.topologies.schema.base import Hosts, Positive, Section
 from roamcast.topologies.schema.mobility import GroupMobility
+from roamcast.topologies.schema.node import NodeOverrides
 
 MAX_GROUP_SIZE = 100_000
 
@@ -26,3 +27,5 @@ class Group(Section):
     tx_power: float | None = Field(
         None, ge=-100, le=100, description="dBm: the members' transmit power, instead of radio.tx_power"
     )
+    battery: Positive | None = Field(None, description="J: each member's battery, instead of hosts.battery")
+    node: NodeOverrides | None = Field(None, description="the members' own keys of [node]")

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Literal
+from typing import TYPE_CHECKING, Annotated, Any, Literal
 
-from pydantic import Field, create_model
+from pydantic import Discriminator, Field, Tag, create_model
 
 from roamcast.node.schema import config
 from roamcast.node.schema.config_types import Keys
@@ -39,6 +39,10 @@ if TYPE_CHECKING:
         """The table [node]."""
 
         parameters: dict[str, Any] = {}
+
+    class NodeOverrides(Section):
+        """The keys of [node] in which a host or a group differs. The others are None."""
+
 else:
     Node = create_model(
         "Node",
@@ -48,3 +52,22 @@ else:
         **{key.name: _field(key) for key in config.keys().values()},
         parameters=(dict[str, Any], Field({}, description="the parameters that plug-ins declare")),
     )
+    NodeOverrides = create_model(
+        "NodeOverrides",
+        __base__=Section,
+        __module__=__name__,
+        __doc__="The keys of [node] in which a host or a group differs. The others are None.",
+        **{
+            name: (
+                Annotated[field.annotation, Field(), *field.metadata] | None,
+                Field(None, description=field.description),
+            )
+            for name, field in Node.model_fields.items()
+        },
+    )
+
+# As in [[faults]], the tag of a table is one of its keys, by which error messages find the model.
+NodeOrSwitch = Annotated[
+    Annotated[bool, Tag("<switch>")] | Annotated[NodeOverrides, Tag("<parameters>")],
+    Discriminator(lambda value: "<parameters>" if isinstance(value, dict | Section) else "<switch>"),
+]

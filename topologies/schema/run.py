@@ -10,8 +10,9 @@ from pydantic_core import PydanticCustomError
 
 from roamcast.diagnostics import CODES
 from roamcast.mobility.io.options import Degrees
-from roamcast.topologies.schema.base import AsTuple, NotNegative, Section
+from roamcast.topologies.schema.base import AsTuple, NotNegative, Positive, Section
 from roamcast.topologies.schema.mobility import Position
+from roamcast.topologies.schema.node import NodeOrSwitch
 from roamcast.topologies.schema.worlds import Fidelity
 
 MAX_HOSTS = 100_000
@@ -76,7 +77,7 @@ Command = Annotated[tuple[Annotated[str, Field(min_length=1)], ...], AsTuple, Fi
 
 
 class HostSettings(Section):
-    """[hosts.N], [hosts.name]: the position, radio and programs of one host."""
+    """[hosts.N], [hosts.name]: the position, radio, battery and programs of one host."""
 
     position: Position | None = Field(
         None, description="m: the host stays at [x, y] or [x, y, z]; a new name adds a host"
@@ -88,8 +89,13 @@ class HostSettings(Section):
     tx_power: float | None = Field(
         None, ge=-100, le=100, description="dBm: this host's transmit power, instead of radio.tx_power"
     )
+    battery: Positive | None = Field(
+        None, description="J: this host's battery; by default its group's, or hosts.battery"
+    )
     command: Command | None = Field(None, description="a program and its arguments; by default hosts.command")
-    node: bool | None = Field(None, description="run a Roamcast node; by default hosts.node")
+    node: NodeOrSwitch | None = Field(
+        None, description="this host's own keys of [node], or whether it runs a node; by default hosts.node"
+    )
     interface: Annotated[str, Field(pattern=INTERFACE)] | None = Field(
         None, description="local interface that leads to a real device, which acts as this host"
     )
@@ -117,6 +123,10 @@ class Hosts(Section):
         None, description="a program and its arguments that every host runs; in all worlds except sim"
     )
     node: bool = Field(True, description="run a Roamcast node on each host, besides any command")
+    battery: Positive | None = Field(
+        None,
+        description="J: the energy that each radio may use before its host goes down for good; by default unlimited",
+    )
     each: dict[str, HostSettings] = Field(default_factory=dict, description="settings of single hosts, as [hosts.N]")
 
     def command_of(self, host: int) -> tuple[str, ...] | None:
@@ -139,7 +149,7 @@ class Hosts(Section):
         settings = self.each.get(str(host))
         if settings is not None and settings.interface is not None:
             return False
-        return self.node if settings is None or settings.node is None else settings.node
+        return self.node if settings is None or settings.node is None else settings.node is not False
 
     def interface_of(self, host: int) -> str | None:
         """Return the interface that leads to a host that is a real device, or None for an emulated host."""

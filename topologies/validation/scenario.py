@@ -1,4 +1,4 @@
-"""Runs all checks that involve several keys, and defines those of [run], [radio], [node] and [parts]."""
+"""Runs all checks that involve several keys, and defines those of [run], [radio] and [parts]."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from roamcast.node.schema.plugins import PARTS
 from roamcast.topologies.errors import Finding, format_problem, show
 from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.schema.mobility import PluginModel, Trace
-from roamcast.topologies.validation import churn, faults, groups, hosts, mobility, stabilization, workload, worlds
+from roamcast.topologies.validation import churn, faults, groups, hosts, mobility, node, stabilization, workload, worlds
 from roamcast.topologies.validation.hosts import check_id
 
 MAX_FINDINGS = 1000  # per check, to bound time and memory
@@ -104,25 +104,6 @@ def _check_radio(scenario: Scenario) -> Iterator[Finding]:
         seen.add((link.from_, link.to))
 
 
-def _check_node(scenario: Scenario) -> Iterator[Finding]:
-    node = scenario.node
-    radio = scenario.radio
-    for key, found, hint in config.value_errors(node.model_dump()):
-        yield f"node.{key}", found, f"expected {hint}"
-    for key, found, hint in config.conflicts(node.model_dump()):
-        yield f"node.{key}", found, hint
-    for key in ("signatures", "encryption"):
-        if getattr(node, key) and not node.secret:
-            yield f"node.{key}", "true without a group key", 'set node.secret = "emulated" as well'
-    for rate in ("base_rate", "data_rate"):
-        if getattr(node, rate) != getattr(radio, rate):
-            yield (
-                f"node.{rate}",
-                f"{getattr(node, rate):g} with radio.{rate} = {getattr(radio, rate):g}",
-                f"leave node.{rate} out to use the radio's",
-            )
-
-
 def _check_plugins(scenario: Scenario) -> Iterator[Finding]:
     """Check that the installed plug-ins have the SHA-256 that the scenario records."""
     known = {name: choice for key in config.PLUGIN_KEYS for name, choice in config.keys()[key].choices.items()}
@@ -147,14 +128,16 @@ _CHECKS = (  # each check with the tables that it reads
     (groups.check_groups, {"groups", "hosts", "run"}),
     (mobility.check, {"mobility", "hosts", "groups", "run"}),
     (_check_radio, {"radio", "hosts"}),
-    (_check_node, {"node", "radio"}),
+    (node.check, {"node", "radio"}),
+    (node.check_overrides, {"node", "hosts", "groups"}),
     (stabilization.check_lease, {"node", "hosts", "workload", "mobility", "groups", "radio"}),
     (_check_plugins, {"parts"}),
     (workload.check, {"workload", "hosts", "run", "node"}),
     (faults.check, {"faults", "hosts", "run"}),
     (churn.check, {"churn", "faults", "hosts", "run"}),
     (stabilization.check_corruptions, {"faults", "hosts", "node", "workload"}),
+    (worlds.check_batteries, {"groups", "hosts", "run"}),
     (worlds.check_wmediumd, {"faults", "mininet", "radio", "run"}),
-    (worlds.check_middleware, {"middleware", "faults", "run", "workload"}),
+    (worlds.check_middleware, {"middleware", "faults", "groups", "hosts", "run", "workload"}),
     (worlds.check_mininet_table, {"mininet", "hosts", "netns", "run"}),
 )

@@ -20,6 +20,12 @@ from roamcast.topologies.schema.worlds import (
 USE_HWSIM = 'use run.world = "hwsim", which has our own medium'
 
 
+def check_batteries(scenario: Scenario) -> Iterator[Finding]:
+    """Refuse batteries in Mininet-WiFi, whose medium does not report how long a radio sends and receives."""
+    if scenario.run.world == "mininet" and scenario.batteries:
+        yield "run.world", '"mininet" with batteries, but wmediumd does not report what radios use', USE_HWSIM
+
+
 def check_wmediumd(scenario: Scenario) -> Iterator[Finding]:
     """Refuse radio settings and faults that wmediumd, the medium of Mininet-WiFi, cannot model."""
     if scenario.run.world != "mininet":
@@ -97,6 +103,7 @@ def check_middleware(scenario: Scenario) -> Iterator[Finding]:
         "workload.catch_up": scenario.workload.catch_up,
         "run.journal": scenario.run.journal,
     }
+    used |= dict.fromkeys(scenario.node_tables, True)
     used |= {f"faults[{k}]": isinstance(fault, Corruption) for k, fault in enumerate(scenario.faults)}
     for source, table in scenario.workload.sources.items():
         used |= {f"{source}.{key}": bool(getattr(table, key, None)) for key in ("lifetime", "retain", "clear")}

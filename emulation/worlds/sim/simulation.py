@@ -72,9 +72,10 @@ class Simulation:
         make_broker: Callable[..., Any] = Broker,
         off: Iterable[int] = (),
         radio_overrides: Mapping[int, float] = {},
+        own_configs: Mapping[int, NodeConfig] = {},
         record_transmissions: bool = False,
     ) -> None:
-        """Set up the hosts without starting them.
+        """Set up the hosts without starting them. Those in `own_configs` use these in place of `config`.
 
         `recorders[host]` and `world_record` take (kind, **fields). `make_broker` takes (host, epoch, config,
         environment, decode). The radios of the hosts in `off` stay off until those start. With
@@ -86,7 +87,9 @@ class Simulation:
         self.recorders = recorders
         self._record = world_record
         self._make_broker = make_broker
-        self._signals = "signals" in config.features()  # they cost time
+        self._configs = [own_configs.get(host, config) for host in range(len(movement.names))]
+        self._signals = ["signals" in own.features() for own in self._configs]  # they cost time
+        self._powerless: set[int] = set()  # the hosts with an empty battery
         self._decode = wire.DecodeCache()
         self.brokers: list[Broker | Device | None] = [None] * len(movement.names)
         self.stopping: dict[int, Broker | Device] = {}  # the nodes that are handing over, by host
@@ -117,8 +120,8 @@ class Simulation:
             self.sources = self.underlay.addresses
 
     def start(self, host: int) -> None:
-        """Start a host's node with the next boot epoch, unless it is running. A handover is cut short."""
-        if self.brokers[host] is not None:
+        """Start a host's node with the next boot epoch, if it can start. A handover is cut short."""
+        if self.brokers[host] is not None or host in self._powerless:
             return
         self._finish_stop(host)
         self._epochs[host] += 1
@@ -126,7 +129,9 @@ class Simulation:
         self._record("host_up", host=host, epoch=self._epochs[host])
         self.medium.host_up(host)
         self.medium.neighborhood.up(host)  # after a brief absence, its radio has not gone off yet
-        broker = self.brokers[host] = self._make_broker(host, self._epochs[host], self.config, env, self._decode)
+        broker = self.brokers[host] = self._make_broker(
+            host, self._epochs[host], self._configs[host], env, self._decode
+        )
         broker.start()
         for callback in self.started:
             callback(host, broker)
@@ -159,6 +164,11 @@ class Simulation:
             broker.flush_records()  # the counters belong to the measurement, which does not crash
             self._shut_down(host, "crash", self.medium.host_down)
 
+    def power_off(self, host: int) -> None:
+        """Crash a host, and keep it down for the rest of the run."""
+        self._powerless.add(host)
+        self.crash(host)
+
     def flush_records(self) -> None:
         """Record the pending counters of the nodes and the medium at the end of the run."""
         self.flush_node_records()
@@ -189,5 +199,5 @@ class Simulation:
             else:
                 self.underlay.forward(receiver, frame)
             return
-        signal = self.medium.signal(frame.sender, receiver) if self._signals else None
+        signal = self.medium.signal(frame.sender, receiver) if self._signals[receiver] else None
         broker.datagram_received(frame.payload, signal, self.sources[frame.sender])

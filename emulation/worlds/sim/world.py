@@ -12,6 +12,7 @@ from roamcast import mobility
 from roamcast.emulation import devices
 from roamcast.emulation.capture.pcap import Captures
 from roamcast.emulation.corruption import Corrupter
+from roamcast.emulation.radio.energy import EnergyMeter
 from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.rundir import RunDirectory
 from roamcast.emulation.scheduler import Clock
@@ -67,6 +68,7 @@ class ScenarioSimulation:
         schedule = churn(scenario.all_faults(), movement)
         roaming = frozenset(scenario.workload.roam)
         record = recorders.world_records()
+        differing = scenario.node_settings(scenario.node_overrides)
         self.simulation = Simulation(
             movement,
             scenario.radio,
@@ -77,6 +79,7 @@ class ScenarioSimulation:
             record,
             capture=captures,
             radio_overrides=scenario.radio_overrides,
+            own_configs={host: NodeConfig(**values) for host, values in differing.items()},
             clock=clock,
             make_broker=devices.node_factory(scenario.run.seed, roaming, make_broker),
             off=schedule.late,
@@ -89,6 +92,7 @@ class ScenarioSimulation:
             clock.call_at(at, partial(record, kind, **fields))
         for edge in scenario.run.window:  # so that no traffic record lies partly within the window
             clock.call_at(edge, self.simulation.flush_node_records)
+        self._energy = EnergyMeter(scenario, clock, self.simulation.medium, record, self.simulation.power_off)
         self.workload = Driver(
             clock,
             scenario.workload,
@@ -104,6 +108,11 @@ class ScenarioSimulation:
         corrupter = Corrupter(clock, scenario, range(hosts), self.simulation.brokers.__getitem__)
         self.simulation.started.append(lambda host, _: corrupter.started(host, clock.time))
         self._tick()
+
+    def flush_records(self) -> None:
+        """Record the pending counters and the radios' times at the end of the run."""
+        self.simulation.flush_records()
+        self._energy.record_times()
 
     def _schedule_churn(self, schedule: Schedule, hosts: int) -> None:
         for change in schedule.presence:
@@ -175,7 +184,7 @@ class SimRun:
         try:
             with locate_plugin_errors(self._scenario, simulated.simulation):
                 self._clock.run(self._scenario.run.duration)
-            simulated.simulation.flush_records()
+            simulated.flush_records()
         finally:
             self._receptions = simulated.simulation.medium.receptions
             self._clock.clear()

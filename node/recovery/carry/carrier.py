@@ -29,6 +29,7 @@ from roamcast.node.recovery.carry.persistence import SavedReplicas
 from roamcast.node.recovery.carry.retained import RetainedValues
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.strategy import MAX_HOPS
+from roamcast.node.selfishness import withholds
 from roamcast.node.store import EventStore, StoredEvent
 from roamcast.node.types import LinkId, NodeId, Peer
 from roamcast.node.util.containers import BoundedDict, SeenSet
@@ -207,6 +208,8 @@ class Carrier(Component):
             if leaves_recent and self._env.now() - replica.entry.published_at < ROUTING_TIME:
                 return batch, replica.serial - 1
             if replica.hash not in held and replica.previous_hop != peer and self._store.holds(replica.entry):
+                if withholds(self._ctx.endpoint, replica.entry.event):
+                    continue
                 size += replica.entry.size
                 if batch and (size > BATCH_BYTES or len(batch) == BATCH_EVENTS):
                     return batch, batch[-1].serial

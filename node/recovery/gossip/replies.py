@@ -10,6 +10,7 @@ from collections import deque
 
 from roamcast.node import wire
 from roamcast.node.interfaces import LocalNode, SourceRouting
+from roamcast.node.selfishness import withholds
 from roamcast.node.types import EventId, NodeId, Route
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.wire.events import AnyEvent, age_of, id_of, size_of
@@ -35,6 +36,8 @@ class ReplyQueue:
         key = (route[-1], id_of(event))
         limiter = self._endpoint.limiter
         if key in self._replied_at and now - self._replied_at[key] < self._endpoint.config.gossip_interval:
+            return
+        if withholds(self._endpoint, event):
             return
         if len(self._queue) >= MAX_QUEUED_REPLIES or not limiter.allow("gossip_reply_bytes", cost=size_of(event)):
             self._endpoint.dropped("recovery_limit")

@@ -48,3 +48,14 @@ def test_retries_are_recorded_apart():
     assert recorded["airtime"] == pytest.approx(4 * UNICAST)
     assert recorded["retry_airtime"] == pytest.approx(3 * UNICAST)
     assert recorded["ack_airtime"] == 0
+
+
+@pytest.mark.parametrize("model", ["unit_disk", "two_ray_ground"])
+def test_the_time_of_each_radio_in_each_state(model):
+    air = Air(line(3, 10), model=model)
+    air.at(1.0, 0, None)
+    air.at(2.0, 0, 1)
+    medium = air.run(10.0).medium
+    busy = BROADCAST + UNICAST + SIFS + ACK
+    for host, sent in enumerate([BROADCAST + UNICAST, ACK, 0]):
+        assert medium.radio_time(host) == pytest.approx((sent, busy - sent, 10 - busy), abs=1e-9)

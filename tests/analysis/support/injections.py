@@ -199,6 +199,10 @@ def beyond_horizon(times: int) -> Table:
     return hops(times) | {"node": {"strategy": "semi_probabilistic", "horizon": 2, "link_fraction": 0}}
 
 
+def selfish(times: int) -> Table:
+    return hops(times) | {"groups": {"relay": {"hosts": [1], "node": {"selfish": True}}}}
+
+
 def hops(times: int) -> Table:
     return scenario(times, ROW, (burst(t, t + 1, every=0.04) for t in injection_times(times)), [3, 4])
 
@@ -368,6 +372,7 @@ INJECTIONS = {
     "held beyond": Injection("stale_route", held_beyond, "a reconciler held it back"),
     "hops": Injection("stale_route", hops, "hop limit", real=False, limit=2),
     "horizon": Injection("not_forwarded", beyond_horizon, "no host sent it towards the subscriber"),
+    "selfish": Injection("selfish", selfish, "selfish host 1 did not"),
     "corrupted": Injection("corrupted", corrupted),
     "full channel": Injection("overflow", full_channel, "a queue on the way was full"),
     "full radio": Injection("congestion", full_radio, "the radio's queue was full", real=False),

@@ -49,6 +49,14 @@ def test_a_recorded_subscription_without_events_gets_no_warning(tmp_path):
     assert not [w for w in runner.warnings(topologies.load(path / "scenario.toml")) if "subscribe" in w.key]
 
 
+def test_a_host_keeps_its_own_node_settings(tmp_path):
+    walk = walks.scenario(
+        tmp_path, {"run.duration": 12, "hosts.count": 2, "radio.range": 600, "hosts.1.node.selfish": True}
+    )
+    path = collect([walks.write_logs(walk, tmp_path / "logs")], tmp_path / "walk", scenario=walk).path
+    assert topologies.load(path / "scenario.toml").node_overrides == {1: {"selfish": True}}
+
+
 def test_publications_keep_their_attributes_sizes_and_options(tmp_path):
     text = walks.PARK + 'lifetime = 60\nretain = "door"'
     walk = walks.scenario(tmp_path, {"run.duration": 12, "hosts.count": 2, "radio.range": 600}, text)

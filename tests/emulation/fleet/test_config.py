@@ -46,6 +46,13 @@ def test_the_workload_is_durable_by_default_and_each_run_has_its_own_database(tm
     assert tomllib.loads(files[agent.NODE_FILE].decode())["state"].startswith(f"{agent.CURRENT_RUN}/")
 
 
+def test_a_device_gets_the_node_settings_of_its_host(tmp_path):
+    fleet = load(tmp_path, "[run]", "hosts.3.node.selfish = true\n[run]")
+    bundle.prepare_keys(fleet, create=True)
+    tables = [tomllib.loads(bundle.setup(fleet, device).settings.decode())["node"] for device in fleet.devices[2:4]]
+    assert [table.get("selfish") for table in tables] == [None, True]
+
+
 def test_a_device_overrides_shared_keys_and_encrypts_by_default(tmp_path):
     fleet = load(tmp_path, "id = 3,", 'id = 3, user = "ann", gpsd = "phone", radio.addresses = ["10.0.0.3/24"],')
     assert bundle.prepare_keys(fleet, create=True)
