@@ -265,10 +265,9 @@ class Scenario(Section):
         if topology is not None and self.topology is not None:
             tables["mininet"]["topology"] = topology
         if footprints is not None and self.obstacles is not None:  # the copy of the movement is in meters
-            tables["radio"]["obstacles"] |= {
-                "file": footprints,
-                "origin": self.obstacles.origin or self.movement().origin,
-            }
+            tables["radio"]["obstacles"]["file"] = footprints
+            if origin := self.obstacles.origin or self.movement().origin:
+                tables["radio"]["obstacles"]["origin"] = origin
         return tomli_w.dumps(tables)
 
 

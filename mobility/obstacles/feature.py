@@ -1,4 +1,4 @@
-"""One feature of a map file, in degrees, and the limits and tag rules that both readers share."""
+"""One feature of a map file, and the limits and tag rules that the readers share."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class Feature(NamedTuple):
 
     name: str  # for messages, such as "way 17"
     tags: Tags
-    shapes: list[shapely.Geometry]  # polygons and lines of (longitude, latitude); empty for points and broken outlines
+    shapes: list[shapely.Geometry]  # polygons and lines of (longitude, latitude) or SUMO's (x, y); may be empty
 
 
 def is_on_earth(longitude: float, latitude: float) -> bool:

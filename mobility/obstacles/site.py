@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import reprlib
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -13,9 +13,10 @@ import numpy as np
 import shapely
 
 from roamcast.mobility.geo import Origin
+from roamcast.mobility.io.base import Head
 from roamcast.mobility.io.textfile import TraceError, open_bytes
 from roamcast.mobility.io.values import is_number
-from roamcast.mobility.obstacles import geojson, osm
+from roamcast.mobility.obstacles import geojson, osm, sumo
 from roamcast.mobility.obstacles.attenuation import Footprint, WallIndex
 from roamcast.mobility.obstacles.feature import (
     LOSS_KEYS,
@@ -46,7 +47,7 @@ class Site:
     footprints: Sequence[Footprint]  # at least one
     skipped: int  # features that are not obstacles, or have no valid outline
     used_kinds: Collection[str]  # the tags of the kinds that apply to a footprint
-    from_osm: bool  # whether the file has OSM's format or tags
+    from_osm: bool  # whether the file has OSM's format or tags, or was converted from OSM
 
     @cached_property
     def wall_index(self) -> WallIndex:
@@ -65,21 +66,22 @@ class Site:
         return float(np.hypot(*(points - points.clip(low, high)).T).max())
 
 
-def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, Loss]] = ()) -> Site:
-    """Return the obstacles in a GeoJSON or OSM XML file, in m east and north of `origin`.
+def read(path: Path, origin: Origin | None, default: Loss, kinds: Sequence[tuple[str, Loss]] = ()) -> Site:
+    """Return the obstacles in a GeoJSON, OSM XML or SUMO polygon file, in m east and north of `origin`.
 
-    default: the loss of buildings and walls; in a file without OSM tags, of every feature.
+    origin: None keeps the meters of SUMO's road network.
+    default: the loss of buildings and walls; in GeoJSON without OSM tags, of every feature.
     kinds: the losses of features with a tag, "key" or "key=value"; the first match applies.
     Raises TraceError, also for a file without obstacles.
     """
-    features, from_osm = _read_features(path)
+    features, is_classified, from_osm = _read_features(path, origin)
     footprints: dict[_Key, Footprint] = {}
     linear: set[_Key] = set()
     skipped = 0
     used_kinds = set()
     for feature in features:
         tags = feature.tags
-        is_built = not from_osm or _has_walls(tags)
+        is_built = not is_classified or _has_walls(tags)
         kind, loss = next((kind for kind in kinds if has_tag(tags, kind[0])), ("", default if is_built else None))
         shapes = _shapes(feature, kind) if loss or tags.keys() & LOSS_KEYS else []
         if not shapes or not shapely.is_valid(shapes).all():
@@ -96,7 +98,8 @@ def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, L
     if not footprints:
         problem = f"found no obstacles with a valid outline ({skipped:,} features skipped)"
         raise TraceError(path, None, f"{problem}; give a map with buildings or walls")
-    return Site(_project(path, _deduplicate(footprints, linear), origin), skipped, used_kinds, from_osm)
+    distinct = _deduplicate(footprints, linear)
+    return Site(distinct if origin is None else _project(path, distinct, origin), skipped, used_kinds, from_osm)
 
 
 def _deduplicate(footprints: dict[_Key, Footprint], linear: Collection[_Key]) -> list[Footprint]:
@@ -108,20 +111,33 @@ def _deduplicate(footprints: dict[_Key, Footprint], linear: Collection[_Key]) ->
     return [footprint for key, footprint in footprints.items() if key not in duplicates]
 
 
-def _read_features(path: Path) -> tuple[list[Feature], bool]:
-    """Return the features, and whether they have OSM tags."""
+def _read_features(path: Path, origin: Origin | None) -> tuple[list[Feature], bool, bool]:
+    """Return the features, whether their tags tell buildings from other features, and whether they come from OSM."""
     with open_bytes(path) as stream:
         first = stream.read(4096).decode("utf-8-sig", "replace").lstrip()[:1]
     if first not in ("<", "{"):
-        raise TraceError(path, None, "found neither GeoJSON nor OSM XML; export the map in one of these formats")
-    features = []
+        found = "found neither GeoJSON nor OSM XML nor SUMO's polygons"
+        raise TraceError(path, None, f"{found}; export the map in one of these formats")
+    if first == "<" and (head := Head(path)).tags and head.tags[0] in sumo.ROOTS:
+        return _collect(path, sumo.read(path, in_degrees=origin is not None)), True, "<osm-files " in head.text
+    if origin is None:
+        found = "found a map in degrees and a movement in meters"
+        raise TraceError(path, None, f"{found}; add origin = [latitude, longitude] of x = y = 0")
+    features = _collect(path, osm.read(path) if first == "<" else geojson.read(path))
+    from_osm = first == "<" or any(not OSM_KEYS.isdisjoint(feature.tags) for feature in features)
+    return features, from_osm, from_osm
+
+
+def _collect(path: Path, features: Iterable[Feature]) -> list[Feature]:
+    """Return the features as a list. Raises TraceError if they have too many corners."""
+    collected = []
     corners = 0
-    for feature in osm.read(path) if first == "<" else geojson.read(path):
-        features.append(feature)
+    for feature in features:
+        collected.append(feature)
         corners += max(1, shapely.count_coordinates(feature.shapes))
         if corners > MAX_CORNERS:
             raise TraceError(path, None, TOO_MANY_CORNERS)
-    return features, first == "<" or any(not OSM_KEYS.isdisjoint(feature.tags) for feature in features)
+    return collected
 
 
 def _has_walls(tags: Tags) -> bool:

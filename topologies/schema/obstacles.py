@@ -28,7 +28,9 @@ MARGIN = 200.0  # m, about a radio range: hosts farther outside the footprints m
 class ObstacleKind(Section):
     """[[radio.obstacles.kinds]]: the loss of all features with a tag."""
 
-    tag: str = Field(min_length=1, max_length=200, description='an OSM tag or GeoJSON property: "key" or "key=value"')
+    tag: str = Field(
+        min_length=1, max_length=200, description='an OSM tag, GeoJSON property or SUMO type: "key" or "key=value"'
+    )
     wall_loss: float = Field(ge=0, le=1000, description="dB: loss each time a path crosses the outline")
     depth_loss: float = Field(ge=0, le=1000, description="dB/m: loss per meter of a path inside")
 
@@ -36,9 +38,10 @@ class ObstacleKind(Section):
 class Obstacles(Section):
     """A map file and the losses of its features. The defaults are those of Sommer et al. (2011) for buildings."""
 
-    file: str = Field(description="path of a GeoJSON or OSM XML file, relative to the scenario")
+    file: str = Field(description="path of a GeoJSON, OSM XML or SUMO polygon file, relative to the scenario")
     origin: Degrees | None = Field(
-        None, description="degrees: [latitude, longitude] of x = y = 0; needed unless the movement has an origin"
+        None,
+        description="degrees: [latitude, longitude] of x = y = 0; needed for a map in degrees and a movement without an origin",
     )
     wall_loss: float = Field(9.0, ge=0, le=1000, description="dB: loss for each wall that a path crosses")
     depth_loss: float = Field(0.4, ge=0, le=1000, description="dB/m: loss per meter of a path inside a building")
@@ -49,12 +52,6 @@ class Obstacles(Section):
     def site(self, origin: Origin | None) -> Site:
         """Return the footprints in m, for a movement with this origin. Raises mobility.TraceError."""
         origin = Origin(*self.origin) if self.origin else origin
-        if origin is None:
-            raise TraceError(
-                self.file,
-                None,
-                "found a map in degrees and a movement in meters; add origin = [latitude, longitude] of x = y = 0",
-            )
         try:
             status = Path(self.file).stat()
         except (OSError, ValueError):
@@ -106,7 +103,7 @@ def _points(movement: Movement) -> np.ndarray:
 
 
 @lru_cache(maxsize=2)
-def _read(table: Obstacles, origin: Origin, stamp: object) -> Site:
+def _read(table: Obstacles, origin: Origin | None, stamp: object) -> Site:
     from roamcast.mobility.obstacles import site  # most scenarios do not need shapely
 
     kinds = [(kind.tag, (kind.wall_loss, kind.depth_loss)) for kind in table.kinds]
