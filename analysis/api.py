@@ -16,7 +16,7 @@ from roamcast.analysis.io.filesystem import AnyPath, PathLike
 from roamcast.analysis.io.schema import TABLES, column_name
 from roamcast.analysis.io.warehouse import Warehouse, is_warehouse, read_table
 from roamcast.analysis.metrics.registry import BY_KEY, require_metric
-from roamcast.analysis.report import line_styles
+from roamcast.analysis.report import flow_table, line_styles
 from roamcast.analysis.report.setup_labels import setup_labels
 from roamcast.analysis.report.text import Summary, format_estimate
 from roamcast.analysis.spark import versions
@@ -242,6 +242,23 @@ class Results:
             rows.append(row)
         return pd.DataFrame(rows)
 
+    def flows(self) -> pd.DataFrame:
+        """Return delivery, goodput, delay and jitter with a row for each flow of each run. This needs no Spark.
+
+        A flow is the events of one `kind`, if they have one, from the host `source` to a `client` on the host `node`.
+        Goodput is per second of the whole window, so a run's rows add up to its goodput.
+        """
+        import pandas as pd
+
+        from roamcast.analysis.metrics.flows import OUTCOME_COLUMNS, by_flow
+
+        frames = {}
+        for run, row in zip(self.runs, catalog.runs_table(self.runs).to_pylist(), strict=True):
+            outcomes = read_table(catalog.partitions([run], "outcomes"), "outcomes", OUTCOME_COLUMNS)
+            frames[run.run_id, run.setting, run.seed] = by_flow(outcomes, row["run_window"], row["run_grace"])
+        names = ["run_id", "setting", "seed"]
+        return pd.concat(frames, names=names).reset_index(names).reset_index(drop=True)
+
     def overview(self) -> pd.DataFrame:
         """Return the main metrics of each setting as text, with units and 95 % intervals."""
         import pandas as pd
@@ -272,7 +289,12 @@ class Results:
         if len(group.seeds) < len(self):
             notes.append(Diagnostic("mixed-runs", "run.seed", "runs with the same seed are averaged into one sample"))
         reports = [run.report for run in self.runs if run.report]
-        return Summary(title, numbers, notes, reports, group.seeds, invalid, setup_labels(first.keys))
+        flows = []
+        if len(self) == 1 and first.tables and any(key.startswith("workload.flows") for key in first.keys):
+            flows = flow_table.cells(
+                self.flows().to_dict("records"), dict(enumerate(first.keys.get("hosts.names", ())))
+            )
+        return Summary(title, numbers, notes, reports, group.seeds, invalid, setup_labels(first.keys), flows)
 
     def compare(self, by: Keys | Results = (), *, other: Results | None = None, metrics: Keys = ()) -> ComparisonReport:
         """Test the differences between settings, paired by seed where possible.
@@ -324,6 +346,7 @@ class Results:
             x: A key, or a measured metric such as `host_churn`. By default, the numeric key with the most values.
             by: The keys that make the lines; any remaining keys are averaged. By default, all other keys that vary.
             over: Instead of `x`, bin each run's deliveries by `time`, `speed`, `distance` or `change`. Needs Spark.
+                Over time, the metrics include `goodput`, `latency_mean` and `jitter`.
             against: The label of a line, or a value of `x`. The figure then shows paired differences from it.
             panels: A key whose values get a panel each.
             title: A title above the figure.

@@ -6,12 +6,18 @@ between a flow's consecutive deliveries, as in ns-3's FlowMonitor.
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 import pyarrow as pa
 import pyarrow.compute as pc
 
 from roamcast.analysis.metrics.facts import Flows
 
+if TYPE_CHECKING:
+    import pandas as pd
+
 _FLOW = ["source", "node", "client"]
+OUTCOME_COLUMNS = [*_FLOW, "kind", "published", "payload", "local", "node_down", "in_time", "latency", "hops"]
 
 
 def samples(outcomes: pa.Table) -> pa.Table:
@@ -25,7 +31,6 @@ def flow_facts(deliveries: pa.Table, window: tuple[float, float], grace: float) 
 
     `window` is the measurement window (s). No delivery counts before the first subscriptions are `grace` s old.
     """
-    start, end = window
     rows = deliveries.to_pandas(strings_to_categorical=True).sort_values(["published", "latency"])
     counted = rows[~rows["node_down"]]
     variations = counted.dropna(subset="latency").groupby(_FLOW, observed=True)["latency"].diff()
@@ -36,6 +41,41 @@ def flow_facts(deliveries: pa.Table, window: tuple[float, float], grace: float) 
         jitter=float(variations.abs().mean()),
         stretch=float((direct["hops"] / direct["distance"]).mean()),
         # With both edges of the window, a periodic source would exceed its own rate.
-        payload=int(rows.loc[rows["published"] < end, "payload"].sum()),
-        seconds=max(end - max(start, grace), 0.0),
+        payload=int(rows.loc[rows["published"] < window[1], "payload"].sum()),
+        seconds=_seconds(window, grace),
     )
+
+
+def by_flow(outcomes: pa.Table, window: tuple[float, float], grace: float) -> pd.DataFrame:
+    """Return a row for each `source`, `node`, `client` and `kind` among the outcomes of a whole run.
+
+    The other columns are the metrics `expected`, `delivered`, `ratio`, `goodput`, `latency_mean`, `latency_p95`,
+    `jitter` and `hops_mean`. Goodput is per second of the whole window, so the rows add up to the run's.
+    """
+    rows = outcomes.select(OUTCOME_COLUMNS).filter(pc.invert(outcomes["local"])).to_pandas()
+    rows = rows.sort_values(["published", "latency"]).fillna({"kind": ""})
+    keys = [*_FLOW, "kind"]
+    delivered = rows["in_time"] & ~rows["node_down"]
+    timed = rows[delivered].dropna(subset="latency")
+    groups = rows.assign(
+        expected=~rows["node_down"],
+        delivered=delivered,
+        bits=8 * rows["payload"].where(rows["in_time"] & (rows["published"] < window[1]), 0),
+        latency=timed["latency"],
+        jitter=timed.groupby(keys)["latency"].diff().abs(),
+        hops=rows["hops"].where(delivered),
+    ).groupby(keys)
+    flows = groups[["expected", "delivered"]].sum()
+    return flows.assign(
+        ratio=flows["delivered"] / flows["expected"],
+        goodput=groups["bits"].sum() / _seconds(window, grace),
+        latency_mean=groups["latency"].mean(),
+        latency_p95=groups["latency"].quantile(0.95),
+        jitter=groups["jitter"].mean(),
+        hops_mean=groups["hops"].mean(),
+    ).reset_index()
+
+
+def _seconds(window: tuple[float, float], grace: float) -> float:
+    start, end = window
+    return max(end - max(start, grace), 0.0)

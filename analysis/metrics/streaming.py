@@ -84,6 +84,10 @@ class MetricsCollector:
         """Return the metrics by key, including registry.STREAMING_METRICS. An undefined ratio is NaN."""
         return dict(self._metrics)
 
+    def by_flow(self) -> pd.DataFrame:
+        """Return the main metrics of each flow, as `flows.by_flow` does."""
+        return flows.by_flow(self._results.outcomes, self._config.window, self._run.grace)
+
     def sent(self) -> dict[str, int]:
         """Return the number of messages by type that were transmitted in the measurement window."""
         self._reduce_all()

@@ -8,14 +8,14 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 import pandas as pd
 
-from roamcast.analysis.metrics import overhead, recovery
+from roamcast.analysis.metrics import flows, overhead, recovery
 from roamcast.analysis.metrics.aggregate import delivery_facts
 from roamcast.analysis.metrics.facts import Sent, share
 from roamcast.analysis.metrics.registry import METRICS, compute_metrics
 from roamcast.analysis.network import access_points, roaming
 from roamcast.analysis.network.outages import REPAIRABLE, survival
 from roamcast.analysis.network.timeline import within
-from roamcast.analysis.report import charts, run_details
+from roamcast.analysis.report import charts, flow_table, run_details
 from roamcast.analysis.report.channel import channel_series
 from roamcast.analysis.report.map import playback_data
 from roamcast.analysis.report.page import format_cell, render_page
@@ -67,6 +67,7 @@ def render(result: RunResult) -> str:
         event_kinds=_delivery_rows(run, breakdown.kinds, "kind", {}),
         subscribers=_delivery_rows(run, breakdown.nodes, "node", run.hosts),
         publishers=_delivery_rows(run, breakdown.sources, "source", run.hosts),
+        flows=_flow_cells(result),
         playback=playback_data(result),
         moves=[] if result.moves is None else roaming.by_speed(within(result.moves, run.window, "at")),
         reassociations=access_points.changes(result.ingest.tables["host_association"], result.moves),
@@ -138,6 +139,14 @@ def _outcome(run: Run) -> dict[str, str]:
     if reason := run.manifest.get("reason"):
         text += f" ({reason})"
     return {"style": "good" if outcome == "complete" and not run.invalid_because else "bad", "text": text}
+
+
+def _flow_cells(result: RunResult) -> list[list[str]]:
+    run = result.run
+    if not run.scenario.get("workload", {}).get("flows"):
+        return []
+    outcomes = result.tables.read("outcomes", flows.OUTCOME_COLUMNS)
+    return flow_table.cells(flows.by_flow(outcomes, run.window, run.grace).to_dict("records"), run.hosts)
 
 
 def _gap_rows(gaps: pd.DataFrame) -> list[dict[str, Any]]:

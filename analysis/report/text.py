@@ -30,6 +30,7 @@ HEADLINE = {
 # If hosts went down, the table starts with these rows.
 CHURN_HEADLINE = ("host_churn", "link_churn", "ratio", "ratio_all")
 MAX_LOSS_ROWS = 3
+MAX_BRIEF_FLOWS = 5  # The brief table leaves a longer list of flows to the full one.
 OBSERVED_BOUND = "observed bound"
 Row = tuple[str, str, str, str]  # section, label, value, explanation
 
@@ -46,9 +47,11 @@ class Summary(Mapping[str, float]):
         seeds: Sequence[int] | None = None,
         invalid: Sequence[str] = (),
         setup: Sequence[str] = (),
+        flows: Sequence[Sequence[str]] = (),
     ) -> None:
         self.title = title
         self.setup = list(setup)  # protocol, payload and churn
+        self.flows = flows  # `flow_table.cells` of a single run with workload.flows
         self.notes = list(map(str, diagnostics))
         self.reports = list(reports)
         self.diagnostics = list(diagnostics)
@@ -180,6 +183,8 @@ class Summary(Mapping[str, float]):
             head = part if part != section else ""
             section = part
             lines.append(f"{head:<12} {name:<{label}}  {shown:>{value}}  {note}".rstrip())
+        if self.flows and (not brief or len(self.flows[1:]) <= MAX_BRIEF_FLOWS):
+            lines += [f"{'' if k else 'By flow':<12} {line}" for k, line in enumerate(align(self.flows))]
         verdict = "holds" if self.correct else "VIOLATED, see the report"
         lines.append(f"{'Verdict':<12} safety (nothing twice, unpublished, unsubscribed) {verdict}")
         if misordered := [n["misordered"] for n in self.numbers if not math.isnan(n.get("misordered", math.nan))]:
@@ -194,6 +199,15 @@ class Summary(Mapping[str, float]):
         if with_warnings:
             lines += [f"warning: {note}" for note in self.warnings]
         return "\n".join(map(one_line, lines))  # names and notes come from files
+
+
+def align(rows: Sequence[Sequence[str]], labels: int = 1) -> list[str]:
+    """Return a line for each row of cells. The first `labels` columns are flush left, and the others flush right."""
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    return [
+        "  ".join(f"{cell:{'<' if k < labels else '>'}{widths[k]}}" for k, cell in enumerate(row)).rstrip()
+        for row in rows
+    ]
 
 
 def has_observed_bound(diagnostics: Sequence[Diagnostic]) -> bool:

@@ -56,7 +56,7 @@ def chart_bins(
     runs: Runs, bins: pd.DataFrame, metric: str, over: str, by: Sequence[str], against: str | None, styles: RunStyles
 ) -> Chart:
     """Return a metric against the dimension `over`, from its rows of the view `delivery_bins`. Raises AnalysisError."""
-    if metric not in (metrics := [name for name in bins if name in BY_KEY]):
+    if metric not in (metrics := [name for name in bins if name in BY_KEY and (name != "goodput" or over == "time")]):
         raise AnalysisError(f"{metric}: not available over {over}; give one of {', '.join(metrics)}")
     if bins["low"].isna().all():
         raise AnalysisError(f"{over}: no expected delivery of these runs has a value for it; choose another dimension")

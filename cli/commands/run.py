@@ -192,6 +192,7 @@ def _load(args: Arguments, seed: int | None) -> Scenario:
 
 def _measure(args: Arguments) -> int:
     from roamcast.analysis.io.catalog import flatten
+    from roamcast.analysis.report import flow_table
     from roamcast.analysis.report.setup_labels import setup_labels
     from roamcast.analysis.report.text import Summary
     from roamcast.diagnostics import Diagnostic
@@ -202,7 +203,14 @@ def _measure(args: Arguments) -> int:
     numbers = {key: math.nan if value is None else value for key, value in result["numbers"].items()}
     title = f"{scenario.run.name}: {len(scenario.names)} hosts, {scenario.run.duration:g} s, seed {scenario.run.seed}"
     setup = setup_labels(flatten(scenario.model_dump(mode="json", exclude_none=True)))
-    summary = Summary(title, [numbers], list(map(Diagnostic.from_dict, result["diagnostics"])), setup=setup)
+    diagnostics = list(map(Diagnostic.from_dict, result["diagnostics"]))
+    summary = Summary(
+        title,
+        [numbers],
+        diagnostics,
+        setup=setup,
+        flows=flow_table.cells(result["flows"], dict(enumerate(scenario.names))),
+    )
     if args.json:
         print(json.dumps(result), flush=True)
         for warning in summary.warnings:

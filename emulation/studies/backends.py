@@ -24,6 +24,7 @@ from types import FrameType
 from typing import Any, NamedTuple
 
 from roamcast import topologies
+from roamcast.analysis.io.means import without_nan
 from roamcast.analysis.metrics.streaming import MetricsCollector
 from roamcast.diagnostics import Diagnostic
 from roamcast.emulation import rundir, runner
@@ -121,7 +122,7 @@ def measure_scenario(scenario: Scenario, scenario_warnings: Sequence[Diagnostic]
 
     `numbers` holds the metrics (None for NaN), `records` the counts by kind, `involved` the number of brokers per
     link lost after the warm-up, `cpu` the time in s, and `diagnostics` the warnings (`notes` as text).
-    `sent` counts the messages by type.
+    `sent` counts the messages by type. With workload.flows, `flows` has the main metrics of each flow.
     """
     start = time.process_time()
     collector = MetricsCollector(scenario)
@@ -134,6 +135,7 @@ def measure_scenario(scenario: Scenario, scenario_warnings: Sequence[Diagnostic]
         "numbers": numbers,
         "records": dict(sorted(collector.counts.items())),
         "sent": collector.sent(),
+        "flows": list(map(without_nan, collector.by_flow().to_dict("records"))) if scenario.workload.flows else [],
         "link_messages": numbers["messages"],
         "involved": involvement.lost(scenario.run.warm_up) if involvement else [],
         "cpu": round(time.process_time() - start, 3),

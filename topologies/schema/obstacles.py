@@ -41,7 +41,7 @@ class Obstacles(Section):
     file: str = Field(description="path of a GeoJSON, OSM XML or SUMO polygon file, relative to the scenario")
     origin: Degrees | None = Field(
         None,
-        description="degrees: [latitude, longitude] of x = y = 0; needed for a map in degrees and a movement without an origin",
+        description="degrees: [latitude, longitude] of x = y = 0; needed for a map in degrees, unless the trace is too",
     )
     wall_loss: float = Field(9.0, ge=0, le=1000, description="dB: loss for each wall that a path crosses")
     depth_loss: float = Field(0.4, ge=0, le=1000, description="dB/m: loss per meter of a path inside a building")

@@ -4,7 +4,7 @@ import pyarrow as pa
 import pytest
 
 from roamcast.analysis.driver import analyse_run
-from roamcast.analysis.metrics.flows import flow_facts
+from roamcast.analysis.metrics.flows import by_flow, flow_facts
 from tests.analysis.support.rundirs import Log
 
 
@@ -25,12 +25,19 @@ def test_the_end_to_end_metrics_by_hand(tmp_path):
         log.lines[0][-1][1]["bytes"] = 100 * number
         for host, (delay, hops) in by_host.items():
             log.deliver(host, number + delay, f"0.1.{number}", hops, float(number))
-    numbers = analyse_run(log.write(tmp_path / "run")).numbers
+    result = analyse_run(log.write(tmp_path / "run"))
+    numbers = result.numbers
     assert numbers["ratio"] == 5 / 6
     assert numbers["latency_mean"] == pytest.approx((0.1 + 0.4 + 0.2 + 1.0 + 0.3) / 5)
     assert numbers["jitter"] == pytest.approx((0.3 + 0.2 + 0.7) / 3)
     assert numbers["goodput"] == 8 * (2 * 100 + 200 + 2 * 300) / 20
     assert numbers["path_stretch"] == pytest.approx((1 + 2 + 1 + 2 / 2 + 3 / 2) / 5)
+    flows = by_flow(result.tables.read("outcomes"), result.run.window, result.run.grace)
+    assert flows.drop(columns=["client", "kind"]).values.tolist() == [
+        # source, node, expected, delivered, ratio, goodput, mean delay, its 95th percentile, jitter, hops
+        pytest.approx([0, 1, 3, 3, 1, 8 * 600 / 20, 0.7 / 3, 0.38, (0.3 + 0.2) / 2, 4 / 3]),
+        pytest.approx([0, 2, 3, 2, 2 / 3, 8 * 400 / 20, 0.65, 0.965, 0.7, 2.5]),
+    ]
 
 
 def test_two_clients_of_one_host_are_separate_flows():
