@@ -231,8 +231,10 @@ class Results:
 
         keys = groups.resolve_keys(self.runs, by) or groups.factors(self.runs)
         rows = []
-        for group in groups.group_runs(self.runs, keys):
-            row = {column_name(key): group.runs[0].value(key) for key in keys}
+        parts = groups.group_runs(self.runs, keys)
+        values = {key: groups.values_of([group.runs[0] for group in parts], key) for key in keys}
+        for index, group in enumerate(parts):
+            row = {column_name(key): values[key][index] for key in keys}
             row |= {"runs": len(group.runs), "seeds": len(group.seeds)}
             for metric in [metrics] if isinstance(metrics, str) else metrics:
                 form = require_metric(metric).form
@@ -297,7 +299,7 @@ class Results:
         return Summary(title, numbers, notes, reports, group.seeds, invalid, setup_labels(first.keys), flows)
 
     def compare(self, by: Keys | Results = (), *, other: Results | None = None, metrics: Keys = ()) -> ComparisonReport:
-        """Test the differences between settings, paired by seed where possible.
+        """Return a table of settings by metrics, with their differences tested, paired by seed where possible.
 
         Args:
             by: Compare each value of these keys with the first, separately for each combination of the other keys.

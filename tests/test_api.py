@@ -57,7 +57,7 @@ def test_runs_of_several_settings_share_a_warehouse(calm, tmp_path, spark):
     assert "failed: runs/churn/damaged" in result.stderr
     assert "3 runs in 2 settings" in result.stdout
     assert set(pd.read_csv(tmp_path / "means.csv").setting) == {"no churn", "uptime=10"}
-    assert "no churn | uptime=10" in here("compare", seeds.runs[0].path, "runs/churn/s1", cwd=tmp_path).stdout
+    assert "\nuptime=10 " in here("compare", seeds.runs[0].path, "runs/churn/s1", cwd=tmp_path).stdout
 
     shutil.rmtree(tmp_path / "runs")
     results = roamcast.load(tmp_path / "all")

@@ -47,30 +47,25 @@ def write_runs(summary: Summary, runs: Sequence[RunSummary], path: Path) -> None
     ]
     footnote = "Means have 95 % confidence intervals (Student's t) over the seeds that have a value."
     table = _Table("All metrics", ["metric", "mean", *(f"seed {seed}" for seed in summary.seeds)], rows, [footnote])
-    _write(path, summary.title, [RunGroup("", runs)], [table], summary.diagnostics, line_styles.of_runs(runs))
+    _write(path, summary.title, [RunGroup("", runs)], table, summary.diagnostics, line_styles.of_runs(runs))
 
 
 def write_comparison(
     comparisons: Sequence[Comparison], diagnostics: Sequence[Diagnostic], styles: line_styles.RunStyles, path: Path
 ) -> None:
     """Write the report of a comparison. Raises AnalysisError."""
-    groups = {group.label: group for pair in comparisons for group in (pair.left, pair.right)}
-    tables = []
-    for pair in comparisons:
-        header, *cells = comparison_table.cells(pair)
-        rows = [[f"{section}: {label}", *values] for section, label, *values in cells]
-        tables.append(
-            _Table(comparison_table.title(pair), ["metric", *header[2:]], rows, comparison_table.conclusions(pair))
-        )
-    title = f"{comparisons[0].left.runs[0].name}: {' | '.join(groups)}"
-    _write(path, title, list(groups.values()), tables, diagnostics, styles)
+    groups = [setting.group for block in comparison_table.blocks(comparisons) for setting in block]
+    table = comparison_table.build(comparisons)
+    rows = [[row.label, *map(str, row.cells)] for block in table.blocks for row in block]
+    title = f"{groups[0].runs[0].name}: {' | '.join(group.label for group in groups)}"
+    _write(path, title, groups, _Table(table.title, ["", *table.headings], rows, table.notes), diagnostics, styles)
 
 
 def _write(
     path: Path,
     title: str,
     groups: list[RunGroup],
-    tables: list[_Table],
+    table: _Table,
     diagnostics: Sequence[Diagnostic],
     styles: line_styles.RunStyles,
 ) -> None:
@@ -94,7 +89,7 @@ def _write(
         stem=path.stem,
         runs=runs,
         metrics=metrics,
-        tables=tables,
+        table=table,
         warnings=[item for item in diagnostics if item.level == "warning"],
         infos=[item for item in diagnostics if item.level == "info"],
         invalid=[f"{run}: {reason}" for group in groups for run in group.runs for reason in run.invalid_because],

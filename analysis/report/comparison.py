@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import html
 import json
+import math
+import shutil
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -12,28 +14,31 @@ from typing import Any
 import pandas as pd
 
 from roamcast.analysis.io import means
+from roamcast.analysis.metrics.registry import Metric
 from roamcast.analysis.report import comparison_table
 from roamcast.analysis.report.line_styles import RunStyles
 from roamcast.analysis.report.text import notes_cell
 from roamcast.analysis.stats.compare import Comparison, MetricDifference
-from roamcast.analysis.stats.confidence import CONFIDENCE
+from roamcast.analysis.stats.confidence import CONFIDENCE, estimate
 from roamcast.diagnostics import Diagnostic
 from roamcast.topologies.errors import one_line
 
 FORMATS = (*means.FORMATS, ".tex")
+PIPE_WIDTH = 200  # A line may have this many characters if the output is not a terminal.
 
 
 @dataclass(frozen=True, repr=False)
 class ComparisonReport:
-    """The result of `Results.compare`. It prints as one table per comparison."""
+    """The result of `Results.compare`. It prints as a table of settings by metrics."""
 
     comparisons: Sequence[Comparison]
     diagnostics: Sequence[Diagnostic]
     styles: RunStyles
 
     def __repr__(self) -> str:
-        tables = "\n\n".join(map(comparison_table.as_text, self.comparisons))
-        return "\n".join([tables, *(one_line(item.format()) for item in self.diagnostics)])
+        width = shutil.get_terminal_size((PIPE_WIDTH, 0)).columns
+        table = comparison_table.as_text(comparison_table.build(self.comparisons), width)
+        return "\n".join([table, *(one_line(item.format()) for item in self.diagnostics)])
 
     def _repr_html_(self) -> str:
         return f'<pre style="white-space: pre">{html.escape(repr(self))}</pre>'
@@ -44,6 +49,14 @@ class ComparisonReport:
         return not any(run.invalid_because for pair in self.comparisons for run in (*pair.left.runs, *pair.right.runs))
 
     def to_pandas(self) -> pd.DataFrame:
+        """Return the table, with a row per `setting` and the label of its `baseline`.
+
+        Each metric has its mean, a 95 % interval from `METRIC_low` to `METRIC_high`, and, except in a baseline's row,
+        `METRIC_difference`, `METRIC_p` after Holm's correction, and `METRIC_verdict`.
+        """
+        return pd.DataFrame(self._rows())
+
+    def differences(self) -> pd.DataFrame:
         """Return a row per comparison and metric (`key`), with `difference`, `low`, `high`, `p_holm` and `verdict`.
 
         `of` is the baseline's label and `left` its mean; `and` and `right` are those of the other group.
@@ -57,7 +70,7 @@ class ComparisonReport:
     def to_latex(self) -> str:
         """Return a `tabular` for the package booktabs, with the tests and warnings as comments."""
         notes = "".join(f"% {one_line(item.format())}\n" for item in self.diagnostics)
-        return notes + comparison_table.as_latex(self.comparisons)
+        return notes + comparison_table.as_latex(comparison_table.build(self.comparisons))
 
     def save(self, path: str | Path) -> None:
         """Write a .json, .csv, .tex or .html file. Raises AnalysisError."""
@@ -69,30 +82,58 @@ class ComparisonReport:
         elif path.suffix == ".tex":
             means.write_text(path, self.to_latex())
         elif path.suffix == ".json":
-            documents = [self._document(comparison) for comparison in self.comparisons]
-            means.write_text(path, json.dumps(documents if documents[1:] else documents[0], indent=1) + "\n")
+            means.write_text(path, json.dumps(self._document(), indent=1) + "\n")
         else:
             table = self.to_pandas().assign(notes="")
             table.loc[0, "notes"] = notes_cell(self.diagnostics)
             means.write_text(path, table.to_csv(index=False, lineterminator="\n"))
 
-    def _document(self, comparison: Comparison) -> dict[str, Any]:
-        sides = {
-            name: {"label": side.label, "seeds": side.seeds, "runs": [str(run.path or run.run_id) for run in side.runs]}
-            for name, side in (("left", comparison.left), ("right", comparison.right))
-        }
+    def _rows(self) -> list[dict[str, Any]]:
+        metrics = comparison_table.metrics(self.comparisons)
+        rows = []
+        for block in comparison_table.blocks(self.comparisons):
+            for setting in block:
+                group = setting.group
+                row = {"setting": group.label, "baseline": block[0].group.label, "seeds": len(group.seeds)}
+                for metric in metrics:
+                    row |= _columns(setting, metric)
+                rows.append(row)
+        return rows
+
+    def _document(self) -> dict[str, Any]:
         return {
-            "scenario": comparison.left.runs[0].name,
-            **sides,
-            "settings": comparison.settings,
+            "scenario": self.comparisons[0].left.runs[0].name,
             "confidence": CONFIDENCE,
-            "test": comparison.test,
             "correction": "Holm",
-            "tested": comparison.test_count,
+            "tested": self.comparisons[0].test_count,
             "valid": self.valid,
-            "numbers": [_record(row) for row in comparison.rows],
+            "table": list(map(means.without_nan, self._rows())),
+            "comparisons": list(map(_describe, self.comparisons)),
             "notes": list(map(str, self.diagnostics)),
         }
+
+
+def _columns(setting: comparison_table.Setting, metric: Metric) -> dict[str, Any]:
+    mean = estimate(setting.group.values(metric.key).values())
+    low, high = mean.interval(metric.form) if mean.runs > 1 else (math.nan, math.nan)
+    row = setting.difference(metric)
+    return {
+        metric.key: mean.mean,
+        f"{metric.key}_low": low,
+        f"{metric.key}_high": high,
+        f"{metric.key}_difference": row.difference.mean if row else math.nan,
+        f"{metric.key}_p": row.p_holm if row else math.nan,
+        f"{metric.key}_verdict": row.verdict if row else None,
+    }
+
+
+def _describe(comparison: Comparison) -> dict[str, Any]:
+    sides = {
+        name: {"label": side.label, "seeds": side.seeds, "runs": [str(run.path or run.run_id) for run in side.runs]}
+        for name, side in (("left", comparison.left), ("right", comparison.right))
+    }
+    numbers = [_record(row) for row in comparison.rows]
+    return {**sides, "settings": comparison.settings, "test": comparison.test, "numbers": numbers}
 
 
 def _record(row: MetricDifference) -> dict[str, Any]:

@@ -1,18 +1,35 @@
-"""The title, cells and conclusions of one comparison, which its text, LaTeX and HTML forms share."""
+"""The table of settings by metrics, which the text, LaTeX and HTML forms of a comparison share."""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+import textwrap
+from collections.abc import Iterator, Sequence
+from itertools import zip_longest
+from typing import NamedTuple
 
-from roamcast.analysis.metrics.registry import FORMS
-from roamcast.analysis.report.text import OBSERVED_BOUND, format_mean, has_observed_bound
-from roamcast.analysis.stats.compare import CONSTANT, DIFFERS, EQUAL, NOISE, UNCLEAR, Comparison, MetricDifference
-from roamcast.analysis.stats.confidence import Estimate
-from roamcast.analysis.stats.groups import format_value
+from roamcast.analysis.metrics.registry import FORMS, Metric
+from roamcast.analysis.report.text import OBSERVED_BOUND, align, format_mean, has_observed_bound
+from roamcast.analysis.stats import compare
+from roamcast.analysis.stats.compare import Comparison, MetricDifference
+from roamcast.analysis.stats.confidence import estimate
+from roamcast.analysis.stats.groups import HASH_KEYS, RunGroup
 from roamcast.topologies.errors import one_line
 
-MAX_KEYS = 6  # in a title
+MAX_KEYS = 6  # The notes name this many of the keys in which settings differ.
+MAX_COLUMNS = 12  # More metrics than this become the rows of the table, and the settings its columns.
+MIN_HEADING_WIDTH = 10  # Headings wrap at their column's width, but not below this many characters.
+LATEX_HEADING_WIDTH = 16  # Headings in LaTeX wrap at this many characters.
+_MARKS = {  # The symbol and the legend of each verdict.
+    compare.DIFFERS: ("*", "differs significantly"),
+    compare.INCONCLUSIVE: ("?", "inconclusive: the interval of the difference is too wide, so run more seeds"),
+    compare.SIMILAR: (
+        "~",
+        f"similar: within {100 * compare.RELATIVE_MARGIN:g} % (percentages: {100 * compare.SHARE_MARGIN:g} point)",
+    ),
+    compare.EQUAL: ("=", "equal in every run"),
+    compare.CONSTANT: ("!", "differs by the same amount in every run"),
+}
 _LATEX_ESCAPES = str.maketrans(
     {character: f"\\{character}" for character in "&%$#_{}"}
     | {character: f"${character}$" for character in "<>|"}
@@ -20,113 +37,199 @@ _LATEX_ESCAPES = str.maketrans(
 )
 
 
-def title(comparison: Comparison) -> str:
-    """Return one line with the groups, their seeds and the keys in which they differ."""
-    left, right = comparison.left, comparison.right
-    keys = [f"{key} {format_value(a)[:40]} | {format_value(b)[:40]}" for key, (a, b) in comparison.settings.items()]
-    more = f" and {len(keys) - MAX_KEYS} more" if len(keys) > MAX_KEYS else ""
-    seeds = " | ".join(dict.fromkeys(", ".join(map(str, sorted(group.seeds))) for group in (left, right)))
-    differences = f"differ in {', '.join(keys[:MAX_KEYS])}{more}" if keys else "the settings are the same"
-    return f"{left.runs[0].name}, {left.label} | {right.label}: seeds {seeds}; {differences}"
+class Setting(NamedTuple):
+    """A group of runs, and its comparison with a baseline unless it is one."""
+
+    group: RunGroup
+    comparison: Comparison | None = None
+
+    def difference(self, metric: Metric) -> MetricDifference | None:
+        """Return the metric's difference from the baseline, if there is one."""
+        return next((row for row in self.comparison.rows if row.metric == metric), None) if self.comparison else None
 
 
-def cells(comparison: Comparison) -> list[list[str]]:
-    """Return a header and a row per metric: section, label, left, right, difference, and if tested p and verdict."""
-    header = ["", "", comparison.left.label, comparison.right.label]
-    header += ["difference [95% CI]", "p", ""] if comparison.test else ["difference"]
-    return [header, *(_cells(row, comparison)[: len(header)] for row in comparison.rows)]
+class Cell(NamedTuple):
+    """A number as text, with its interval and the symbol of its verdict."""
+
+    value: str
+    interval: str = ""
+    mark: str = ""
+
+    def __str__(self) -> str:
+        return " ".join(filter(None, self))
 
 
-def conclusions(comparison: Comparison) -> list[str]:
-    """Return sentences that name the test and summarize its verdicts."""
-    if comparison.test is None:
-        return ["One run per side cannot tell a difference from noise: give several seeds per side for a verdict."]
-    left, right = comparison.left.seeds, comparison.right.seeds
-    shared = sorted(set(left) & set(right))
-    samples = f"seed by seed over {len(shared)} seeds" if comparison.paired else f"{len(left)} and {len(right)} seeds"
-    lines = [f"Test: {comparison.test}, {samples}. p is after Holm's correction for {comparison.test_count} tests."]
-    if not comparison.paired and len(shared) > 1:
-        lines.append(f"Both sides have the seeds {', '.join(map(str, shared))}: compare only these for a paired test.")
-    headings = {
-        DIFFERS: "Significant",
-        UNCLEAR: "Significant only before the correction",
-        CONSTANT: "The same difference in every run",
-    }
-    for verdict, heading in headings.items():
-        names = [row.metric.name for row in comparison.rows if row.verdict == verdict]
-        if names or verdict == DIFFERS:
-            lines.append(f"{heading}: {'; '.join(names) or 'nothing'}.")
-    verdicts = [row.verdict for row in comparison.rows]
-    return [*lines, f"Within noise: {verdicts.count(NOISE)} metrics. Equal in every run: {verdicts.count(EQUAL)}."]
+class Row(NamedTuple):
+    label: str
+    cells: Sequence[Cell]
 
 
-def as_text(comparison: Comparison) -> str:
-    """Return the title, the aligned cells and the conclusions."""
-    rows = cells(comparison)
-    lines = []
-    section = None
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    for row in rows:
-        shown = ["" if row[0] == section else row[0], *row[1:]]
-        section = row[0]
-        lines.append(
-            "  ".join(f"{cell:{align}{width}}" for cell, align, width in zip(shown, "<<>>>><", widths)).rstrip()
-        )
-    return "\n".join(map(one_line, [title(comparison), *lines, "", *conclusions(comparison)]))
+class Table(NamedTuple):
+    """The formatted table. The first row of each block is the baseline of the others."""
+
+    title: str
+    headings: list[str]  # of the columns after the labels
+    blocks: list[list[Row]]
+    notes: list[str]
 
 
-def as_latex(comparisons: Sequence[Comparison]) -> str:
-    """Return one `tabular` with a block of rows for each comparison."""
-    lines = [r"% Needs \usepackage{booktabs}", r"\begin{tabular}{lrrrrl}"]
-    for index, comparison in enumerate(comparisons):
-        header, *rows = ([one_line(cell).translate(_LATEX_ESCAPES) for cell in row] for row in cells(comparison))
-        lines += [f"% {one_line(title(comparison))}", f"% {conclusions(comparison)[0]}"]
-        lines += [r"\midrule" if index else r"\toprule", " & ".join(header[1:]) + r" \\", r"\midrule"]
-        for row, (_, label, *values) in zip(comparison.rows, rows, strict=True):
-            name = label if label == OBSERVED_BOUND else row.metric.name.translate(_LATEX_ESCAPES)
-            lines.append(" & ".join([name, *(value.replace("-", "$-$") for value in values)]) + r" \\")
+def blocks(comparisons: Sequence[Comparison]) -> list[list[Setting]]:
+    """Return each baseline, followed by the settings that are compared with it."""
+    by_baseline: dict[str, list[Setting]] = {}
+    for comparison in comparisons:
+        block = by_baseline.setdefault(comparison.left.label, [Setting(comparison.left)])
+        block.append(Setting(comparison.right, comparison))
+    return list(by_baseline.values())
+
+
+def metrics(comparisons: Sequence[Comparison]) -> list[Metric]:
+    """Return the metrics for which some setting has a value."""
+    return list({row.metric.key: row.metric for comparison in comparisons for row in comparison.rows}.values())
+
+
+def build(comparisons: Sequence[Comparison]) -> Table:
+    """Return a row per setting and a column per metric. A single pair also gets a row with its differences."""
+    settings = blocks(comparisons)
+    groups = [setting.group for block in settings for setting in block]
+    columns = [_Column(metric, groups) for metric in metrics(comparisons)]
+    headings = [column.heading for column in columns]
+    rows = [
+        [Row(setting.group.label, [column.mean(setting) for column in columns]) for setting in block]
+        for block in settings
+    ]
+    if len(comparisons) == 1:
+        rows[0].append(Row("difference", [column.difference(settings[0][1]) for column in columns]))
+    if len(columns) > MAX_COLUMNS:
+        labels, cells = zip(*(row for block in rows for row in block), strict=True)
+        rows = [list(map(Row, headings, zip(*cells, strict=True)))]
+        headings = list(labels)
+    return Table(_title(groups), headings, rows, list(_notes(comparisons)))
+
+
+def as_text(table: Table, width: int) -> str:
+    """Return the table with its title and notes. If it exceeds `width` characters, intervals get their own lines."""
+    lines = _text_lines(table, stacked=False)
+    if max(map(len, lines)) > width:
+        lines = _text_lines(table, stacked=True)
+    return "\n".join(map(one_line, [table.title, "", *lines, "", *table.notes]))
+
+
+def as_latex(table: Table) -> str:
+    """Return a `tabular` for the package booktabs. The title and the notes are comments, for use in a caption."""
+
+    def escape(text: str) -> str:
+        return one_line(text).translate(_LATEX_ESCAPES)
+
+    def heading(text: str) -> str:
+        return r"\shortstack[r]{" + r" \\ ".join(map(escape, _wrap(text, LATEX_HEADING_WIDTH))) + "}"
+
+    def cell(content: Cell) -> str:
+        value, interval = (escape(text).replace("-", "$-$") for text in content[:2])
+        mark = "$^{" + content.mark.replace("~", r"\sim") + "}$" if content.mark else ""
+        return value + mark + (rf" {{\scriptsize {interval}}}" if interval else "")
+
+    lines = [r"% Needs \usepackage{booktabs}", *(f"% {one_line(line)}" for line in (table.title, *table.notes))]
+    lines += [rf"\begin{{tabular}}{{l{'r' * len(table.headings)}}}", r"\toprule"]
+    lines.append(" & ".join(["", *map(heading, table.headings)]) + r" \\")
+    for block in table.blocks:
+        lines += [r"\midrule", *(" & ".join([escape(row.label), *map(cell, row.cells)]) + r" \\" for row in block)]
     return "\n".join([*lines, r"\bottomrule", r"\end{tabular}", ""])
 
 
-def _cells(row: MetricDifference, comparison: Comparison) -> list[str]:
-    known = [abs(side.mean) for side in (row.left, row.right) if side.runs]
-    factor, unit, *_ = FORMS[row.metric.form]
-    if row.metric.form == "seconds" and (max(known) < 1 or any(0 < mean < 0.1 for mean in known)):
-        factor, unit = 1000, " ms"  # otherwise the smaller mean would round to zero
-    change = row.difference
-    half_widths = [
-        factor * half for half in (row.left.half, row.right.half, (change.high - change.low) / 2) if half > 1e-12
+class _Column:
+    """Formats one metric in the same unit for all settings."""
+
+    def __init__(self, metric: Metric, groups: Sequence[RunGroup]) -> None:
+        self._metric = metric
+        self._factor, unit, *_ = FORMS[metric.form]
+        means = [estimate(group.values(metric.key).values()).mean for group in groups]
+        if metric.form == "seconds" and any(0 < mean < 1 for mean in means):
+            self._factor, unit = 1000, "ms"
+        is_observed = metric.key == "bound" and any(has_observed_bound(group.runs[0].diagnostics) for group in groups)
+        name = OBSERVED_BOUND if is_observed else metric.name
+        self.heading = f"{name} ({unit.strip()})" if unit else name
+
+    def mean(self, setting: Setting) -> Cell:
+        mean = estimate(setting.group.values(self._metric.key).values())
+        if not mean.runs:
+            return Cell("-")
+        text = format_mean(mean, self._metric.form, lambda value: self._number(value, mean.mean))
+        value, _, interval = text.partition(" ")
+        interval = (interval if mean.runs > 1 else "") + _coverage(mean.runs, len(setting.group.seeds))
+        row = setting.difference(self._metric)
+        return Cell(value, interval.strip(), _MARKS[row.verdict][0] if row and row.verdict in _MARKS else "")
+
+    def difference(self, setting: Setting) -> Cell:
+        row = setting.difference(self._metric)
+        if row is None or math.isnan((change := row.difference).mean):
+            return Cell("-")
+        scale = max(abs(row.left.mean), abs(row.right.mean))
+        mean, low, high = (self._number(value, scale) for value in change[:3])
+        return Cell(f"+{mean}" if change.mean > 0 else mean, f"[{low}, {high}]" if change.high > change.low else "")
+
+    def _number(self, value: float, scale: float) -> str:
+        """Return a value with the decimals that give `scale` three significant digits, or one for a percentage."""
+        scale = abs(scale * self._factor)
+        if self._metric.form == "share":
+            digits = 1
+        elif scale == 0 or (self._metric.form == "count" and scale == round(scale) and value == round(value)):
+            digits = 0
+        else:
+            digits = min(4, max(0, 2 - math.floor(math.log10(scale))))
+        return f"{round(value * self._factor, digits) + 0.0:,.{digits}f}"
+
+
+def _coverage(runs: int, total: int) -> str:
+    return f" ({runs} of {total} runs)" if runs < total else ""
+
+
+def _title(groups: Sequence[RunGroup]) -> str:
+    names = ", ".join(dict.fromkeys(group.runs[0].name for group in groups))
+    seeds = dict.fromkeys(", ".join(map(str, sorted(group.seeds))) for group in groups)
+    if all(len(group.seeds) == 1 for group in groups):
+        return f"{names}: seed {' | '.join(seeds)}"
+    return f"{names}: means with 95 % confidence intervals over the seeds {' | '.join(seeds)}"
+
+
+def _notes(comparisons: Sequence[Comparison]) -> Iterator[str]:
+    """Yield the keys in which the settings differ, the test, and the legend of the verdicts that occur."""
+    differing = list(dict.fromkeys(key for comparison in comparisons for key in comparison.settings))
+    keys = [key for key in differing if not key.startswith(HASH_KEYS)]
+    keys = keys or [f"the content of {key.partition('.')[2]}" for key in differing]
+    more = f" and {len(keys) - MAX_KEYS} more" if len(keys) > MAX_KEYS else ""
+    yield f"The settings differ in {', '.join(keys[:MAX_KEYS])}{more}." if keys else "The settings are the same."
+    tests = dict.fromkeys(f"{comparison.test}-test" for comparison in comparisons if comparison.test)
+    if not tests:
+        yield "One run per setting cannot tell a difference from chance: give several seeds for a verdict."
+        return
+    baselines = [block[0].group.label for block in blocks(comparisons)]
+    baseline = "the first setting of each block" if baselines[1:] else baselines[0]
+    yield f"Compared with {baseline} ({' or '.join(tests)}, Holm's correction for {comparisons[0].test_count} tests):"
+    verdicts = {row.verdict for comparison in comparisons for row in comparison.rows}
+    yield from (f"  {mark} {legend}" for verdict, (mark, legend) in _MARKS.items() if verdict in verdicts)
+    unpaired = [set(one.left.seeds) & set(one.right.seeds) for one in comparisons if not one.paired]
+    if unpaired and len(shared := sorted(set.intersection(*unpaired))) > 1:
+        yield f"The settings share the seeds {', '.join(map(str, shared))}: compare only these for a paired test."
+
+
+def _wrap(heading: str, width: int) -> list[str]:
+    return textwrap.wrap(heading, width, break_long_words=False, break_on_hyphens=False)
+
+
+def _text_lines(table: Table, stacked: bool) -> list[str]:
+    """Return the aligned lines. Each column ends with two characters for the marks."""
+    body: list[list[str]] = []
+    for block in table.blocks:
+        body += [[""] * (len(table.headings) + 1)] if body else []
+        for label, cells in block:
+            texts = [cell.value if stacked else f"{cell.value} {cell.interval}".strip() for cell in cells]
+            body.append([label, *(f"{text} {cell.mark:1}" for text, cell in zip(texts, cells, strict=True))])
+            if stacked and any(cell.interval for cell in cells):
+                body.append(["", *(f"{cell.interval}  " for cell in cells)])
+    widths = [max(map(len, column)) for column in zip(*body, strict=True)]
+    wrapped = [
+        _wrap(heading, max(width - 2, MIN_HEADING_WIDTH))[::-1]
+        for heading, width in zip(table.headings, widths[1:], strict=True)
     ]
-    digits = _decimals(half_widths, [factor * mean for mean in known])
-    is_paired = comparison.paired and comparison.test is not None
-    sizes = len(comparison.left.seeds), len(comparison.right.seeds)
-
-    def number(value: float) -> str:
-        return "-" if math.isnan(value) else f"{round(value * factor, digits) + 0.0:,.{digits}f}"
-
-    def coverage(runs: int, total: int) -> str:
-        return f" ({runs} of {total} runs)" if runs < total else ""
-
-    def mean(side: Estimate, total: int) -> str:
-        text = format_mean(side, row.metric.form, number) if side.runs > 1 else number(side.mean)
-        return f"{text}{unit}{'' if is_paired else coverage(side.runs, total)}" if side.runs else "-"
-
-    observed = any(has_observed_bound(side.runs[0].diagnostics) for side in (comparison.left, comparison.right))
-    interval = f" [{number(change.low)}, {number(change.high)}]" if change.high > change.low else ""
-    return [
-        row.metric.section,
-        OBSERVED_BOUND if row.metric.key == "bound" and observed else row.metric.label,
-        *map(mean, (row.left, row.right), sizes),
-        f"{'+' if change.mean > 0 else ''}{number(change.mean)}{interval}",
-        "" if math.isnan(row.p_holm) else "<0.001" if row.p_holm < 0.001 else f"{row.p_holm:.3f}",
-        row.verdict + (coverage(row.runs, max(sizes)) if is_paired else ""),
-    ]
-
-
-def _decimals(half_widths: list[float], magnitudes: list[float]) -> int:
-    """Return the decimals that give the narrowest interval two significant digits, or else the largest mean three."""
-    if half_widths:
-        return min(4, max(0, 1 - math.floor(math.log10(min(half_widths)))))
-    if all(value == round(value) for value in magnitudes):
-        return 0
-    return min(4, max(0, 2 - math.floor(math.log10(max(magnitudes)))))
+    header = [["", *(f"{part}  " for part in parts)] for parts in zip_longest(*wrapped, fillvalue="")][::-1]
+    return align(header + body, gap=" ")

@@ -201,13 +201,10 @@ class Summary(Mapping[str, float]):
         return "\n".join(map(one_line, lines))  # names and notes come from files
 
 
-def align(rows: Sequence[Sequence[str]], labels: int = 1) -> list[str]:
-    """Return a line for each row of cells. The first `labels` columns are flush left, and the others flush right."""
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    return [
-        "  ".join(f"{cell:{'<' if k < labels else '>'}{widths[k]}}" for k, cell in enumerate(row)).rstrip()
-        for row in rows
-    ]
+def align(rows: Sequence[Sequence[str]], gap: str = "  ") -> list[str]:
+    """Return a line for each row of cells. The first column is flush left, and the others are flush right."""
+    first, *others = (max(map(len, column)) for column in zip(*rows, strict=True))
+    return [gap.join([label.ljust(first), *map(str.rjust, cells, others)]).rstrip() for label, *cells in rows]
 
 
 def has_observed_bound(diagnostics: Sequence[Diagnostic]) -> bool:

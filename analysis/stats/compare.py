@@ -14,16 +14,27 @@ from typing import NamedTuple
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.metrics.registry import BUILTIN_METRICS, Metric, require_metric, with_counters
 from roamcast.analysis.stats.confidence import CONFIDENCE, Difference, Estimate, difference, estimate, holm
-from roamcast.analysis.stats.groups import RunGroup, Runs, factors, format_value, group_runs, partition, varying_keys
+from roamcast.analysis.stats.groups import (
+    HASH_KEYS,
+    RunGroup,
+    Runs,
+    factors,
+    format_value,
+    group_runs,
+    partition,
+    varying_keys,
+)
 from roamcast.diagnostics import Diagnostic
 
 ALPHA = 1 - CONFIDENCE
 DIFFERS = "differs"
-UNCLEAR = "unclear"
-NOISE = "noise"
+INCONCLUSIVE = "inconclusive"
+SIMILAR = "similar"
 EQUAL = "equal"
 CONSTANT = "constant"
 UNTESTED = "-"
+RELATIVE_MARGIN = 0.05  # Two means are similar if their difference is confidently below this share of the baseline.
+SHARE_MARGIN = 0.01  # The margin for a metric that is itself a share is one percentage point.
 # Each further test weakens the others, through Holm's correction.
 MAIN_METRICS = (
     "ratio",
@@ -53,7 +64,10 @@ class MetricDifference(NamedTuple):
             return EQUAL if self.difference.mean == 0 else CONSTANT
         if math.isnan(self.p_holm):
             return UNTESTED
-        return DIFFERS if self.p_holm <= ALPHA else UNCLEAR if self.difference.p <= ALPHA else NOISE
+        if self.p_holm <= ALPHA:
+            return DIFFERS
+        margin = SHARE_MARGIN if self.metric.form == "share" else RELATIVE_MARGIN * abs(self.left.mean)
+        return SIMILAR if -margin <= self.difference.low and self.difference.high <= margin else INCONCLUSIVE
 
 
 @dataclass(frozen=True)
@@ -121,7 +135,7 @@ def pair_by(runs: Runs, by: Sequence[str] = ()) -> tuple[list[Pair], list[Diagno
         )
     warnings = [Diagnostic("excluded-runs", names, f"no partner for {'; '.join(unpaired)}")] if unpaired else []
     if by and not {"setting", "label"} & set(by):
-        related = ("sha256.", "parts.", *(key.partition(".")[0] for key in by))
+        related = (*HASH_KEYS, *(key.partition(".")[0] for key in by))
         differing = {key for left, right in pairs for key in varying_keys([left.runs[0], right.runs[0]])}
         if confounders := sorted(key for key in differing if not key.startswith(related)):
             warnings.append(Diagnostic("mixed-runs", names, f"the groups also differ in {', '.join(confounders[:6])}"))

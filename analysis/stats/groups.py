@@ -23,6 +23,7 @@ IGNORED_KEYS = (
     "run.ignore_warnings",
 )  # prefixes
 LEADING_KEYS = ("run.world", "node.strategy")  # other keys tend to follow these, so they make the best labels
+HASH_KEYS = ("sha256.", "parts.")  # The keys with these prefixes hold the hashes of input files and plug-ins.
 MAX_LABEL = 48  # characters
 MAX_REPEATS = 3  # diagnostics with one code
 Runs = Sequence[RunSummary]
@@ -79,7 +80,7 @@ def partition(runs: Runs, keys: Sequence[str]) -> list[list[RunSummary]]:
 def varying_keys(runs: Runs) -> list[str]:
     """Return the keys that can affect a metric and have several values."""
     keys = [key for key in _all_keys(runs) if not key.startswith(IGNORED_KEYS)]
-    keys.sort(key=lambda key: (key not in LEADING_KEYS, key.startswith(("sha256.", "parts."))))
+    keys.sort(key=lambda key: (key not in LEADING_KEYS, key.startswith(HASH_KEYS)))
     return [key for key in keys if any(run.value(key) != runs[0].value(key) for run in runs)]
 
 
@@ -102,7 +103,7 @@ def group_runs(runs: Runs, keys: Sequence[str]) -> list[RunGroup]:
     parts = partition(runs, keys)
     if not keys:
         return [RunGroup("", part) for part in parts]
-    described = [", ".join(_describe(part[0], key) for key in keys) for part in parts]
+    described = [", ".join(_describe(part[0], key, runs) for key in keys) for part in parts]
     candidates = (
         [{run.value("label") for run in part} for part in parts],
         [{run.setting for run in part} for part in parts],
@@ -130,6 +131,13 @@ def spellings(value: object) -> list[str]:
     if isinstance(value, list) and len(value) == 2 and value[0] == value[1]:
         return [format_value(value[0]), format_value(value)]
     return [format_value(value)]
+
+
+def values_of(runs: Runs, key: str) -> list[object]:
+    """Return each run's value of a key. If all are ranges with equal ends, such as [10, 10], return the numbers."""
+    values = [run.value(key) for run in runs]
+    is_fixed = not key.endswith(".area") and all(len(spellings(value)) > 1 for value in values if value is not None)
+    return [value and value[0] for value in values] if is_fixed else values
 
 
 def check_runs(runs: Runs) -> list[Diagnostic]:
@@ -167,11 +175,14 @@ def _all_keys(runs: Runs) -> list[str]:
     return list(dict.fromkeys(key for run in runs for key in run.keys))
 
 
-def _describe(run: RunSummary, key: str) -> str:
+def _describe(run: RunSummary, key: str, runs: Runs) -> str:
     value = run.value(key)
     section = key.partition(".")[0]
     name = key.rpartition(".")[2]
-    if isinstance(value, str) and (key == "label" or value[:1].isalpha()) and section != "sha256":
+    if value and key.startswith(HASH_KEYS):
+        versions = [*dict.fromkeys(filter(None, (other.value(key) for other in runs)))]
+        return f"{name} {versions.index(value) + 1}" if versions[1:] else name
+    if isinstance(value, str) and (key == "label" or value[:1].isalpha()):
         return value
     if value is None and any(other.startswith(f"{key}[") for other in run.keys):
         return name  # a list of tables, which is empty in other runs

@@ -9,7 +9,7 @@ from roamcast.cli.console import print_report
 from roamcast.cli.errors import INVALID
 from roamcast.cli.results import SelectionArguments, add_selection, load
 
-HELP = "compare settings and separate real differences from noise"
+HELP = "print a table of settings by metrics, and test their differences"
 
 
 class Arguments(SelectionArguments):
@@ -49,7 +49,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--out",
         type=Path,
         metavar="FILE",
-        help="also write the numbers as .json or .csv, a LaTeX table as .tex, or a report as .html",
+        help="also write the table as .tex, .csv or .json, or a report as .html",
     )
     add_selection(parser)
 

@@ -22,7 +22,6 @@ from tests.support import pages
 from tests.support.command import ROOT, here
 
 PICTURE = pages.DOCS / "report.webp"
-COMPARED_ROWS = ("packet delivery ratio", "physical bound", "95th percentile", "bytes per delivery")
 WINDOW, WIDTH = (1180, 1490), 860  # pixels: of the browser, and of the picture
 MAP = pages.DOCS / "map.webp"
 MAP_SIZE = (400, 450)  # pixels, at most
@@ -74,14 +73,6 @@ def animation(report: Path, folder: Path) -> None:
     first.save(MAP, save_all=True, append_images=others, duration=FRAME_DURATION, loop=0, quality=45)
 
 
-def excerpt(output: str) -> str:
-    """Shorten a comparison to its heading and main rows. Other output stays whole."""
-    lines = [line.rstrip() for line in output.strip("\n").splitlines()]
-    if "[95% CI]" in output:
-        lines = [line for line in lines if "[95% CI]" in line or any(f"  {row}  " in line for row in COMPARED_ROWS)]
-    return "\n".join(lines)
-
-
 def write_tutorial(name: str, folder: Path) -> None:
     """Follow a tutorial, and replace its measured blocks and figures."""
     page = pages.DOCS / pages.TUTORIALS[name]
@@ -90,7 +81,7 @@ def write_tutorial(name: str, folder: Path) -> None:
     begin = measured.begin(f"tests/bench/pages.py {name}")
     text, *parts = page.read_text(encoding="utf-8").split(begin)
     for output, part in zip(outputs, parts, strict=True):
-        shown = excerpt(output).replace(f"{folder}/", "")
+        shown = "\n".join(line.rstrip() for line in output.strip("\n").splitlines()).replace(f"{folder}/", "")
         text += f"{begin}{stamp}\n```text\n{shown}\n```\n{part[part.index(measured.END) :]}"
     page.write_text(text, encoding="utf-8")
     for figure in re.findall(r"\]\((figure-\w+\.svg)\)", text):

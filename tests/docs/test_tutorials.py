@@ -17,8 +17,8 @@ def with_two_seeds(name: str) -> str:
 def test_the_quick_start_shows_a_significant_gain(tmp_path):
     _, comparison = pages.follow(pages.read(pages.TUTORIALS["quickstart"]), tmp_path)
     assert (tmp_path / "runs/first/report.html").is_file()
-    assert re.search(r"delivery ratio .* \+\d.* differs", comparison)
-    assert re.search(r"physical bound .* equal", comparison)
+    assert re.search(r"\nbackfill_window=10 +[\d.]+ (\[.*?\]|± [\d.]+) \*.*\ndifference +\+\d", comparison)
+    assert re.search(r"\* +[\d.]+ (\[.*?\]|± [\d.]+) =", comparison)  # the physical bound follows the delivery ratio
 
 
 def test_a_trace_becomes_a_figure(tmp_path):

@@ -114,11 +114,9 @@ def test_several_settings_are_compared_in_one_report(seeds):
     assert "<other>" not in page
     assert [row[1] for row in runs] == [pair.left.label] * 2 + [pair.right.label] * 2
     numbers = {row[0]: row[1:] for row in cells(page, 'class="numbers"')}
-    assert (
-        numbers["Delivery: packet delivery ratio"]
-        == comparison_table.cells(pair)[1 + [row.metric.key for row in pair.rows].index("ratio")][2:]
-    )
-    assert comparison_table.conclusions(pair)[0] in html.unescape(page)
+    table = comparison_table.build([pair])
+    assert [numbers[row.label] for row in table.blocks[0]] == [list(map(str, row.cells)) for row in table.blocks[0]]
+    assert table.notes[1] in html.unescape(page)
     assert "%3Cother%3E-1/report.html" in page
     assert drawn(page, "sides-ratio")["side"].nunique() == 2
 

@@ -20,7 +20,7 @@ def compare(left, right, metric="ratio", first_seed=1):
 
 
 def rows(report):
-    return report.to_pandas().set_index("key")
+    return report.differences().set_index("key")
 
 
 def labels(report):
@@ -55,14 +55,54 @@ def test_worlds_are_compared_at_each_point_of_the_grid():
 
 
 def test_verdicts():
-    left = [{"hops_mean": 2, "repairs": 4, "merges": 1, "latency_p95": 1}] * 5
+    left = [{"hops_mean": 2, "repairs": 4, "merges": 1, "latency_p95": 1, "latency_p99": 10}] * 5
     right = [
-        {"hops_mean": 2 + e, "repairs": 5, "merges": 3 + e, "latency_p95": 1.1 + e} for e in (0, 0.1, -0.1, 0.05, -0.05)
+        {"hops_mean": 2 + e, "repairs": 5, "merges": 3 + e, "latency_p95": 1.1 + e, "latency_p99": 10 + 9 * e}
+        for e in (0, 0.1, -0.1, 0.05, -0.05)
     ]
-    report = compare(left, right)  # t = 0, none, 56.6 and 2.83 (p = 0.047)
-    assert list(rows(report).verdict[[*left[0], "bound"]]) == ["noise", "constant", "differs", "unclear", "equal"]
-    assert "Significant: merges." in str(report)
-    assert "for 3 tests" in str(report)
+    report = compare(left, right)  # t = 0 within 4.9 %, none, 56.6, 2.83 (p = 0.047), and 0 within 8.8 %
+    verdicts = ["similar", "constant", "differs", "inconclusive", "inconclusive", "equal"]
+    assert list(rows(report).verdict[[*left[0], "bound"]]) == verdicts
+    assert "for 4 tests" in str(report)
+
+
+def test_a_large_difference_with_a_wide_interval_is_inconclusive():
+    text = str(compare([1, 1, 1], [0.9, 0.78, 0.66]))
+    assert "78.0 [48.2, 100.0] ?" in text
+    assert "? inconclusive" in text
+
+
+def test_delivery_ratios_are_similar_only_within_one_point():
+    assert rows(compare([1, 1, 1], [1, 0.999, 1])).verdict["ratio"] == "similar"
+    assert rows(compare([1, 1, 1], [1, 0.98, 1])).verdict["ratio"] == "inconclusive"
+
+
+def test_a_study_gives_one_table_with_a_row_per_setting(tmp_path):
+    write_grid(tmp_path)
+    report = load(tmp_path).compare(metrics=["ratio", "host_churn"])
+    settings = [f"{label}: uptime={uptime}" for uptime in (20, 30, 60) for label in ("old", "new")]
+    lines = str(report).splitlines()
+    assert [line[:14] for line in lines if line.startswith(("old", "new"))] == settings
+    assert sum("(%)" in line for line in lines) == 1
+    table = report.to_pandas()
+    assert list(table.setting) == settings
+    assert list(table.ratio.diff()[1::2]) == pytest.approx(list(table.ratio_difference[1::2]))
+    assert table.ratio_verdict[::2].isna().all()
+
+
+@pytest.mark.parametrize("columns, rows_per_setting", [("200", 1), ("30", 2)])
+def test_a_narrow_terminal_gets_the_intervals_below_the_means(monkeypatch, columns, rows_per_setting):
+    monkeypatch.setenv("COLUMNS", columns)
+    text = str(Results(samples([0.5, 0.51]) + samples([0.4, 0.42], PATH)).compare(metrics="ratio"))
+    assert text[text.index("\ntimed") : text.index("\npath")].count("\n") == rows_per_setting
+
+
+def test_two_versions_of_a_plugin_are_numbered_and_no_hash_is_shown():
+    versions = [samples([0.5, 0.6], {"parts.odmrp": digit * 12}) for digit in "a7"]
+    report = Results(versions[0] + versions[1]).compare()
+    assert labels(report) == [("odmrp 1", "odmrp 2")]
+    assert "differ in the content of odmrp." in str(report)
+    assert "aaaa" not in str(report) + report.to_latex()
 
 
 @pytest.mark.filterwarnings("error::RuntimeWarning")
@@ -71,9 +111,9 @@ def test_verdicts():
     [
         ([0.2, math.nan, 0.4], [0.3, 0.5, 0.6], "(2 of 3 runs)"),
         ([0.2], [0.3, math.nan, 0.6, math.nan], "(2 of 4 runs)"),
-        ([math.nan, math.nan], [math.nan, 9.5], "9.50 s"),
-        ([1.51], [0.0018], " 2 ms"),
-        ([0.8], [0.5], "One run per side cannot tell"),
+        ([math.nan, math.nan], [math.nan, 9.5], "9.50 (1 of 2 runs)"),
+        ([1.51], [0.0018], " 1.80"),
+        ([0.8], [0.5], "One run per setting cannot tell"),
     ],
 )
 def test_the_table_shows_missing_and_small_values(left, right, text):
@@ -85,7 +125,7 @@ def test_runs_with_churn_are_compared_with_runs_without():
     for report in (results.compare(), results.compare("churn_uptime")):
         assert labels(report) == [("no churn", "uptime=60")]
         assert not report.diagnostics
-        assert "differ in churn.uptime unset | 60, churn.downtime unset | 10" in str(report)
+        assert "differ in churn.uptime, churn.downtime." in str(report)
 
 
 def test_comparing_by_a_key_holds_the_others_fixed_and_applies_holm_to_all(tmp_path):
@@ -136,9 +176,12 @@ def test_the_command_writes_json_and_csv(tmp_path):
         assert here("compare", ".", "--where", "churn.uptime=60", "--out", name, cwd=tmp_path).returncode == 0
     document = json.loads((tmp_path / "x.json").read_text())
     table = pd.read_csv(tmp_path / "x.csv")
-    assert document["test"] == "paired t"
-    assert document["settings"] == {"node.reconcile": ["timed", "path"]}
-    assert list(table.p) == pytest.approx([row["p"] for row in document["numbers"]])
+    [comparison] = document["comparisons"]
+    assert comparison["test"] == "paired t"
+    assert comparison["settings"] == {"node.reconcile": ["timed", "path"]}
+    assert list(table.setting) == ["old", "new"]
+    assert list(table.ratio) == pytest.approx([row["ratio"] for row in document["table"]])
+    assert table.ratio_p[1] == pytest.approx(comparison["numbers"][0]["p_holm"])
     for name in ("x.txt", "runs.csv"):
         result = here("compare", ".", "--out", name, cwd=tmp_path)
         assert (result.returncode, result.stdout) == (2, "")
@@ -169,17 +212,19 @@ def test_the_command_writes_latex(tmp_path):
     assert (
         here("compare", ".", "--by", "label", "--metric", "host_churn", "--out", "x.tex", cwd=tmp_path).returncode == 0
     )
-    assert (tmp_path / "x.tex").read_text().count("host churn & ") == 3
+    assert (tmp_path / "x.tex").read_text().count(": uptime=") == 6
 
 
 def test_latex_is_escaped():
     results = Results(samples([0.5, 0.6]) + samples([0.4, 0.5], {"node.reconcile": "a_b&c"}))
     assert [line for line in results.compare(metrics="ratio").to_latex().splitlines() if line[0] != "%"] == [
-        r"\begin{tabular}{lrrrrl}",
+        r"\begin{tabular}{lr}",
         r"\toprule",
-        r" & timed & a\_b\&c & difference [95\% CI] & p &  \\",
+        r" & \shortstack[r]{packet delivery \\ ratio (\%)} \\",
         r"\midrule",
-        r"packet delivery ratio & 55 [0, 100] \% & 45 [0, 100] \% & $-$10 &  & constant \\",
+        r"timed & 55.0 {\scriptsize [0.0, 100.0]} \\",
+        r"a\_b\&c & 45.0$^{!}$ {\scriptsize [0.0, 100.0]} \\",
+        r"difference & $-$10.0 \\",
         r"\bottomrule",
         r"\end{tabular}",
     ]

@@ -86,5 +86,18 @@ def test_grouping_by_a_metric_suggests_a_key(tmp_path):
 
 
 def test_results_compare_with_other_results():
-    table = Results(samples([0.5, 0.6])).compare(Results(samples([0.7, 0.9]))).to_pandas()
+    table = Results(samples([0.5, 0.6])).compare(Results(samples([0.7, 0.9]))).differences()
     assert table.set_index("key").difference["ratio"] == pytest.approx(0.25)
+
+
+@pytest.mark.parametrize(
+    "key, values, shown",
+    [
+        ("mobility.speed", [[1.0, 1.0], [10.0, 10.0]], [1, 10]),
+        ("mobility.speed", [[1.0, 1.0], [1.0, 10.0]], [[1, 1], [1, 10]]),
+        ("mobility.area", [[50.0, 50.0], [90.0, 90.0]], [[50, 50], [90, 90]]),
+    ],
+)
+def test_a_fixed_speed_is_a_number_in_the_table_of_delivery(key, values, shown):
+    results = Results([run for value in values for run in samples([1], {key: value})])
+    assert list(results.delivery(by=key).iloc[:, 0]) == shown
