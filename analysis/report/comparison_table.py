@@ -22,7 +22,7 @@ MIN_HEADING_WIDTH = 10  # Headings wrap at their column's width, but not below t
 LATEX_HEADING_WIDTH = 16  # Headings in LaTeX wrap at this many characters.
 _MARKS = {  # The symbol and the legend of each verdict.
     compare.DIFFERS: ("*", "differs significantly"),
-    compare.INCONCLUSIVE: ("?", "inconclusive: the interval of the difference is too wide, so run more seeds"),
+    compare.INCONCLUSIVE: ("?", "inconclusive: after the correction, the interval is too wide to tell; run more seeds"),
     compare.SIMILAR: (
         "~",
         f"similar: within {100 * compare.RELATIVE_MARGIN:g} % (percentages: {100 * compare.SHARE_MARGIN:g} point)",

@@ -65,7 +65,8 @@ class _Location:
             return None
 
     def to_degrees(self, points: np.ndarray) -> np.ndarray:
-        return np.column_stack(self._projection(*(points - self._offset).T, inverse=True))
+        x, y = (points - self._offset).T
+        return np.column_stack(self._projection(x, y, inverse=True))
 
     def to_meters(self, degrees: np.ndarray) -> np.ndarray:
         return np.asarray(np.column_stack(self._projection(*degrees.T)) + self._offset)
