@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import base64
 import io
+import os
 import re
 import shutil
 import subprocess
@@ -89,6 +90,7 @@ def write_tutorial(name: str, folder: Path) -> None:
 
 
 def main() -> None:
+    os.environ["COLUMNS"] = "130"  # a wider table would not fit the page
     for name in sys.argv[1:] or (*pages.TUTORIALS, "screenshot"):
         with tempfile.TemporaryDirectory() as temporary:
             folder = Path(temporary)
