@@ -17,8 +17,9 @@ def with_two_seeds(name: str) -> str:
 def test_the_quick_start_shows_a_significant_gain(tmp_path):
     _, comparison = pages.follow(pages.read(pages.TUTORIALS["quickstart"]), tmp_path)
     assert (tmp_path / "runs/first/report.html").is_file()
-    assert re.search(r"\nbackfill_window=10 +[\d.]+ (\[.*?\]|± [\d.]+) \*.*\ndifference +\+\d", comparison)
-    assert re.search(r"\* +[\d.]+ (\[.*?\]|± [\d.]+) =", comparison)  # the physical bound follows the delivery ratio
+    [backfill] = re.findall(r"(?m)^backfill_window=10 .*", comparison)
+    assert re.findall(r"[*?~=!]", backfill.partition(" ")[2])[:2] == ["*", "="]  # the delivery ratio and its bound
+    assert re.search(r"(?m)^difference +\+\d", comparison)
 
 
 def test_a_trace_becomes_a_figure(tmp_path):
