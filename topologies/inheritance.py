@@ -25,7 +25,8 @@ from roamcast.topologies.schema.aliases import PAIRS
 from roamcast.topologies.schema.mobility import kind_of
 from roamcast.topologies.schema.radio import AnyRadio
 
-EXCLUSIVE_KEYS = {"hosts": ("count", "names")}  # setting one of these drops the others of the base
+# Setting one of these keys drops the others of the base.
+EXCLUSIVE_KEYS = {"hosts": ("count", "names"), "radio": ("range", "tx_power")}
 # The default model of each table that has a choice of models.
 DEFAULT_MODELS = {"mobility": "random_waypoint", "radio": "unit_disk"}
 
@@ -56,7 +57,7 @@ def merge(base: Tables, overlay: Mapping[str, Any], inner: bool = False) -> Tabl
     """Return a deep copy of `base`, updated from `overlay`. Tables are merged and lists are replaced.
 
     At the top level, unless `inner` is set, a [mobility] or [radio] with another model inherits only the keys that both
-    models have, and hosts.names and hosts.count replace each other. A new node.strategy inherits node.tree
+    models have, and the EXCLUSIVE_KEYS of a table replace each other. A new node.strategy inherits node.tree
     only if the two work together.
     """
     merged = copy.deepcopy(base)
@@ -101,7 +102,7 @@ def _changes_model(key: str, base: Mapping[str, Any], overlay: Mapping[str, Any]
 def _shared_keys(key: str, overlay: Mapping[str, Any]) -> list[str]:
     """Return the keys that [radio] or [mobility] inherits from a table with another model."""
     if key == "radio":
-        return list(AnyRadio.model_fields)
+        return [*AnyRadio.model_fields, "range"]
     model = MODELS.get(kind_of(dict(overlay)) or "")
     fields = model.model_fields if model else {}
     inherited_pairs = [

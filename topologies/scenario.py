@@ -29,7 +29,7 @@ from roamcast.topologies.schema.mobility import Mobility, PluginModel, Static, T
 from roamcast.topologies.schema.node import Node, NodeOverrides
 from roamcast.topologies.schema.obstacles import Obstacles
 from roamcast.topologies.schema.radio import LogDistanceRadio, Radio, UnitDiskRadio
-from roamcast.topologies.schema.run import Hosts, Run
+from roamcast.topologies.schema.run import Hosts, HostSettings, Run
 from roamcast.topologies.schema.workload import Workload
 from roamcast.topologies.schema.worlds import Mininet, Netns
 
@@ -119,10 +119,18 @@ class Scenario(Section):
     @property
     def radio_overrides(self) -> dict[int, float]:
         """The range (m, for unit_disk) or transmit power (dBm, for log_distance) of the hosts that have their own."""
-        key = "range" if isinstance(self.radio, UnitDiskRadio) else "tx_power"
-        values = [(host, getattr(group, key)) for group in self.groups.values() for host in group.hosts]
-        values += [(int(host), getattr(table, key)) for host, table in self.hosts.each.items()]
-        return {host: value for host, value in values if value is not None}
+        tables: list[tuple[int, Group | HostSettings]] = [
+            (host, group) for group in self.groups.values() for host in group.hosts
+        ]
+        tables += [(int(host), table) for host, table in self.hosts.each.items()]
+        radio = self.radio
+        overrides = {}
+        for host, table in tables:
+            if table.range is not None:
+                overrides[host] = table.range if isinstance(radio, UnitDiskRadio) else radio.power_for(table.range)
+            elif table.tx_power is not None:
+                overrides[host] = table.tx_power
+        return overrides
 
     @property
     def batteries(self) -> dict[int, float]:
@@ -249,6 +257,8 @@ class Scenario(Section):
             if isinstance(table, dict) and isinstance(table.get("node"), dict):
                 table["node"].pop("secret", None)  # it can only repeat node.secret
         tables["parts"] = {part.name: part.sha256 for part in config.selected_plugins(tables["node"]).values()}
+        if "range" in tables["radio"]:
+            tables["radio"].pop("tx_power", None)  # follows from the range
         if not self.node.parameters:
             del tables["node"]["parameters"]
         for optional in ("parts", "groups"):

@@ -19,6 +19,8 @@ MAX_UNIX_TIME = 1e11  # s; a later time is shown as a number, because dates end 
 def derived_values(scenario: Scenario) -> Iterator[str]:
     """Yield lines on the radio's range, unexpected host ids, overridden defaults and the stabilization time."""
     if isinstance(radio := scenario.radio, LogDistanceRadio):
+        if radio.range is not None:
+            yield f"a range of {radio.range:g} m needs radio.tx_power = {radio.tx_power:.2f} dBm"
         broadcast = half_range(radio, radio.broadcast_sensitivity)
         unicast = half_range(radio, radio.unicast_sensitivity)
         yield f"in the open, half of the broadcasts reach {broadcast:.0f} m and half of the unicasts {unicast:.0f} m"

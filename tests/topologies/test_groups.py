@@ -100,7 +100,7 @@ def test_the_saved_scenario_repeats_the_run(load, tmp_path, source):
     [
         (MODEL + "hosts.4.position = [1, 2]", "hosts.4: .* from 0 to 3"),
         (MODEL + "hosts.0.tx_power = 0", "hosts.0.tx_power: .* use range"),
-        (MODEL + CARS + 'radio.model = "log_distance"', "groups.cars.range: .* use tx_power"),
+        (MODEL + 'radio.model = "log_distance"\nhosts.0 = { range = 5, tx_power = 3 }', "hosts.0.tx_power: .* a range"),
         (MODEL + "hosts.0.location = [48, 11]", "hosts.0.location: .* use position"),
         (MODEL + "groups.a.range = 5", "groups.a: found no members"),
         (MODEL + "groups.a.hosts = [9]", "groups.a.hosts: .* from 0 to 3"),

@@ -103,7 +103,6 @@ ONE_PROBLEM = [
     ({"run": "duration = 60\nwarmup = 5"}, 'run.warmup: found an unknown key; did you mean "warm_up"?'),
     ({"radio": "rnage = 5"}, 'radio.rnage: found an unknown key; did you mean "range"?'),
     ({"radio": "zzz = 5"}, "radio.zzz: found an unknown key; known: base_rate, data_rate,"),
-    ({"radio": 'model = "log_distance"\nrange = 5'}, 'found an unknown key; it is for model = "unit_disk"'),
     ({"radio": "exponent = 3"}, 'radio.exponent: found an unknown key; it is for model = "log_distance"'),
     ({"hosts": "", "tail": "[host]\ncount = 3\n"}, 'host: found an unknown key; did you mean "hosts"?'),
     (

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from typing import Annotated, Any, Literal
+from typing import Annotated, Any, Literal, Self
 
 from pydantic import Discriminator, Field, Tag, model_validator
 
@@ -15,6 +15,7 @@ from roamcast.topologies.schema.obstacles import Obstacles
 LINK_EXISTS = 0.1  # a radio link "exists" while a base-rate frame is received with this probability
 LINK_STRONG = 0.5  # a link that exists is weak below this probability
 TAIL = 3.0  # standard deviations of shadowing and fading beyond which no frame is received
+EDGE_MARGIN = 1e-6  # dB added to a power that is derived from a range, so that rounding keeps its edge in range
 NOISE_MARGIN = 6.0  # dB by which the noise lies below the sensitivity
 
 
@@ -85,6 +86,9 @@ class LogDistanceRadio(AnyRadio):
 
     model: Literal["log_distance"] = Field("log_distance", description="path loss grows with the log of distance")
     tx_power: float = Field(16.0, ge=-100, le=100, description="dBm: power of the sender, antennas included")
+    range: float | None = Field(
+        None, ge=1e-2, le=1e6, description="m: sets tx_power so that half of the broadcasts reach this far in the open"
+    )
     reference_loss: float = Field(46.7, ge=0, le=200, description="dB: path loss at reference_distance")
     reference_distance: float = Field(
         1.0, ge=1e-3, le=1e4, description="m: distance up to which the loss does not grow"
@@ -109,6 +113,19 @@ class LogDistanceRadio(AnyRadio):
         None, ge=-200, le=50, description="dBm: if given, unicasts always use data_rate and need this power"
     )
     obstacles: Obstacles | None = Field(None, description="buildings and terrain: the table [radio.obstacles]")
+
+    @model_validator(mode="after")
+    def _derive_power(self) -> Self:
+        if self.range is not None and "tx_power" not in self.model_fields_set:
+            vars(self)["tx_power"] = self.power_for(self.range)  # the table is frozen
+        return self
+
+    def power_for(self, distance: float) -> float:
+        """Return the transmit power (dBm) with which half of the broadcasts reach `distance` (m) in the open."""
+        loss = self.reference_loss + 10 * self.exponent * math.log10(max(distance / self.reference_distance, 1.0))
+        if self.ground_gain is not None:
+            loss = max(loss, 40 * math.log10(distance) - self.ground_gain)
+        return self.broadcast_sensitivity - self.fading_model.quantile(0.5) + loss + EDGE_MARGIN
 
     @property
     def ground_gain(self) -> float | None:

@@ -11,7 +11,7 @@ from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.schema.mobility import Static
 from roamcast.topologies.schema.worlds import OWN_LINKS
 
-RADIO_MODELS = {"range": "unit_disk", "tx_power": "log_distance"}  # a model that uses each key
+RADIO_KEYS = ("range", "tx_power")
 
 
 def check_groups(scenario: Scenario) -> Iterator[Finding]:
@@ -47,19 +47,20 @@ def check_overrides(scenario: Scenario, source: Movement | None) -> Iterator[Fin
     tables = {f"hosts.{scenario.names[int(host)]}": dict(table) for host, table in scenario.hosts.each.items()}
     tables |= {f"groups.{name}": dict(group) for name, group in scenario.groups.items()}
     for name, table in tables.items():
-        for setting in ("position", "location", "mobility", *RADIO_MODELS):
+        for setting in ("position", "location", "mobility", *RADIO_KEYS):
             if table.get(setting) is None:
                 continue
             key = f"{name}.{setting}"
             if source is not None and source.links is not None:
                 yield key, "a contact trace or graph, which has no positions", "leave it out, and edit the links"
-            elif setting in RADIO_MODELS and scenario.mininet:
+            elif setting in RADIO_KEYS and scenario.mininet:
                 yield key, f"a setting {OWN_LINKS}", "leave out one of the two"
             elif scenario.mininet and scenario.mininet.attached:
                 yield key, "a scenario for attach, whose script places the stations", "leave it out"
-            elif (model := RADIO_MODELS.get(setting)) and not hasattr(scenario.radio, setting):
-                [other] = RADIO_MODELS.keys() - {setting}
-                yield key, f'radio.model = "{scenario.radio.model}"', f'use {other}, or radio.model = "{model}"'
+            elif setting == "tx_power" and scenario.radio.model == "unit_disk":
+                yield key, 'radio.model = "unit_disk"', 'use range, or radio.model = "log_distance"'
+            elif setting == "tx_power" and table["range"]:
+                yield key, "a range as well, which sets the power", "give one of the two"
             elif setting == "location" and table["position"]:
                 yield key, "a position as well", "give one of the two"
             elif setting == "location" and (source is None or source.origin is None):

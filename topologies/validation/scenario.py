@@ -87,6 +87,8 @@ def _check_run(scenario: Scenario) -> Iterator[Finding]:
 
 
 def _check_radio(scenario: Scenario) -> Iterator[Finding]:
+    if getattr(scenario.radio, "range", None) and "tx_power" in scenario.radio.model_fields_set:
+        yield "radio.tx_power", "radio.range as well, which sets the power", "give one of the two"
     count = len(scenario.names)
     seen = set()
     for k, link in enumerate(scenario.radio.links):

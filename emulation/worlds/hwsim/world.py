@@ -14,6 +14,9 @@ def _path_loss(scenario: Scenario) -> PathLoss | None:
     model = scenario.radio
     if not isinstance(model, LogDistanceRadio) or model.ground_gain is not None:
         return None
+    tables = (model, *scenario.groups.values(), *scenario.hosts.each.values())
+    if scenario.radio_overrides and any(dict(table)["range"] for table in tables):
+        return None  # the analysis knows only the powers that the scenario states
     return PathLoss(model.tx_power - model.reference_loss, model.reference_distance, model.exponent)
 
 

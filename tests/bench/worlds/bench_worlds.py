@@ -29,7 +29,11 @@ RADIOS = [
         "radio": {"data_rate": 6e6},
         "workload": {"kinds": 1, "start": 4, "publish_interval": 0.04, "payload": 1000},
     },
-    {"label": "fading", "mobility": {"area": [450, 450], "speed": 5}, "radio": {"model": "log_distance"}},
+    {
+        "label": "fading",
+        "mobility": {"area": [450, 450], "speed": 5},
+        "radio": {"model": "log_distance", "tx_power": 16},
+    },
 ]
 COLUMNS = (  # title, key, factor, decimals
     ("median latency, ms", "latency_median", 1000, 1),
