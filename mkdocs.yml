@@ -118,6 +118,7 @@ nav:
       - reference/formats/simulators.md
       - reference/formats/gps.md
       - reference/formats/contacts.md
+      - reference/formats/links.md
       - reference/run-directory.md
       - reference/metrics.md
       - reference/tables.md

@@ -27,6 +27,7 @@ from roamcast.emulation.workload import lint as workload_lint
 from roamcast.emulation.workload import validation
 from roamcast.emulation.worlds.base import Notify, Refusal, Report, Run, World, WorldError
 from roamcast.mobility import plugins
+from roamcast.mobility.io.tables import links
 from roamcast.mobility.io.trace import CONTACTS, MOVEMENTS
 from roamcast.node import plugins as node_plugins
 from roamcast.node.config import NodeConfig
@@ -35,7 +36,7 @@ from roamcast.node.schema.plugins import PARTS
 from roamcast.topologies import Scenario, lint, publications
 from roamcast.topologies.churn import churn
 from roamcast.topologies.schema.churn import SESSIONS
-from roamcast.topologies.schema.mobility import PluginModel, Trace
+from roamcast.topologies.schema.mobility import NoPositions, PluginModel, Trace
 from roamcast.topologies.schema.obstacles import FOOTPRINTS
 from roamcast.topologies.schema.radio import LINK_EXISTS
 from roamcast.topologies.schema.worlds import TOPOLOGY
@@ -139,6 +140,8 @@ def _movement_manifest(scenario: Scenario, movement: mobility.Movement) -> dict[
     entries: dict[str, object] = {}
     if isinstance(scenario.mobility, Trace):
         entries["trace"] = Path(scenario.mobility.trace).name
+    elif isinstance(scenario.mobility, NoPositions) and isinstance(scenario.radio.links, str):
+        entries["trace"] = Path(scenario.radio.links).name
     if (trace := scenario.trace()) is not None:
         entries["trace_summary"] = trace.summary()
     if movement.origin is not None:
@@ -176,9 +179,13 @@ def _archive_plugins(scenario: Scenario, directory: RunDirectory) -> None:
 
 
 def _write_trace(movement: mobility.Movement, path: Path) -> None:
-    """Write the hosts' movement into the run directory. Raises DiskFull."""
+    """Write the hosts' movement and their link table into the run directory. Raises DiskFull."""
+    table = movement.link_table
     try:
-        mobility.write(movement.replace(names=list(map(str, range(len(movement))))), path)  # the scenario has the names
+        if table is not None:
+            links.write(table, movement.names, path.with_name(links.LINKS))
+        if table is None or not table.complete:  # the scenario has the names
+            mobility.write(movement.replace(names=list(map(str, range(len(movement))))), path)
     except mobility.TraceError as error:
         cause = error.__cause__
         if isinstance(cause, OSError) and is_disk_full(cause):

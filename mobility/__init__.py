@@ -7,6 +7,7 @@ from roamcast.mobility.io.options import Options
 from roamcast.mobility.io.registry import FORMATS
 from roamcast.mobility.io.textfile import TraceError
 from roamcast.mobility.io.trace import read, write
+from roamcast.mobility.link_table import LinkTable
 from roamcast.mobility.models.waypoint import random_waypoint
 from roamcast.mobility.movement import Movement
 from roamcast.mobility.trajectory import Trajectory
@@ -14,6 +15,7 @@ from roamcast.mobility.trajectory import Trajectory
 __all__ = [
     "CONTACT",
     "FORMATS",
+    "LinkTable",
     "Loss",
     "Movement",
     "Options",

@@ -13,6 +13,7 @@ import scipy
 from roamcast.diagnostics import Diagnostic
 from roamcast.mobility.contacts import FEW_HOSTS, TooDense, clip_contacts, find_contacts, merge_contacts, search_cost
 from roamcast.mobility.geo import Origin
+from roamcast.mobility.link_table import LinkTable
 from roamcast.mobility.segments import Segments, split_segments
 from roamcast.mobility.trajectory import Trajectory, shifted
 
@@ -35,6 +36,7 @@ class Movement:
         projected: Whether the trace was in degrees, so that x points east and y north.
         links: The contacts of a contact trace, in the form of `contacts.find_contacts`. Its trajectories say only
             when hosts exist, and asking for positions raises ValueError.
+        link_table: The quality of directed links, which takes precedence over positions and contacts.
     """
 
     def __init__(
@@ -51,6 +53,7 @@ class Movement:
         origin: Origin | None = None,
         projected: bool = False,
         links: np.recarray | None = None,
+        link_table: LinkTable | None = None,
     ) -> None:
         if len(names) != len(trajectories):
             raise ValueError(f"found {len(names)} names for {len(trajectories)} trajectories; expected one for each")
@@ -67,6 +70,7 @@ class Movement:
         self.origin = origin
         self.projected = projected
         self.links = None if links is None else _validate_links(links, len(names))
+        self.link_table = link_table
         self.dimensions = max((t.points.shape[1] for t in self.trajectories), default=2)
         self._segments: Segments | None = None
         self._span = (np.inf, np.inf)  # while the current segments hold
@@ -82,18 +86,28 @@ class Movement:
             names, [placeholder] * len(names), duration, duration_source=duration_source, links=links.view(np.recarray)
         )
 
+    @classmethod
+    def of_link_table(cls, names: Sequence[str], table: LinkTable, duration: float) -> Movement:
+        """Return hosts without positions, which have only the links of a table."""
+        complete = LinkTable(table.rows, True, table.lines)
+        return cls.of_contacts(names, table.contacts(), duration).replace(link_table=complete)
+
     def __len__(self) -> int:
         return len(self.names)
 
     @property
     def is_graph(self) -> bool:
         """Whether this is a static topology, whose links never end."""
+        if self.link_table is not None and self.link_table.rows["time"].any():
+            return False
         return self.links is not None and len(self.links) > 0 and bool(np.isinf(self.links.down).all())
 
     def summary(self) -> str:
         """Return one line on the hosts, duration, area and mean speed, followed by the cleaning and assumptions."""
         facts = [f"{len(self):,} host{'s' * (len(self) != 1)}", f"{round(self.duration, 3):.15g} s"]
-        if self.links is not None and self.is_graph:
+        if self.link_table is not None and self.link_table.complete:
+            del facts[1]
+        elif self.links is not None and self.is_graph:
             facts[1] = f"{len(self.links):,} permanent link{'s' * (len(self.links) != 1)}"
         elif self.links is not None:
             facts.append(f"{len(self.links):,} contact{'s' * (len(self.links) != 1)}")
@@ -104,6 +118,8 @@ class Movement:
             distance = sum(np.hypot(*np.diff(path, axis=0).T).sum() for path in paths)
             if seconds := sum(np.ptp(trajectory.times) for trajectory in self.trajectories):
                 facts.append(f"mean speed {distance / seconds:.3g} m/s")
+        if self.link_table is not None:
+            facts.append(self.link_table.summary())
         return "; ".join((", ".join(facts), *self.assumptions))
 
     @property
@@ -172,7 +188,8 @@ class Movement:
             links.up = np.minimum(shifted(links.up, start), duration)
             down = shifted(links.down, start).clip(links.up, duration)
             links.down = np.where(links.down == start + duration, duration, down)
-        return Movement(self.names, parts, duration, origin=self.origin, links=links)
+        table = self.link_table and self.link_table.window(start, duration)
+        return Movement(self.names, parts, duration, origin=self.origin, links=links, link_table=table)
 
     def first(self, count: int, names: Sequence[str] | None = None) -> Movement:
         """Return the first `count` hosts, renamed if `names` is given."""
@@ -180,7 +197,13 @@ class Movement:
         names = names or self.names[:count]
         trajectories = self.trajectories[:count]
         return Movement(
-            names, trajectories, self.duration, duration_source=self.duration_source, origin=self.origin, links=links
+            names,
+            trajectories,
+            self.duration,
+            duration_source=self.duration_source,
+            origin=self.origin,
+            links=links,
+            link_table=self.link_table and self.link_table.renumbered({host: host for host in range(count)}),
         )
 
     def replace(self, **changes: Any) -> Movement:

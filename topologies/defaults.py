@@ -17,9 +17,11 @@ from roamcast import mobility
 from roamcast.mobility.io.detect import by_name, side_files
 from roamcast.node.schema import config, seeds
 from roamcast.node.schema.ieee80211 import default_rates
+from roamcast.topologies import link_table
 from roamcast.topologies.errors import HOST_LISTS, MAX_REPORTED, format_problem, key_text, one_line, show
 from roamcast.topologies.groups import add_hosts, names_beside_trace, subtables
 from roamcast.topologies.hosts import HostError, Naming
+from roamcast.topologies.schema.mobility import kind_of
 from roamcast.topologies.schema.run import NAME
 
 Tables = dict[str, Any]
@@ -64,6 +66,7 @@ def apply(path: Path, tables: Tables, read_trace: Callable[[Tables], mobility.Mo
     _inherit_payload(workload)
     for table, key in (
         (workload, "log"),
+        (radio, "links"),
         (radio.get("obstacles"), "file"),
         (tables.get("mininet"), "topology"),
         (tables.get("churn"), "trace"),
@@ -74,8 +77,12 @@ def apply(path: Path, tables: Tables, read_trace: Callable[[Tables], mobility.Mo
                 table[key] = str((path.parent / table[key]).resolve())
     explicit = set(_table(tables, "hosts"))
     problems = _complete_hosts(path, tables, read_trace)
+    link_problems = _complete_from_links(path, tables)
     add_hosts(_table(tables, "hosts"), tables.get("groups"), explicit)
     broken = {"mobility", "hosts"} if problems else set()  # the hosts may be those of the trace
+    if link_problems:
+        problems += link_problems
+        broken |= {"radio", "hosts"}
     unknown, unresolved = _resolve_host_names(path, tables)
     return problems + unknown, broken | unresolved
 
@@ -132,7 +139,35 @@ def _complete_hosts(path: Path, tables: Tables, read_trace: Callable[[dict[str, 
     except mobility.TraceError as error:
         return [_trace_problem(path, error)]
     _name_hosts(hosts, trace, len(trace) if not given else hosts.get("count"))
+    _choose_radio_model(tables, trace)
     return []
+
+
+def _complete_from_links(path: Path, tables: Tables) -> list[str]:
+    """Let the file radio.links stand in for a missing [mobility] and [hosts]. Return any problems."""
+    file = _table(tables, "radio").get("links")
+    if not isinstance(file, str):
+        return []
+    hosts = _table(tables, "hosts")
+    if tables["mobility"] == {}:
+        tables["mobility"]["model"] = "none"
+    names_hosts = kind_of(tables["mobility"]) == "none" and not hosts.keys() & {"count", "names"}
+    try:
+        links = link_table.read(file)
+    except mobility.TraceError as error:
+        if names_hosts:
+            hosts["count"] = 1  # a placeholder, so that the file is the only error
+        return [f"{path}: radio.links: {error}"]
+    if names_hosts:
+        _name_hosts(hosts, links, len(links))
+    _choose_radio_model(tables, links)
+    return []
+
+
+def _choose_radio_model(tables: Tables, movement: mobility.Movement) -> None:
+    """Default to a model with a transmit power if the movement's links are given by their path loss."""
+    if movement.link_table is not None and movement.link_table.has_path_loss:
+        _table(tables, "radio").setdefault("model", "log_distance")
 
 
 def _resolve_trace(path: Path, table: Tables) -> str | None:

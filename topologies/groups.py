@@ -107,4 +107,6 @@ def combine(base: Movement, names: Sequence[str], hosts: Hosts, groups: Mapping[
         elif table.location and base.origin:
             paths[int(host)] = Trajectory.fixed(base.origin.to_meters(*np.array([table.location]).T)[0])
     dimensions = max(path.points.shape[1] for path in paths.values())
-    return base.replace(names=names, trajectories=[paths[host].padded(dimensions) for host in range(len(names))])
+    trajectories = [paths[host].padded(dimensions) for host in range(len(names))]
+    links = base.link_table and base.link_table.renumbered({node: host for host, node in nodes.items()})
+    return base.replace(names=names, trajectories=trajectories, link_table=links)

@@ -20,6 +20,7 @@ PATH_KEYS = (
     "mobility.trace",
     "workload.log",
     "workload.flows",
+    "radio.links",
     "radio.obstacles.file",
     "mininet.topology",
     "churn.trace",

@@ -11,9 +11,10 @@ import tomli_w
 from pydantic import Field, PrivateAttr
 
 from roamcast import mobility
-from roamcast.mobility import Movement
+from roamcast.mobility import LinkTable, Movement
+from roamcast.mobility.io.tables.links import LINKS
 from roamcast.node.schema import config, secret
-from roamcast.topologies import churn_trace, publications
+from roamcast.topologies import churn_trace, link_table, publications
 from roamcast.topologies.churn import Schedule, Spans, churn, late_starters
 from roamcast.topologies.churn_model import draw_faults
 from roamcast.topologies.groups import combine, followers
@@ -25,7 +26,7 @@ from roamcast.topologies.schema.churn import Churn
 from roamcast.topologies.schema.faults import AnyFault, Faults, HostFault
 from roamcast.topologies.schema.groups import Group
 from roamcast.topologies.schema.middleware import Middleware
-from roamcast.topologies.schema.mobility import Mobility, PluginModel, Static, Trace, reader_options
+from roamcast.topologies.schema.mobility import Mobility, NoPositions, PluginModel, Static, Trace, reader_options
 from roamcast.topologies.schema.node import Node, NodeOverrides
 from roamcast.topologies.schema.obstacles import Obstacles
 from roamcast.topologies.schema.radio import LogDistanceRadio, Radio, UnitDiskRadio
@@ -201,8 +202,35 @@ class Scenario(Section):
         return f"{Path(self.mobility.trace).name}: {read_trace(self.mobility.model_dump()).summary()}"
 
     def movement(self) -> Movement:
-        """Return the movement of all hosts from 0 to run.duration. Raises mobility.TraceError."""
+        """Return the movement and the link table of all hosts from 0 to run.duration. Raises mobility.TraceError."""
+        movement = self._paths()
+        if (table := self._radio_links()) is None:
+            return movement
+        if movement.link_table is not None:
+            table = movement.link_table.overridden_by(table)
+        if table.complete:
+            return Movement.of_link_table(self.names, table, self.run.duration).window(0.0, self.run.duration)
+        return movement.replace(link_table=table)
+
+    def link_table(self) -> LinkTable | None:
+        """Return the link table of `movement()`, without computing a model's movement. Raises mobility.TraceError."""
+        trace = self.trace()
+        if isinstance(self.mobility, NoPositions) or (trace is not None and trace.link_table is not None):
+            return self.movement().link_table
+        return self._radio_links()
+
+    def _paths(self) -> Movement:
+        """Return `movement()` without radio.links."""
         return combine(self.base_movement(), self.names, self.hosts, self.groups, self.run.seed)
+
+    def _radio_links(self) -> LinkTable | None:
+        """Return the table of radio.links in the run's time, or None without any."""
+        links = self.radio.links
+        if not isinstance(links, str):
+            return link_table.of_list(links) if links else None
+        trace = self.trace()
+        table = link_table.of_file(links, self.naming, 0.0 if trace is None else trace.time_offset)
+        return table.window(self.mobility.start if isinstance(self.mobility, Trace) else 0.0, self.run.duration)
 
     def base_movement(self) -> Movement:
         """Return the movement of [mobility] alone, without fixed hosts and groups. Raises mobility.TraceError."""
@@ -213,6 +241,8 @@ class Scenario(Section):
             return read_trace(table.model_dump()).first(count).window(table.start, duration)
         if isinstance(table, PluginModel):
             return table.movement(count, duration, self.run.seed).window(0.0, duration)
+        if isinstance(table, NoPositions):
+            return Movement.of_link_table(self.names, LinkTable(()), duration)
         if isinstance(table, Static):
             paths = [mobility.Trajectory.fixed(position) for position in table.positions]
             return Movement([str(host) for host in range(len(paths))], paths, duration)
@@ -221,7 +251,7 @@ class Scenario(Section):
     def downtime(self) -> Spans:
         """Return the periods in which hosts are absent or stopped by a fault. Raises mobility.TraceError."""
         if isinstance(self.mobility, Trace | PluginModel):
-            return churn(self.all_faults(), self.movement()).down()
+            return churn(self.all_faults(), self._paths()).down()
         # Hosts of built-in models are always present, so their movement need not be computed.
         return Schedule(
             late_starters(self.faults), [], [f for f in self.all_faults() if isinstance(f, HostFault)]
@@ -243,7 +273,7 @@ class Scenario(Section):
 
         The arguments are relative paths of copies, which the text names in place of the originals: `trace` of
         `movement()`, `log` of workload.log, `footprints` of radio.obstacles.file, `topology` of mininet.topology and
-        `sessions` of churn.trace.
+        `sessions` of churn.trace. With `trace`, the copy of the link table is named too.
         """
         tables = self.model_dump(mode="json", by_alias=True, exclude_none=True)
         tables["generated"] = True
@@ -268,6 +298,11 @@ class Scenario(Section):
             isinstance(self.mobility, Trace | PluginModel) or (self.mininet and self.mininet.attached)
         ):
             tables["mobility"] = {"trace": trace, "start": 0.0, **_saved_trace_options(self.movement())}
+        if trace is not None and (table := self.link_table()) is not None:
+            if isinstance(self.radio.links, str) or self.base_movement().link_table is not None:
+                tables["radio"]["links"] = LINKS if len(table.rows) else []
+            if table.complete:
+                tables["mobility"] = {"model": "none"}
         if log is not None and self.workload.log is not None:
             tables["workload"]["log"] = log
         if sessions is not None and self.churn is not None and self.churn.trace is not None:

@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 
 from roamcast.mobility.io.tables.availability import MIN_UNIX_TIME
 from roamcast.node.schema import config, stabilization
-from roamcast.topologies import churn_trace
+from roamcast.topologies import churn_trace, link_table
 from roamcast.topologies.lint.radio import half_range
 from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.schema.distributions import mean
@@ -18,7 +18,15 @@ MAX_UNIX_TIME = 1e11  # s; a later time is shown as a number, because dates end 
 
 def derived_values(scenario: Scenario) -> Iterator[str]:
     """Yield lines on the radio's range, unexpected host ids, overridden defaults and the stabilization time."""
-    if isinstance(radio := scenario.radio, LogDistanceRadio):
+    table = scenario.link_table()
+    if isinstance(file := scenario.radio.links, str) and (read := link_table.read(file)).link_table is not None:
+        yield "; ".join((f"radio.links: {read.link_table.summary()}", *read.assumptions))
+    if table is not None and not table.complete:
+        yield "a link follows the movement and the radio model until its first row in the link table"
+    if isinstance(radio := scenario.radio, LogDistanceRadio) and table is not None and table.has_path_loss:
+        budget = radio.tx_power + radio.fading_model.quantile(0.5) - radio.broadcast_sensitivity
+        yield f"half of the broadcasts cross a path loss of {budget:.0f} dB"
+    if isinstance(radio, LogDistanceRadio) and not (table is not None and table.complete):
         if radio.range is not None:
             yield f"a range of {radio.range:g} m needs radio.tx_power = {radio.tx_power:.2f} dBm"
         broadcast = half_range(radio, radio.broadcast_sensitivity)

@@ -12,6 +12,7 @@ from contextlib import suppress
 from typing import Any
 
 from roamcast.analysis.io.run import Run
+from roamcast.mobility.io.tables.links import LINKS
 from roamcast.mobility.io.trace import CONTACTS, MOVEMENTS
 from roamcast.mobility.models import MODELS
 from roamcast.topologies.schema.churn import SESSIONS
@@ -24,7 +25,7 @@ DIGEST_LENGTH = 12
 def provenance(run: Run) -> dict[str, Any]:
     """Return dotted keys that complete the run's scenario. Their values are the same for every seed."""
     keys: dict[str, Any] = {}
-    if trace := run.manifest.get("trace"):
+    if (trace := run.manifest.get("trace")) and not run.links_only:
         keys["mobility.trace"] = trace
     if guest := (run.manifest.get("fidelity") or {}).get("virtual_time"):
         keys["run.virtual_time"] = guest
@@ -34,9 +35,10 @@ def provenance(run: Run) -> dict[str, Any]:
         keys[f"sha256.{plugin['name']}"] = plugin.get("code", plugin["sha256"])[:DIGEST_LENGTH]
     log = run.scenario.get("workload", {}).get("log", "publications.csv")
     files = {"publications": log, "obstacles": FOOTPRINTS, "script": TOPOLOGY, "sessions": SESSIONS}
+    if run.scenario.get("radio", {}).get("links") == LINKS:
+        files["links"] = LINKS
     if "trace" in run.scenario.get("mobility", {}) and not moves_by_seed(run):
-        # A walk's positions only draw its map.
-        files |= {"contacts": CONTACTS} if run.world == "field" else {"movement": MOVEMENTS, "contacts": CONTACTS}
+        files |= {"movement": MOVEMENTS, "contacts": CONTACTS}
     for key, name in files.items():
         with suppress(OSError, EOFError), (run.path / name).open("rb") as file:
             content: Any = gzip.GzipFile(fileobj=file) if name.endswith(".gz") else file

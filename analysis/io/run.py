@@ -67,8 +67,13 @@ class Run:
 
     @property
     def contacts_only(self) -> bool:
-        """Whether hosts followed a contact trace, which has no positions."""
-        return self.world != "field" and self._setting("mobility", "format") == "contacts"
+        """Whether hosts followed a contact trace or a link table, and had no positions."""
+        return self.world != "field" and (self.links_only or self._setting("mobility", "format") == "contacts")
+
+    @property
+    def links_only(self) -> bool:
+        """Whether the scenario's network consists of a link table alone."""
+        return bool(self._setting("mobility", "model") == "none")
 
     def per_host(self, key: str) -> dict[int, Any]:
         """Return the value of `key` for each host that has one in its group or, with precedence, in [hosts.N]."""

@@ -182,6 +182,16 @@ def outages(durations: np.ndarray, survival: np.ndarray) -> Chart:
         return _export(axes, "Share of tree link outages that are over, by time since the radio loss", data)
 
 
+def loss_by_distance(bins: pd.DataFrame) -> Chart:
+    """Draw `LinkLoss.by_distance`."""
+    with _axes("distance (m)", "beacons lost") as axes:
+        axes.bar(bins["from_m"], bins["loss"], 0.94 * (bins["to_m"] - bins["from_m"]), align="edge", color=WARM)
+        _percent_axis(axes, 1.0)
+        axes.set_xlim(left=0)
+        axes.grid(axis="x", visible=False)
+        return _export(axes, "Beacon loss by distance", bins)
+
+
 def channel_load(series: pd.DataFrame, width: float) -> Chart:
     """Draw the load columns of `channel.channel_series`."""
     lines = {"load_max": ("busiest host", WARM), "load_mean": ("mean over hosts", MAIN)}

@@ -17,6 +17,7 @@ from roamcast.analysis.network.outages import REPAIRABLE, survival
 from roamcast.analysis.network.timeline import within
 from roamcast.analysis.report import charts, flow_table, run_details
 from roamcast.analysis.report.channel import channel_series
+from roamcast.analysis.report.link_loss import link_loss
 from roamcast.analysis.report.map import playback_data
 from roamcast.analysis.report.page import format_cell, render_page
 from roamcast.analysis.report.text import OBSERVED_BOUND, Summary
@@ -26,7 +27,7 @@ if TYPE_CHECKING:
     from roamcast.analysis.io.run import Run
     from roamcast.analysis.result import RunResult
 
-MAX_ROWS = 200  # The report lists this many gap notices, changes of access point, and hosts by energy.
+MAX_ROWS = 200  # The report lists this many gap notices, links, changes of access point, and hosts by energy.
 _OUTCOMES = {
     "complete": "The run completed.",
     "interrupted": "The run was interrupted; the analysis covers what it had recorded by then.",
@@ -47,6 +48,9 @@ def render(result: RunResult) -> str:
     families = result.sent.groupby("family", as_index=False)[["messages", "bytes", "cost"]].sum(min_count=1)
     losses = breakdown.reasons.sort_values("expected", ascending=False)
     channel, channel_width = channel_series(result.tables, run.ended)
+    drawn = _draw_charts(result, channel, channel_width)
+    if (links := link_loss(run, result.uptime)) is not None and len(links.by_distance):
+        drawn["distance"] = charts.loss_by_distance(links.by_distance)
     return render_page(
         "report.html",
         run=run,
@@ -57,7 +61,8 @@ def render(result: RunResult) -> str:
         outcome=_outcome(run),
         violations=result.violations,
         order=result.order,
-        charts=_draw_charts(result, channel, channel_width),
+        charts=drawn,
+        link_losses=[] if links is None else links.by_link.to_dict("records"),
         channel=channel,
         channel_width=channel_width,
         bin_width=breakdown.bin_width,

@@ -131,7 +131,8 @@ def _view(box: list[int]) -> np.ndarray:
 def read_trajectories(run: Run) -> tuple[Sequence[mobility.Trajectory], str]:
     """Return a trajectory per host, or none and the reason."""
     if run.contacts_only:
-        return [], "Hosts followed a contact trace, which has no positions, so there is no map."
+        source = "link table" if run.links_only else "contact trace"
+        return [], f"Hosts followed a {source}, which has no positions, so there is no map."
     if not (run.path / MOVEMENTS).exists():
         reason = "Host positions were not recorded" if run.world == "field" else f"The run directory has no {MOVEMENTS}"
         return [], f"{reason}, so there is no map."

@@ -11,6 +11,7 @@ from roamcast.analysis.io.provenance import moves_by_seed
 from roamcast.analysis.io.run import Run
 from roamcast.analysis.report.page import MISSING
 from roamcast.analysis.report.text import run_labels, world_label
+from roamcast.mobility.io.tables.links import LINKS
 from roamcast.mobility.io.trace import CONTACTS, MOVEMENTS
 
 MAX_SCENARIO_KEYS = 500
@@ -47,8 +48,8 @@ def provenance(run: Run) -> dict[str, str]:
         "started": manifest.get("started"),
         "stopped": manifest.get("stopped"),
     }
-    if run.links_observed:
-        rows["movement"] = f"observed contacts; saved as {CONTACTS}"
+    if run.links_observed or run.links_only:
+        rows["movement"] = f"{_trace(run) or 'observed links'}; saved as {LINKS}"
     for name in ("machine", "packages"):
         rows[name] = ", ".join(f"{key} {value}" for key, value in (manifest.get(name) or {}).items())
     return {name: value for name, value in rows.items() if value}
@@ -88,6 +89,8 @@ def fidelity_rows(table: Mapping[str, Any], prefix: str = "") -> Iterator[tuple[
 
 def _trace(run: Run) -> str:
     # The scenario names the run's copy, and the manifest names the user's file.
+    if run.links_only and run.world != "field":
+        return f"link table {run.manifest.get('trace') or LINKS}"
     copy = run.scenario.get("mobility", {}).get("trace")
     return f"trace {run.manifest.get('trace') or copy}" if copy else ""
 
@@ -113,6 +116,8 @@ def _describe_radio(run: Run) -> str:
         text = f"network of {script}"
     elif radio.get("range"):
         text += f", range {radio['range']:g} m"
+    if radio.get("links") and not run.links_only:
+        text += ", link table"
     if radio.get("nakagami_m"):
         text += f", Nakagami m = {radio['nakagami_m']:g}"
     for key, unit in (("range", "m"), ("tx_power", "dBm")):

@@ -28,7 +28,7 @@ from roamcast.node.schema import config, record_values
 from roamcast.node.schema.key import Key
 from roamcast.topologies.schema import churn, faults, groups, obstacles, radio, run, workload, worlds
 from roamcast.topologies.schema.middleware import Middleware
-from roamcast.topologies.schema.mobility import PluginModel, Static, Trace
+from roamcast.topologies.schema.mobility import NoPositions, PluginModel, Static, Trace
 
 DOCS = Path(__file__).resolve().parents[1]
 BLOCK = re.compile(r"<!-- generated: ([\w-]+) -->\n.*?<!-- end -->", re.DOTALL)
@@ -39,6 +39,7 @@ SCENARIO_TABLES: dict[str, type[BaseModel]] = {
     "[hosts.N]": run.HostSettings,
     "[groups.NAME]": groups.Group,
     **{f"[mobility] with {name}": model for name, model in (MODELS | {"static": Static}).items()},
+    "[mobility] with none": NoPositions,
     "[mobility] with a plug-in": PluginModel,
     "[mobility] with a trace": Trace,
     "[radio] with unit_disk": radio.UnitDiskRadio,

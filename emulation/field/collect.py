@@ -2,7 +2,7 @@
 
 The clocks of all incarnations are aligned, and every time is rewritten as seconds since the first node started.
 The run of a fleet or a desk replay covers only its scenario, and counts from the scenario's time 0.
-The contacts that the nodes observed stand in for a world's radio links, and the run's scenario.toml replays them.
+The links that the nodes observed stand in for a world's radio links, and the run's scenario.toml replays them.
 """
 
 from __future__ import annotations
@@ -30,6 +30,7 @@ from roamcast.emulation.field.span import ScenarioTimes, Span, of_scenario
 from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.rundir import COMPLETE, RunDirectory
 from roamcast.errors import RoamcastError
+from roamcast.mobility.io.tables import links
 from roamcast.mobility.io.trace import MOVEMENTS
 from roamcast.node import schema
 from roamcast.node.config import NodeConfig
@@ -402,11 +403,12 @@ def _write_replay(
 ) -> bool:
     """Write the observed links and the scenario that replays them. Return whether it can run. Appends to `notes`."""
     (out / "world.jsonl").write_text("".join(map(_line, observed.world_records())))
+    links.write(observed.table, names, out / links.LINKS)
     first, last = tables["run"]["window"]
     if first == last:  # the walk was too short, which has a note already
         return False
     try:
-        scenario = replay.write_inputs(out, tables, histories, observed, names)
+        scenario = replay.write_inputs(out, tables, histories, names)
     except ScenarioError as error:
         notes.append(f"this walk cannot be replayed in the simulator: {str(error).splitlines()[0]}")
         return False

@@ -1,42 +1,50 @@
 """Reconstructs the radio links of a walk from the datagrams that each node heard (node/host/contacts.py).
 
-Beacons sample a link, so its start and end are known to about one beacon interval.
+Beacons sample a link, so its start and end are known to about one beacon interval. In between, the share of received
+beacons is its delivery ratio.
 """
 
 from __future__ import annotations
 
+import math
+from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from roamcast.emulation.field.history import History, Interval, union
 from roamcast.emulation.field.logs import MAX_NODE_ID, Record
+from roamcast.emulation.radio.link_records import LinkRecords
+from roamcast.mobility.link_table import LinkRow, LinkTable
 from roamcast.node.config import NodeConfig
-from roamcast.node.host.contacts import MAX_SILENCE, beacon_interval
+from roamcast.node.host.contacts import beacon_interval
 from roamcast.node.types import NodeId
 
 # Two nodes send beacons at independent phases. The first follows a link's start by a third of an interval on average.
 MARGIN = 1 / 3
+MAX_SPACING = 1.1  # beacon intervals between two beacons, with jitter
 Links = dict[tuple[NodeId, NodeId], list[Interval]]
+Step = tuple[float, float]  # a time in s, and the delivery ratio from then on
 
 
 class Contacts(NamedTuple):
     """The observed links of a walk, in s of run time."""
 
-    links: Links  # by sender and receiver
-    two_way: Links  # by lower and higher id
+    table: LinkTable  # between the nodes' ids
     unrecorded: list[NodeId]  # nodes that were heard but left no log; their links are taken to be two-way
 
     def world_records(self) -> list[Record]:
         """Return the records of world.jsonl, in order of time."""
-        records = [{"t": 0.0, "node": -1, "kind": "host_up", "host": node, "epoch": 1} for node in self.unrecorded]
-        changes: list[Record] = [
-            {"t": t, "node": -1, "kind": kind, "from": sender, "to": receiver}
-            for (sender, receiver), intervals in self.links.items()
-            for interval in intervals
-            for kind, t in zip(("radio_up", "radio_down"), interval, strict=True)
+        records: list[Record] = [
+            {"t": 0.0, "node": -1, "kind": "host_up", "host": node, "epoch": 1} for node in self.unrecorded
         ]
-        return [*records, *sorted(changes, key=lambda record: record["t"])]
+        changes: list[Record] = []
+        links = LinkRecords(MAX_NODE_ID + 1, lambda kind, **link: changes.append({"kind": kind, **link}))
+        for t, sender, receiver, ratio, _ in self.table.rows.tolist():
+            links.update(sender, receiver, ratio)
+            records += [{"t": t, "node": -1} | change for change in changes]
+            changes.clear()
+        return records
 
 
 def observe(histories: Sequence[History], config: NodeConfig, duration: float) -> Contacts | None:
@@ -54,13 +62,46 @@ def observe(histories: Sequence[History], config: NodeConfig, duration: float) -
                 heard[sender, history.node].append((round(up, 6), round(down, 6)))
     unrecorded = sorted({sender for sender, _ in heard} - recorded)
     heard |= {(receiver, sender): spans for (sender, receiver), spans in heard.items() if sender in unrecorded}
-    links = {}
-    two_way = {}
+    ratios = _delivery_ratios(histories)
+    ratios |= {(receiver, sender): own for (sender, receiver), own in ratios.items() if sender in unrecorded}
+    rows: list[LinkRow] = []
     for a, b in sorted({(min(pair), max(pair)) for pair in heard}):
-        both = two_way[a, b] = union(_two_way(union(heard[a, b]), union(heard[b, a]), MAX_SILENCE * interval))
-        links[a, b] = union(heard[a, b] + both)
-        links[b, a] = union(heard[b, a] + both)
-    return Contacts(links, two_way, unrecorded) if any(two_way.values()) else None
+        both = union(_two_way(union(heard[a, b]), union(heard[b, a]), MAX_SPACING * interval))
+        for link in ((a, b), (b, a)):
+            steps = _steps(union(heard[link] + both), ratios.get(link, []))
+            rows += [(t, *link, ratio, math.nan) for t, ratio in steps if t < duration]
+    return Contacts(LinkTable(rows), unrecorded) if rows else None
+
+
+def _delivery_ratios(histories: Sequence[History]) -> dict[tuple[NodeId, NodeId], list[Step]]:
+    """Return, by sender and receiver, the start and the delivery ratio of each period in which beacons were counted."""
+    ratios: dict[tuple[NodeId, NodeId], list[Step]] = defaultdict(list)
+    for history in histories:
+        since: dict[NodeId, float] = {}
+        for record in history.records("contact_up", "beacons_heard", "contact_down"):
+            peer = record["peer"]
+            if record["kind"] == "contact_up":
+                since.setdefault(peer, record["t"])
+            elif record["kind"] == "contact_down":
+                since.pop(peer, None)
+            elif peer in since and 0 <= (received := record["received"]) <= (sent := record["sent"]):
+                ratio = received / sent if received else 1 / (sent + 1)  # at least one other datagram arrived
+                ratios[peer, history.node].append((since[peer], round(ratio, 3)))
+                since[peer] = record["t"]
+    return {link: sorted(steps) for link, steps in ratios.items()}
+
+
+def _steps(contacts: list[Interval], ratios: list[Step]) -> Iterator[Step]:
+    """Yield the changes of a link's delivery ratio, which is 0 between its contacts, and 1 where it is unknown."""
+    for up, down in contacts:
+        own = ratios[bisect_left(ratios, (up,)) : bisect_left(ratios, (down,))]
+        current = own[0][1] if own else 1.0
+        yield up, current
+        for t, ratio in own:
+            if ratio != current:
+                yield t, ratio
+                current = ratio
+        yield down, 0.0
 
 
 def _receptions(history: History, config: NodeConfig) -> Iterator[tuple[NodeId, float, float]]:

@@ -54,8 +54,7 @@ def schedules(scenario: Scenario, nodes: Sequence[NodeId]) -> dict[NodeId, Conta
             result[nodes[link["to"]]].changes[nodes[link["from"]]].append(round(clock.now(), 6))
 
     reach = UnitDisk([scenario.radio_overrides.get(host, radio.range) for host in range(len(nodes))])
-    losses = {(link.from_, link.to): link.loss for link in radio.links}
-    links = Neighborhood(clock, scenario.movement(), reach, lambda a, b: losses.get((a, b), 0.0), record, duration)
+    links = Neighborhood(clock, scenario.movement(), reach, 0.0, record, duration)
     for fault in scenario.faults:
         if isinstance(fault, LinkFault):
             clock.call_at(fault.at, partial(getattr(links, fault.action), *fault.link))
@@ -71,7 +70,7 @@ def _unsupported(scenario: Scenario, devices: int) -> Iterator[str]:
         yield f"hosts: found {hosts} hosts for {devices} devices; a desk replay needs one device per host"
     if not isinstance(radio, UnitDiskRadio):
         yield f'radio.model: found "{radio.model}", {in_range}; use "unit_disk"'
-    if radio.loss or any(0 < link.loss < 1 for link in radio.links):
+    if radio.loss or ((table := scenario.link_table()) and any(0 < ratio < 1 for ratio in table.ratios)):
         yield f"radio.{'loss' if radio.loss else 'links'}: found lossy links, {in_range}; leave the loss out"
     if not all(isinstance(fault, LinkFault) for fault in scenario.all_faults()):
         yield f"{'churn' if scenario.churn else 'faults'}: a desk replay only cuts links; leave out faults of hosts"

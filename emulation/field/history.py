@@ -12,7 +12,7 @@ from roamcast.node.types import NodeId
 Interval = tuple[float, float]
 _KINDS = frozenset(
     """contact_up contact_down neighbor_up neighbor_down subscribed unsubscribed published position device_attached
-    retained session_opened node_stopped""".split()
+    beacons_heard retained session_opened node_stopped""".split()
 )
 
 

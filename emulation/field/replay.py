@@ -1,4 +1,4 @@
-"""Writes a walk as a scenario for the simulator: its contacts, outages, subscriptions and publications.
+"""Writes a walk as a scenario for the simulator: its link table, outages, subscriptions and publications.
 
 The simulator numbers its hosts from 0. They keep the order of the nodes' ids, which decides leader elections.
 """
@@ -13,14 +13,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-import numpy as np
-
-from roamcast import mobility
-from roamcast.emulation.field.contacts import Contacts
 from roamcast.emulation.field.history import History, by_node, union
 from roamcast.emulation.field.logs import Record
-from roamcast.mobility.contacts import CONTACT
-from roamcast.mobility.io.trace import CONTACTS
+from roamcast.mobility.io.tables.links import LINKS
 from roamcast.node.location.attributes import AREA, RADIUS
 from roamcast.node.types import NodeId
 from roamcast.topologies import loader
@@ -30,29 +25,24 @@ PUBLICATIONS = "publications.jsonl"
 MIN_DOWNTIME = 1e-3  # s; clock errors can make two incarnations of a node overlap
 
 
-def write_inputs(
-    folder: Path, settings: Tables, histories: Sequence[History], contacts: Contacts, names: Mapping[NodeId, str]
-) -> Tables:
-    """Write the contact trace and the publications, and return the scenario that replays them, with all defaults.
+def write_inputs(folder: Path, settings: Tables, histories: Sequence[History], names: Mapping[NodeId, str]) -> Tables:
+    """Write the publications, and return the scenario that replays them, with all defaults.
 
     `settings` has [run], [node], [hosts] with any tables by node id, and perhaps [radio].
-    Raises ScenarioError if the walk cannot be simulated, or TraceError.
+    `folder` holds the link table. Raises ScenarioError if the walk cannot be simulated.
     """
     tables = copy.deepcopy(settings)
     duration = settings["run"]["duration"]
     hosts = {node: host for host, node in enumerate(sorted(names))}
-    rows = [(hosts[a], hosts[b], *span) for (a, b), spans in contacts.two_way.items() for span in spans]
-    trace = mobility.Movement.of_contacts(list(map(str, hosts.values())), np.array(rows, dtype=CONTACT), duration)
-    mobility.write(trace, folder / CONTACTS)
-
     incarnations = {hosts[node]: own for node, own in by_node(histories).items()}
     ignored = {"unmatched-filter", "unmeasured-subscription"}  # recorded subscriptions are facts, not typing errors
     tables["run"]["ignore_warnings"] = sorted(ignored.union(tables["run"].get("ignore_warnings") or ()))
     tables["hosts"] = {"names": [names[node] for node in hosts], "numbers": "ids"}
     own_tables = settings.get("hosts", {})
     tables["hosts"] |= {str(host): own_tables[str(node)] for node, host in hosts.items() if str(node) in own_tables}
-    tables["mobility"] = {"trace": CONTACTS, "format": "contacts", "time_zero": "file"}
+    tables["mobility"] = {"model": "none"}
     tables["radio"] = tables.get("radio", {}) | {rate: tables["node"][rate] for rate in ("base_rate", "data_rate")}
+    tables["radio"]["links"] = LINKS
     tables["node"]["root"] = hosts.get(tables["node"]["root"], 0)
     tables["node"]["seeds"] = ""  # addresses in the real network
     tables["faults"] = [fault for host, own in incarnations.items() for fault in _outages(host, own, duration)]
@@ -66,7 +56,7 @@ def write_inputs(
                 print(json.dumps(_publication(record, names[record["node"]], retained.get(record["event"]))), file=file)
         tables["workload"]["log"] = PUBLICATIONS
 
-    resolved = tomllib.loads(loader.build(tables, folder / "scenario.toml").to_toml(CONTACTS, PUBLICATIONS))
+    resolved = tomllib.loads(loader.build(tables, folder / "scenario.toml").to_toml(LINKS, PUBLICATIONS))
     resolved["run"]["world"] = settings["run"]["world"]
     return resolved
 

@@ -82,7 +82,7 @@ class Medium:
         """Create the medium, and record the links that exist at time 0.
 
         Args:
-            radio: The scenario's table [radio].
+            radio: The scenario's table [radio]. Its `links` take effect as the link table of `movement`.
             deliver: Called with (receiver, frame) for each reception.
             record: Called with (kind, **fields) for each record of the world.
             overrides: The range or power of individual senders, as in `Scenario.radio_overrides`.
@@ -113,10 +113,7 @@ class Medium:
         self._ack = phy.ack_time(radio.base_rate)
         self._ack_airtime = self._ack - phy.sifs
         count = len(movement.names)
-        self._loss = radio.loss
-        self._link_loss = {(link.from_, link.to): link.loss for link in radio.links}
         self._propagation = propagation_of(radio, movement, seed, overrides)
-        self._lossless = not (self._loss or self._link_loss)
         self._keys = [keyed_random.key(seed, "radio", host) for host in range(count)]
         self._backoffs: dict[int, Backoff] = {}  # the running counters, by host
         self._radios = [_Radio(host, Backoff(phy)) for host in range(count)]
@@ -135,11 +132,12 @@ class Medium:
             scheduler,
             movement,
             self._propagation,
-            self._loss_of,
+            radio.loss,
             record,
             movement.duration if end is None else end,
             off,
         )
+        self._lossless = self.neighborhood.lossless
         self._channel: Channel
         if isinstance(radio, LogDistanceRadio) and isinstance(self._propagation, LogDistance):
             self._channel = SinrChannel(radio, self._propagation, self.neighborhood, self._backoffs, seed)
@@ -416,15 +414,12 @@ class Medium:
         return True
 
     def _is_lost(self, sender: int, receiver: int, time: float) -> bool:
-        """Draw whether `radio.loss` or `radio.links` drops a frame sent at `time`."""
-        probability = 1.0 - self._loss_of(sender, receiver)
+        """Draw whether `radio.loss` or the link table drops a frame sent at `time`."""
+        probability = 1.0 - self.neighborhood.loss(sender, receiver)
         if probability >= 1.0:
             return False
         key = keyed_random.mix(self._keys[sender] + 3 * self._keys[receiver])
         return keyed_random.uniform(key, int(time * 1e9)) >= probability
-
-    def _loss_of(self, sender: int, receiver: int) -> float:
-        return self._link_loss.get((sender, receiver), self._loss)
 
 
 COUNTS = ("broadcasts", "unicasts", "retries", "receptions", "lost", "gave_up", "collided", "overflowed")

@@ -2,11 +2,12 @@
 
 The sets follow the exact contacts of the movement one change at a time, so the cost grows with the number of changes
 and not with the number of pairs. Cut links and hosts that are down are excluded. Links are directed, because senders
-may differ in reach.
+may differ in reach, and a link table gives each direction its own quality.
 """
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from heapq import heappop, heappush, merge
@@ -17,6 +18,7 @@ from roamcast.emulation.radio.link_records import LinkRecords
 from roamcast.emulation.radio.propagation import TRUTH_INTERVAL, LogDistance, UnitDisk
 from roamcast.emulation.scheduler import Scheduler
 from roamcast.mobility import Movement
+from roamcast.mobility.link_table import LinkRow
 from roamcast.topologies.schema.radio import LINK_EXISTS, LINK_STRONG
 
 Change = tuple[float, bool, int, int]  # time in s, whether the contact begins, and its two hosts
@@ -30,13 +32,13 @@ class Neighborhood:
         scheduler: Scheduler,
         movement: Movement,
         propagation: UnitDisk | LogDistance,
-        losses: Callable[[int, int], float],
+        loss: float,
         record: Callable[..., None],
         end: float,
         down: Iterable[int] = (),
         reciprocal: bool = False,
     ) -> None:
-        """`losses(sender, receiver)` is the loss rate on top of propagation; `end` is in s; `down` hosts start off.
+        """`loss` is the loss rate on top of propagation; `end` is in s; `down` hosts start off.
 
         With `reciprocal`, a link is recorded with the quality of its worse direction.
         """
@@ -44,15 +46,20 @@ class Neighborhood:
         self.of: list[tuple[int, ...]] = [()] * count
         self._scheduler = scheduler
         self._propagation = propagation
-        self._losses = losses
+        self._loss = loss
+        self._link_loss: dict[tuple[int, int], float] = {}  # by the delivery ratios of the link table
         self._end = end
         self._reciprocal = reciprocal
         self._reach: list[dict[int, None]] = [{} for _ in range(count)]  # by position alone
+        self._listed: list[dict[int, None]] = [{} for _ in range(count)]  # in reach by the link table
         self._cut: set[tuple[int, int]] = set()
         self._down: set[int] = set(down)
         self._recorded = LinkRecords(count, record)
-        radii = sorted(set(propagation.reach))
-        self.symmetric = len(radii) <= 1  # whether all senders reach equally far
+        table = movement.link_table
+        radii = [] if table is not None and table.complete else sorted(set(propagation.reach))
+        self.symmetric = len(radii) <= 1 and table is None  # whether every link has a reverse
+        self.lossless = not loss and (table is None or all(ratio == 1.0 for ratio in table.ratios))
+        self._rows: list[LinkRow] = [] if table is None else table.rows[::-1].tolist()  # still to apply, next one last
         changes = (_directed_changes(movement, propagation.reach, radius, end) for radius in radii)
         self._changes = iter(merge(*changes, key=lambda change: change[0]))
         self._next: Change | None = next(self._changes, None)
@@ -65,7 +72,11 @@ class Neighborhood:
         if receiver not in self.of[sender]:
             return 0.0
         probability = self._propagation.probability(sender, receiver, self._scheduler.now())
-        return probability * (1.0 - self._losses(sender, receiver))
+        return probability * (1.0 - self.loss(sender, receiver))
+
+    def loss(self, sender: int, receiver: int) -> float:
+        """Return the share of frames that a link now loses on top of propagation and collisions."""
+        return self._link_loss.get((sender, receiver), self._loss)
 
     def linked(self, sender: int) -> set[int]:
         """Return the hosts in reach to which the sender's link is good enough to be recorded."""
@@ -92,10 +103,11 @@ class Neighborhood:
 
     def _pairs_of(self, host: int) -> list[tuple[int, int]]:
         """Return the host paired with every host that it reaches, or that reaches it."""
-        senders = [] if self.symmetric else [other for other, reached in enumerate(self._reach) if host in reached]
-        return [(host, other) for other in (*self._reach[host], *senders)]
+        others = range(0 if self.symmetric else len(self.of))
+        senders = [other for other in others if host in self._reach[other] or host in self._listed[other]]
+        return [(host, other) for other in (*self._reach[host], *self._listed[host], *senders)]
 
-    # ---- following the movement --------------------------------------------------------------
+    # ---- following the movement and the link table -------------------------------------------
     def _apply_changes(self) -> None:
         """Apply all changes up to now and wake again at the next."""
         now = self._scheduler.now()
@@ -108,9 +120,21 @@ class Neighborhood:
                 del self._reach[a][b]
             changed[_pair(a, b)] = None
             self._next = next(self._changes, None)
+        while self._rows and self._rows[-1][0] <= now:
+            _, a, b, ratio, path_loss = self._rows.pop()
+            self._set_link(a, b, ratio, path_loss)
+            changed[_pair(a, b)] = None
         self._refresh(list(changed))
-        if self._next is not None and self._next[0] < self._end:
-            self._scheduler.call_at(self._next[0], self._apply_changes)
+        due = min(self._end if self._next is None else self._next[0], self._rows[-1][0] if self._rows else self._end)
+        if due < self._end:
+            self._scheduler.call_at(due, self._apply_changes)
+
+    def _set_link(self, sender: int, receiver: int, ratio: float, path_loss: float) -> None:
+        self._link_loss[sender, receiver] = self._loss if math.isnan(ratio) else 1.0 - ratio
+        if self._propagation.set_link(sender, receiver, ratio, path_loss):
+            self._listed[sender][receiver] = None
+        else:
+            self._listed[sender].pop(receiver, None)
 
     def _refresh(self, pairs: list[tuple[int, int]]) -> None:
         """Rebuild the sets of the hosts of these pairs, and record their changed links."""
@@ -123,7 +147,8 @@ class Neighborhood:
     def _receivers(self, host: int) -> tuple[int, ...]:
         if host in self._down:
             return ()
-        others = [other for other in self._reach[host] if other not in self._down]
+        reached = self._reach[host] | self._listed[host] if self._listed[host] else self._reach[host]
+        others = [other for other in reached if other not in self._down]
         return tuple([other for other in others if _pair(host, other) not in self._cut] if self._cut else others)
 
     def _sample_links(self, propagation: LogDistance) -> None:
@@ -133,7 +158,7 @@ class Neighborhood:
         for sender, linked in enumerate(propagation.linked(self.of, now, LINK_EXISTS)):
             weak = linked - strong[sender]
             changed = (linked ^ self._recorded.up[sender]) | (weak ^ self._recorded.weak[sender])
-            lossy = {receiver for receiver in linked if self._losses(sender, receiver)}
+            lossy = {receiver for receiver in linked if self.loss(sender, receiver)}
             for receiver in sorted(changed | lossy, key=self.of[sender].index):
                 self._record_change(sender, receiver)
         if now + TRUTH_INTERVAL < self._end:

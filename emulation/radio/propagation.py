@@ -29,6 +29,7 @@ POWER_STEPS = 8  # in a TRUTH_INTERVAL; computing them together costs little mor
 POWER_INTERVAL = TRUTH_INTERVAL / POWER_STEPS  # s for which `LogDistance.powers` stays constant
 NEGLIGIBLE = 7.0  # dB below the noise, as ns-3's RxSensitivity
 GROUND_SLOPE = 40.0  # dB of two-ray path loss for ten times the distance
+RESIDUAL_LOSS = 1e-4  # share of frames that fading may take from a link with a delivery ratio of its own
 NOMINAL = -50.0  # dBm: the signal that mac80211_hwsim reports for any frame
 
 
@@ -113,6 +114,10 @@ class UnitDisk:
     def __init__(self, reach: Sequence[float]) -> None:
         self.reach = reach  # m, by sender
 
+    def set_link(self, sender: int, receiver: int, ratio: float, path_loss: float) -> bool:
+        """Apply a row of a link table, and return whether it puts the receiver in reach."""
+        return ratio > 0.0
+
     def probability(self, sender: int, receiver: int, time: float) -> float:
         """Return the reception probability for a receiver within the sender's reach."""
         return 1.0
@@ -168,10 +173,27 @@ class LogDistance:
         self._rows: dict[int, _Row] = {}
         spread = math.hypot(self._sigma, self.fading.deviation)
         weakest = min(self._sensitivity - TAIL * spread, radio.noise_floor - NEGLIGIBLE)
+        self._weakest = weakest  # dBm
+        self._reliable = max(self._sensitivity, radio.unicast_sensitivity) - self.fading.quantile(RESIDUAL_LOSS) + 1.0
+        self._limits: dict[tuple[int, int], tuple[float, float]] = {}  # the link table's lowest and highest dBm
         # m, by sender: the distance beyond which neither reception nor interference is considered
         self.reach = [radio.distance_at(power - weakest) for power in tx_power]
         steepest = self._slope if self._ground_gain is None else GROUND_SLOPE
         self.obstacles = None if wall_index is None else ObstacleLoss(locator, wall_index, self.reach, steepest)
+
+    def set_link(self, sender: int, receiver: int, ratio: float, path_loss: float) -> bool:
+        """Apply a row of a link table, and return whether it puts the receiver in reach.
+
+        A path loss (dB) replaces distance, shadowing and obstacles. Otherwise the signal is raised until it no longer
+        limits reception, so that the ratio alone decides.
+        """
+        if math.isnan(path_loss):
+            lowest, highest = self._reliable if ratio > 0.0 else -math.inf, math.inf
+        else:
+            lowest = highest = float(self._tx_power[sender]) - path_loss
+        self._limits[sender, receiver] = lowest, highest
+        self._rows.pop(sender, None)
+        return lowest >= self._weakest
 
     def mean_power(self, sender: int, distance: float) -> float:
         """Return the received power (dBm) at `distance` (m), without shadowing and fading."""
@@ -208,7 +230,8 @@ class LogDistance:
     def probability(self, sender: int, receiver: int, time: float) -> float:
         """Return the reception probability of a broadcast sent at `time` (s)."""
         if self.obstacles is not None and self.obstacles.between(sender, receiver, time).blocked:
-            return 0.0
+            if (sender, receiver) not in self._limits:
+                return 0.0
         margin = self.power(sender, receiver, time) - self._sensitivity
         return self.fading.reception(margin)
 
@@ -217,7 +240,9 @@ class LogDistance:
         power = self.mean_power(sender, self._locator.distance(sender, receiver, time))
         if self.obstacles is not None:
             power -= self.obstacles.between(sender, receiver, time).loss
-        return power + self.shadowing(sender, receiver, time)
+        power += self.shadowing(sender, receiver, time)
+        limits = self._limits.get((sender, receiver))
+        return power if limits is None else min(max(power, limits[0]), limits[1])
 
     def powers(self, sender: int, receivers: tuple[int, ...], time: float) -> np.ndarray:
         """Return `power` in mW for all hosts, with 0 outside `receivers`."""
@@ -282,7 +307,12 @@ class LogDistance:
             time = self._interval * TRUTH_INTERVAL
             obstructions = [self.obstacles.between(a, b, time) for a, b in zip(senders.tolist(), receivers.tolist())]
             gain -= [math.inf if blocked else loss for loss, blocked in obstructions]
-        powers: np.ndarray = 10.0 ** ((self._tx_power[senders] + gain) / 10)
+        levels = self._tx_power[senders] + gain  # dBm
+        if self._limits and len(senders):
+            links = zip(senders.tolist(), receivers.tolist())
+            limits = np.array([self._limits.get(link, (-math.inf, math.inf)) for link in links])
+            levels = levels.clip(limits[:, 0], limits[:, 1])
+        powers: np.ndarray = 10.0 ** (levels / 10)
         return powers
 
     def _link_draws(self, senders: np.ndarray, receivers: np.ndarray) -> np.ndarray:

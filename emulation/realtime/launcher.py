@@ -152,7 +152,7 @@ class RealTimeRun:
         return self._now
 
     def manifest_entries(self) -> dict[str, object]:
-        path_loss = self._backend.path_loss(self._scenario)
+        path_loss = self._backend.path_loss(self._scenario) if self._movement.link_table is None else None
         fidelity = {**self._fidelity, "expected_processors": round(self._expected.processors, 2)}
         return {
             **({} if path_loss is None else {"path_loss": path_loss._asdict()}),

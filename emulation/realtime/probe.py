@@ -63,14 +63,15 @@ def _sender(datagram: bytes, source: tuple[str, int]) -> int:
 
 
 def freeze(movement: mobility.Movement) -> mobility.Movement:
-    """Return a movement that stays at the positions or contacts of time 0."""
+    """Return a movement that stays at the positions, contacts and link qualities of time 0."""
+    table = movement.link_table and movement.link_table.window(0.0, 0.0)
     if movement.links is not None:
         links = _first_links(movement.links)
         links.down = np.inf
-        return mobility.Movement.of_contacts(movement.names, links, movement.duration)
+        return mobility.Movement.of_contacts(movement.names, links, movement.duration).replace(link_table=table)
     initial = places(movement)
     still = [mobility.Trajectory(np.zeros(1), place[None]) for place in initial]
-    return mobility.Movement(list(movement.names), still, movement.duration, origin=movement.origin)
+    return mobility.Movement(list(movement.names), still, movement.duration, origin=movement.origin, link_table=table)
 
 
 def _first_links(links: np.recarray) -> np.recarray:
@@ -98,16 +99,19 @@ def reception(
 
     Pairs within the relative margin `edge` of a unit disk's range are NaN.
     """
+    table = movement.link_table or mobility.LinkTable(())
+    result = np.zeros((len(movement), len(movement)))
     if movement.links is None:
         result = _by_distance(places(movement), propagation, edge)
-    else:
+    elif not table.complete:
         links = _first_links(movement.links)
-        result = np.zeros((len(movement), len(movement)))
         result[links.i, links.j] = result[links.j, links.i] = 1.0
-    loss = np.full(result.shape, radio.loss)
-    for link in radio.links:
-        loss[link.from_, link.to] = link.loss
-    result *= 1.0 - loss
+    result *= 1.0 - radio.loss
+    for _, sender, receiver, ratio, path_loss in table.window(0.0, 0.0).rows.tolist():
+        if np.isnan(ratio):
+            in_reach = propagation.set_link(sender, receiver, ratio, path_loss)
+            ratio = in_reach * propagation.probability(sender, receiver, 0.0) * (1.0 - radio.loss)
+        result[sender, receiver] = ratio
     np.fill_diagonal(result, 0.0)
     for host in off:
         result[host] = result[:, host] = 0.0

@@ -109,6 +109,8 @@ def _check(scenario: Scenario) -> None:
         raise NoEstimate("the model needs a broker on every host")
     if scenario.radio_overrides:
         raise NoEstimate("the model needs the same range for all hosts")
+    if scenario.link_table() is not None:
+        raise NoEstimate("the model does not cover link tables")
     changes = sum(row.expected_changes(duration) * len(row.hosts or range(hosts)) for row in plan.subscribe)
     _limit(hosts, MAX_HOSTS, "hosts")
     _limit(hosts * plan.subscriptions + changes, MAX_CHANGES, "subscriptions and unsubscriptions")

@@ -15,6 +15,7 @@ from roamcast.node.wire.options import EventOptions
 from roamcast.topologies import Scenario
 from roamcast.topologies.errors import one_line
 from roamcast.topologies.schema.distributions import Choice, Distribution, Scalar, Zipf
+from roamcast.topologies.schema.mobility import NoPositions
 from roamcast.topologies.schema.workload import Subscribe, Workload
 
 
@@ -85,7 +86,10 @@ def _example_values(value: Scalar | Distribution) -> Iterable[Scalar]:
 
 
 def _check_positions(scenario: Scenario) -> None:
-    if scenario.workload.has_positions and (trace := scenario.trace()) is not None and trace.links is not None:
+    if not scenario.workload.has_positions:
+        return
+    trace = scenario.base_movement() if isinstance(scenario.mobility, NoPositions) else scenario.trace()
+    if trace is not None and trace.links is not None:
         raise WorkloadError(
             "workload: found areas or positions with a contact trace, which has no positions; leave them out"
         )

@@ -89,7 +89,10 @@ def _place_hosts(movement: Movement, source: Source) -> Movement:
         message = f"host {unplaced[0]} has no starting position and {effect} ({len(unplaced)} in all)"
         source.warn("unplaced-hosts", message, 'add positions, or use unplaced = "drop" or "origin"')
     names = sort_numerically(list(trajectories))
-    return movement.replace(names=names, trajectories=[trajectories[name] for name in names])
+    table = movement.link_table
+    if table is not None:
+        table = table.renumbered({host: names.index(name) for host, name in enumerate(movement.names) if name in names})
+    return movement.replace(names=names, trajectories=[trajectories[name] for name in names], link_table=table)
 
 
 def _apply_absent(movement: Movement, source: Source) -> Movement:
@@ -226,9 +229,12 @@ def _take_down(trajectory: Trajectory, legs: np.ndarray) -> Trajectory:
 
 
 def _first_time(movement: Movement) -> float:
-    if movement.links is not None:
-        return float(movement.links.up.min()) if len(movement.links) else 0.0
-    return min(float(trajectory.times[0]) for trajectory in movement.trajectories)
+    times: list[float] = [] if movement.link_table is None else movement.link_table.rows["time"][:1].tolist()
+    if movement.links is None:
+        times += [float(trajectory.times[0]) for trajectory in movement.trajectories]
+    elif len(movement.links):
+        times.append(float(movement.links.up.min()))
+    return min(times, default=0.0)
 
 
 def _first_change(trajectory: Trajectory) -> float:
@@ -277,4 +283,7 @@ def _apply_time_zero(movement: Movement, source: Source) -> Movement:
     duration = float(shifted(np.array(movement.duration), first if movement.duration >= first else 0.0))
     start = iso(source.path, first) if _UNIX_TIME < first < 100 * _UNIX_TIME else f"{first:.15g} s"
     source.assume(f"time counted from {start}")
-    return movement.replace(trajectories=trajectories, duration=duration, links=links, time_offset=first)
+    table = movement.link_table and movement.link_table.counted_from(first)
+    return movement.replace(
+        trajectories=trajectories, duration=duration, links=links, link_table=table, time_offset=first
+    )

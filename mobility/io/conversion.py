@@ -34,6 +34,7 @@ class Loss:
         "sampling",
         "rounding",
         "positions",
+        "links",
         "origin",
         "duration",
         "dialect",  # Roamcast reads it back, but other programs do not
@@ -50,6 +51,10 @@ def fit(movement: Movement, format: Format, target: Target, radius: float | None
     capabilities = format.capabilities
     losses = list[Loss]()
     _check_writable(movement, format, target, radius)
+    if movement.link_table is not None:
+        losses.append(Loss("links", "the direction and quality of links are lost"))
+        if movement.link_table.complete:  # its last contacts never end
+            movement = movement.replace(links=movement.contacts(np.inf, start_time(movement)))
     if movement.links is None and not capabilities.after_end and 0 < movement.duration < (first := extent(movement)[0]):
         movement = movement.replace(duration=first + movement.duration)  # it can only count from the first record
     if radius is not None:

@@ -9,6 +9,7 @@ from roamcast.mobility.io import (
 from roamcast.mobility.io.base import Format
 from roamcast.mobility.io.gps import crawdad, geojson, gpsd, gpsdat, gpx, kml, nmea
 from roamcast.mobility.io.simulators import core, emane, exports, mininet, ns3, one, sumo
+from roamcast.mobility.io.tables import links
 
 FORMATS: dict[str, Format] = {
     format.name: format
@@ -42,5 +43,6 @@ FORMATS: dict[str, Format] = {
         tables.CSV,
         tables.PARQUET,
         *contacts.FORMATS,
+        links.FORMAT,
     )
 }

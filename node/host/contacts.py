@@ -1,4 +1,4 @@
-"""Records which nodes a real host hears. `roamcast fleet collect` builds a walk's radio links from these records.
+"""Records which nodes a real host hears, and how well. `roamcast fleet collect` builds a walk's link table from this.
 
 The neighbor table is not sufficient: it reports a link seconds late, and omits brief and one-way links.
 """
@@ -11,13 +11,17 @@ from typing import TYPE_CHECKING
 from roamcast.node import schema
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Environment
-from roamcast.node.link.discovery.neighbors import MAX_NEIGHBORS
+from roamcast.node.link.discovery.hello import SEQUENCE_MODULUS
+from roamcast.node.link.discovery.neighbor import JITTER_MARGIN
+from roamcast.node.link.discovery.neighbors import MAX_NEIGHBORS, Neighbors
 from roamcast.node.types import NodeId
 
 if TYPE_CHECKING:
     from roamcast.node.host.network.udp import Receiver
 
 MAX_SILENCE = 4.5  # beacon intervals; a contact survives three lost beacons
+BEACONS_PER_RECORD = 20  # sent by a peer, which takes 10 s by default
+FIRST_RECORD_BEACONS = 5  # fewer for a contact's first record, because a walk can end at any time
 _HEADER = schema.header().layout
 
 
@@ -32,32 +36,79 @@ def peek_header(datagram: bytes) -> tuple[NodeId, int, int]:
     return node, epoch, counter
 
 
-class ContactRecorder:
-    """Passes datagrams to a receiver, and records `contact_up` and `contact_down` for the senders that it accepts."""
+class _Contact:
+    """A node that is being heard, and its beacons since the last `beacons_heard` record. Times are in s."""
 
-    def __init__(self, receiver: Receiver, env: Environment, config: NodeConfig) -> None:
+    def __init__(self, now: float, sequence: int | None) -> None:
+        self.heard_at = now
+        self.received = 0
+        self.sent = 0
+        self.record_after = FIRST_RECORD_BEACONS
+        self._sequence = sequence  # of its latest beacon
+        self._epoch = -1  # of its latest beacon in this contact; those missed before the contact do not count
+        self._beacon_at = now  # or the start of the contact
+        self._overdue = 0  # beacons since then that count as sent already
+
+    def count(self, now: float, epoch: int, sequence: int | None, interval: float) -> None:
+        """Count a datagram, given the sequence number of the node's latest beacon and the longest time to its next."""
+        self.heard_at = now
+        if sequence is None or sequence == self._sequence:  # other traffic keeps even a poor link's contact up
+            overdue = max(int((now - self._beacon_at) / interval - JITTER_MARGIN), self._overdue)
+            self.sent += overdue - self._overdue
+            self._overdue = overdue
+            return
+        gap = 1 if self._sequence is None or epoch != self._epoch else (sequence - self._sequence) % SEQUENCE_MODULUS
+        self.sent += max(gap - self._overdue, 1)
+        self.received += 1
+        self._sequence = sequence
+        self._epoch = epoch
+        self._beacon_at = now
+        self._overdue = 0
+
+
+class ContactRecorder:
+    """Passes datagrams to a receiver, and records the contacts and beacon losses of the senders that it accepts."""
+
+    def __init__(self, receiver: Receiver, neighbors: Neighbors, env: Environment, config: NodeConfig) -> None:
+        """`neighbors` is the receiver's table, which decodes the beacons."""
         self._receiver = receiver
+        self._neighbors = neighbors
         self._env = env
         self._timeout = MAX_SILENCE * beacon_interval(config)
-        self._heard_at: dict[NodeId, float] = {}
+        self._time_scale = config.time_scale
+        self._contacts: dict[NodeId, _Contact] = {}
         self.is_established = receiver.is_established
 
     def datagram_received(self, datagram: bytes, signal: int | None, source: bytes, /) -> bool:
+        sender, epoch, _ = peek_header(datagram)
+        contact = self._contacts.get(sender)
+        earlier = self._neighbors.beacon_sequence(sender) if contact is None else None
         if not self._receiver.datagram_received(datagram, signal, source):
             return False
-        sender = peek_header(datagram)[0]
-        if sender not in self._heard_at:
-            if len(self._heard_at) >= MAX_NEIGHBORS:
+        if contact is None:
+            if len(self._contacts) >= MAX_NEIGHBORS:
                 return True
+            contact = self._contacts[sender] = _Contact(self._env.now(), earlier)
             self._env.record("contact_up", peer=sender)
             self._env.call_later(self._timeout, partial(self._expire, sender))
-        self._heard_at[sender] = self._env.now()
+        interval = self._neighbors.beacon_interval(sender) * self._time_scale
+        contact.count(self._env.now(), epoch, self._neighbors.beacon_sequence(sender), interval)
+        if contact.sent >= contact.record_after:
+            self._record_beacons(sender, contact)
         return True
 
+    def _record_beacons(self, sender: NodeId, contact: _Contact) -> None:
+        self._env.record("beacons_heard", peer=sender, received=contact.received, sent=contact.sent)
+        contact.received = contact.sent = 0
+        contact.record_after = BEACONS_PER_RECORD
+
     def _expire(self, sender: NodeId) -> None:
-        silence = round(self._env.now() - self._heard_at[sender], 6)
+        contact = self._contacts[sender]
+        silence = round(self._env.now() - contact.heard_at, 6)
         if silence < self._timeout - 1e-6:
             self._env.call_later(self._timeout - silence, partial(self._expire, sender))
-        else:
-            del self._heard_at[sender]
-            self._env.record("contact_down", peer=sender, seconds=silence)
+            return
+        del self._contacts[sender]
+        if contact.sent:
+            self._record_beacons(sender, contact)
+        self._env.record("contact_down", peer=sender, seconds=silence)

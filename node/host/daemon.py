@@ -71,7 +71,7 @@ async def _main(settings: Settings) -> None:
             tasks.append(partial(_reload_keys, settings, env, broker))
         receiver: Receiver = broker
         if settings.records is not None and (settings.config.force_beacons or settings.keyed):
-            receiver = ContactRecorder(receiver, env, settings.config)
+            receiver = ContactRecorder(receiver, broker.neighbors, env, settings.config)
         if settings.schedule is not None:
             from roamcast.node.host.schedule import ScheduleFilter
 

@@ -14,7 +14,7 @@ STEP = 1 << 20  # bytes read at a time, so that the next sync does not wait for 
 ESSENTIAL_KINDS = frozenset(
     """node_started node_stopped subscribed unsubscribed advertised unadvertised published delivered undelivered
     link_gained link_lost tree_state clock machine_clock settings datagram_sent segment_started records_lost
-    contact_up contact_down schedule_loaded records_thinned position gap storage_failed""".split()
+    contact_up beacons_heard contact_down schedule_loaded records_thinned position gap storage_failed""".split()
 )
 _PREFIX = re.compile(
     rb'\{"t":(?P<t>[-+.\de]+),"node":(?P<node>\d+),"kind":"(?P<kind>\w+)"(?:,"(?:peer|neighbor)":(?P<peer>\d+))?'

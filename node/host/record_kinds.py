@@ -13,6 +13,7 @@ HOST_KINDS = {
     "datagram_sent",
     "datagram_heard",
     "contact_up",
+    "beacons_heard",
     "contact_down",
     "schedule_loaded",
     "segment_started",

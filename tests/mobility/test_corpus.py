@@ -165,10 +165,14 @@ def test_cabspotting():
     assert movement.origin.to_degrees(track.points) == pytest.approx(rows[:, :2], abs=1e-9)
 
 
+def test_emanes_tutorial_with_only_path_loss_has_three_separate_networks():
+    movement = read("eel/emane_tutorial2_pathloss_only.eel")
+    assert (len(movement), len(movement.link_table.rows)) == (9, 16)
+
+
 @pytest.mark.parametrize(
     "name",
     [
-        "eel/emane_tutorial2_pathloss_only.eel",
         "mininet-wifi/clientTrace.txt",
         "mininet-wifi/node1_rssiData.dat",
         "mininet-wifi/throughputData.dat",

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import math
+
 from roamcast.emulation.radio.frame import Frame
 from roamcast.emulation.radio.medium import Medium
 from roamcast.emulation.scheduler import Clock
-from roamcast.mobility import Movement, Trajectory
-from roamcast.topologies.schema.radio import LogDistanceRadio, RadioLink, TwoRayGroundRadio, UnitDiskRadio
+from roamcast.mobility import LinkTable, Movement, Trajectory
+from roamcast.topologies.schema.radio import LogDistanceRadio, TwoRayGroundRadio, UnitDiskRadio
 
 MODELS = {"unit_disk": UnitDiskRadio, "log_distance": LogDistanceRadio, "two_ray_ground": TwoRayGroundRadio}
 
@@ -19,6 +21,12 @@ def standing(*points: tuple[float, float], duration: float = 1000.0) -> Movement
 def line(count: int, step: float = 100.0) -> Movement:
     """Hosts on a line, `step` meters apart."""
     return standing(*((step * i, 0.0) for i in range(count)))
+
+
+def with_losses(movement: Movement, links) -> Movement:
+    """Return the movement with a fixed loss for each (sender, receiver, loss)."""
+    rows = [(0.0, a, b, 1 - loss, math.nan) for a, b, loss in links]
+    return movement.replace(link_table=LinkTable(rows)) if rows else movement
 
 
 class Air:
@@ -39,7 +47,7 @@ class Air:
         self.clock = Clock()
         self.got: list[tuple[float, int, int, bytes]] = []
         self.records: list[tuple[float, str, dict]] = []
-        radio["links"] = tuple(RadioLink(**{"from": a, "to": b, "loss": loss}) for a, b, loss in radio.get("links", ()))
+        movement = with_losses(movement, radio.pop("links", ()))
         table = MODELS[model](**radio)
         self.medium = Medium(
             self.clock,

@@ -40,7 +40,7 @@ class _FieldBroker(Broker):
     def __init__(self, node, epoch, config, env, *rest, **options):
         super().__init__(node, epoch, config, env, *rest, **options)
         broker = SimpleNamespace(datagram_received=self.datagram_received, is_established=self.is_established)
-        self.datagram_received = ContactRecorder(broker, env, config).datagram_received
+        self.datagram_received = ContactRecorder(broker, self.neighbors, env, config).datagram_received
 
 
 def write_logs(walk: topologies.Scenario, folder: Path) -> Path:

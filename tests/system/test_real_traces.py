@@ -17,6 +17,7 @@ from roamcast import mobility
 from roamcast.cli.commands.trace.text import flag
 from roamcast.cli.main import main
 from roamcast.mobility.geo import Origin
+from roamcast.mobility.io.tables.links import LINKS
 from roamcast.mobility.io.trace import CONTACTS, MOVEMENTS
 from tests.support import runs
 
@@ -30,7 +31,6 @@ OPTIONS = {name: facts.get("read_as", {}) for name, facts in FACTS.items()} | {
     "odd/sumo30_truncated.fcd.xml.xz": {"truncated": "keep"},
 }
 NO_MOVEMENT = (
-    "eel/pathloss_only.eel",
     "mininet-wifi/clientTrace.txt",
     "mininet-wifi/node1_rssiData.dat",
     "mininet-wifi/throughputData.dat",
@@ -81,6 +81,9 @@ def replay(path: Path, options: dict, folder: Path) -> None:
         saved = mobility.read(run / MOVEMENTS)
         for t in np.arange(0.003, SECONDS, 0.07):
             np.testing.assert_allclose(saved.positions(t), trace.positions(start + t)[:hosts], rtol=0, atol=1e-6)
+    elif trace.link_table is not None:
+        saved = mobility.read(run / LINKS).link_table
+        assert saved.rows.tobytes() == trace.first(hosts).window(start, SECONDS).link_table.rows.tobytes()
     else:
         links = trace.contacts(1, start, start + SECONDS).tolist()
         wanted = [(i, j, up - start, down - start) for i, j, up, down in links if j < hosts]
@@ -101,7 +104,7 @@ def smallest() -> dict[str, str]:
 
 
 @pytest.mark.extended_after(4)
-@pytest.mark.parametrize("format", [name for name in mobility.FORMATS if name not in (*NO_REAL_FILE, "graph")])
+@pytest.mark.parametrize("format", [name for name in mobility.FORMATS if name not in (*NO_REAL_FILE, "graph", "links")])
 def test_one_file_of_each_format(tmp_path, smallest, format):
     _replay_real(smallest[format], tmp_path)
 

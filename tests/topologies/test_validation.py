@@ -226,7 +226,7 @@ ONE_PROBLEM = [
         {"mobility": 'model = "random_waypont"\narea = [3, 4]'},
         'mobility.model: found "random_waypont"; expected "random_waypoint" or "random_walk" or "random_direction" or '
         '"gauss_markov" or "manhattan_grid" or "rpgm" or "static_grid" or "static_random" or '
-        '"static" or "plugin", did you mean '
+        '"static" or "none" or "plugin", did you mean '
         '"random_waypoint"?',
     ),
     (

@@ -36,8 +36,12 @@ def _check_cuts(scenario: Scenario) -> Iterator[Diagnostic]:
 
 
 def _ever_in_range(movement: Movement, link: tuple[int, int], reach: float) -> bool:
+    listed = None if movement.link_table is None else movement.link_table.contacts()
+    for contacts in (movement.links, listed):
+        if contacts is not None and (np.isin(contacts.i, link) & np.isin(contacts.j, link)).any():
+            return True
     if movement.links is not None:
-        return bool((np.isin(movement.links.i, link) & np.isin(movement.links.j, link)).any())
+        return False
     pair = Movement(["0", "1"], [movement.trajectories[host] for host in link], movement.duration)
     return len(pair.contacts(reach)) > 0
 

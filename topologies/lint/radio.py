@@ -63,6 +63,9 @@ def _check_isolation(scenario: Scenario) -> Iterator[Diagnostic]:
     movement = scenario.movement()
     if (has_contact := movement.met(reach, MAX_POSITIONS)) is None:
         return
+    if movement.link_table is not None:
+        contacts = movement.link_table.contacts()
+        has_contact[contacts.i] = has_contact[contacts.j] = True
     if movement.links is not None:
         hint = "choose another part of the trace with mobility.start and run.duration"
     if not has_contact.any():
@@ -75,7 +78,7 @@ def _check_isolation(scenario: Scenario) -> Iterator[Diagnostic]:
 def _check_loss_and_delay(scenario: Scenario) -> Iterator[Diagnostic]:
     radio = scenario.radio
     node = scenario.node
-    if not link_exists(1 - radio.loss) and not radio.links:
+    if not link_exists(1 - radio.loss) and scenario.link_table() is None:
         message = f"fewer than {LINK_EXISTS:.0%} of the frames arrive, so no radio link counts as up"
         yield Diagnostic("unusable-radio", "radio.loss", message, "use a lower share")
     used = config.keys()["tree"].choices[node.tree].keys

@@ -73,5 +73,5 @@ def _node_conflicts(scenario: Scenario) -> Iterator[tuple[str, str, str]]:
     hint = 'use radio.model = "log_distance"'
     if node.make_before_break != "off":
         yield "make_before_break", "unit-disk links do not fade, so no break is predicted", hint
-    if node.optimize == "mst" and not radio.loss and not radio.links:
+    if node.optimize == "mst" and not radio.loss and scenario.link_table() is None:
         yield "optimize", 'lossless unit-disk links all cost the same, so "mst" finds no better tree', hint

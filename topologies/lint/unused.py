@@ -54,6 +54,8 @@ def _unused_keys(scenario: Scenario) -> Iterator[tuple[str, tuple[str, ...], str
         yield "radio", ("coherence",), "shadowing (radio.shadowing = 0)"
     if getattr(scenario.radio, "nakagami_m", None):
         yield "radio", ("fading",), "log-normal fading, which radio.nakagami_m replaces"
+    if scenario.radio.loss and (links := scenario.link_table()) and links.complete and not links.has_path_loss:
+        yield "radio", ("loss",), "links that have no delivery ratio of their own"
     if scenario.run.world == "mininet":
         names = ("retries", "queue", "carrier_sense")
         yield "radio", names, "Roamcast's medium, which Mininet-WiFi replaces with wmediumd"

@@ -61,6 +61,12 @@ class Static(Section):
     )
 
 
+class NoPositions(Section):
+    """Hosts without positions, which have only the links of radio.links."""
+
+    model: Literal["none"] = Field("none", description="only radio.links connects the hosts; the default with its file")
+
+
 def _check_format(name: str) -> str:
     if name not in mobility.FORMATS:
         raise PydanticCustomError(
@@ -116,7 +122,7 @@ def _union(kinds: Mapping[str, Any]) -> Any:
 
 if TYPE_CHECKING:
     GroupMobility = Model | Static
-    Mobility = Model | Static | PluginModel | Trace
+    Mobility = Model | Static | NoPositions | PluginModel | Trace
 else:
     GroupMobility = _union(MODELS | {"static": Static})
-    Mobility = _union(MODELS | {"static": Static, "plugin": PluginModel, "trace": Trace})
+    Mobility = _union(MODELS | {"static": Static, "none": NoPositions, "plugin": PluginModel, "trace": Trace})

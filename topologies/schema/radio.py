@@ -30,11 +30,18 @@ def link_is_weak(probability: float) -> bool:
 
 
 class RadioLink(Section):
-    """[[radio.links]]: one direction between two hosts that is worse than the others."""
+    """[[radio.links]]: one direction between two hosts that has a fixed loss, at any distance."""
 
     from_: Host = Field(alias="from", description="the sender, by id or name")
     to: Host = Field(description="the receiver, by id or name")
     loss: Share = Field(description="share of frames lost in this direction, instead of radio.loss; 1 cuts it")
+
+
+# The tag of the list names a key of RadioLink, by which error messages find that table.
+Links = Annotated[
+    Annotated[Annotated[tuple[RadioLink, ...], AsTuple], Tag("<loss>")] | Annotated[str, Tag("<file>")],
+    Discriminator(lambda value: "<file>" if isinstance(value, str) else "<loss>"),
+]
 
 
 class AnyRadio(Section):
@@ -50,7 +57,7 @@ class AnyRadio(Section):
     loss: Share = Field(0.0, description="share of frames lost in addition to propagation")
     carrier_sense: bool = Field(True, description="one transmission at a time around a sender; overlaps collide")
     delay: float = Field(0.0, ge=0, le=10, description="s: between a frame's end and its delivery to the node")
-    links: Annotated[tuple[RadioLink, ...], AsTuple] = Field((), description="directions with their own loss")
+    links: Links = Field((), description="links with their own quality: a [file](formats/links.md), or [[radio.links]]")
     # The defaults of ns-3's WifiRadioEnergyModel, from Halperin et al., "Demystifying 802.11n power consumption", 2010.
     tx_consumption: NotNegative = Field(1.14, description="W: power that a radio draws while it transmits")
     rx_consumption: NotNegative = Field(0.94, description="W: power that a radio draws while it receives")

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+import numpy as np
+
 from roamcast import mobility
 from roamcast.mobility import plugins
 from roamcast.mobility.io.trace import unsupported_options
@@ -93,17 +95,19 @@ def _check_name_order(scenario: Scenario, source_names: list[str], source: str, 
                 break
 
 
-def check_contact_trace(scenario: Scenario, movement: mobility.Movement) -> Iterator[Finding]:
+def check_contact_trace(
+    scenario: Scenario, movement: mobility.Movement, table: mobility.LinkTable | None
+) -> Iterator[Finding]:
     """Refuse settings that need positions if the movement has only contacts."""
     if movement.links is None:
         return
     radio = scenario.radio
-    without = "with a contact trace, which has no positions"
+    without = f"with a {'link table' if table and table.complete else 'contact trace'}, which has no positions"
     if scenario.mininet:
         yield "mininet", f"a script or the prompt {without}", "leave out one of the two"
-    if not isinstance(radio, UnitDiskRadio):
-        yield "radio.model", f"{show(radio.model)} {without}", "leave it out, and use radio.loss for lossy links"
-    elif radio.range != UnitDiskRadio.model_fields["range"].default:
+    if not isinstance(radio, UnitDiskRadio) and not (table and table.has_path_loss):
+        yield "radio.model", f"{show(radio.model)} {without}", "leave it out, and use radio.links for lossy links"
+    elif radio.range is not None and radio.range != type(radio).model_fields["range"].default:
         yield "radio.range", f"{radio.range:g} {without}", "leave it out, because the trace says who is in range"
 
 
@@ -111,6 +115,8 @@ def _check_duration(scenario: Scenario, trace: mobility.Movement, start: float) 
     """Check that the trace lasts as long as the run."""
     needed = scenario.run.duration
     moves = any(len(trajectory.times) > 1 for trajectory in trace.trajectories)
+    if trace.link_table is not None and not any(np.ptp(path.points, axis=0).any() for path in trace.trajectories):
+        return  # the last row of each link holds from then on
     remaining = trace.duration - start
     if (moves or trace.duration > 0) and remaining < needed - 1e-6:
         if remaining <= 0:

@@ -6,13 +6,13 @@ from collections.abc import Callable, Collection, Iterator
 from itertools import islice
 from pathlib import Path
 
-from roamcast.mobility import Movement, TraceError
+from roamcast.mobility import LinkTable, Movement, TraceError
 from roamcast.mobility.models import Model
 from roamcast.node.schema import config
 from roamcast.node.schema.plugins import PARTS
 from roamcast.topologies.errors import Finding, format_problem, show
 from roamcast.topologies.scenario import Scenario
-from roamcast.topologies.schema.mobility import PluginModel, Trace
+from roamcast.topologies.schema.mobility import NoPositions, PluginModel, Trace
 from roamcast.topologies.validation import churn, faults, groups, hosts, mobility, node, stabilization, workload, worlds
 from roamcast.topologies.validation.hosts import check_id
 
@@ -35,10 +35,18 @@ def find_problems(
     if not {"mobility", "hosts", "groups", "run"} & set(broken) and isinstance(scenario.mobility, Trace):
         findings += mobility.check_trace(scenario, read_trace())
     if not findings and not broken:
-        source = scenario.base_movement() if isinstance(scenario.mobility, PluginModel) else scenario.trace()
+        is_computed = isinstance(scenario.mobility, PluginModel | NoPositions)
+        source = scenario.base_movement() if is_computed else scenario.trace()
         findings += groups.check_overrides(scenario, source)
-        if source is not None:
-            findings += mobility.check_contact_trace(scenario, source)
+        try:
+            table = None if findings else scenario.link_table()
+        except TraceError as error:
+            return [f"{path}: radio.links: {error}"]
+        if source is not None and not findings:
+            findings += mobility.check_contact_trace(scenario, source, table)
+        if table is not None:
+            findings += _check_link_table(scenario, table)
+            findings += worlds.check_wmediumd_links(scenario, table)
     return [format_problem(path, *finding) for finding in findings]
 
 
@@ -91,7 +99,7 @@ def _check_radio(scenario: Scenario) -> Iterator[Finding]:
         yield "radio.tx_power", "radio.range as well, which sets the power", "give one of the two"
     count = len(scenario.names)
     seen = set()
-    for k, link in enumerate(scenario.radio.links):
+    for k, link in enumerate(() if isinstance(scenario.radio.links, str) else scenario.radio.links):
         yield from check_id(f"radio.links[{k}].from", link.from_, count)
         yield from check_id(f"radio.links[{k}].to", link.to, count)
         if link.from_ == link.to:
@@ -104,6 +112,14 @@ def _check_radio(scenario: Scenario) -> Iterator[Finding]:
             pair = " to ".join(scenario.naming.describe(host).removeprefix("host ") for host in (link.from_, link.to))
             yield f"radio.links[{k}]", f"{pair} a second time", "give each direction once"
         seen.add((link.from_, link.to))
+
+
+def _check_link_table(scenario: Scenario, table: LinkTable) -> Iterator[Finding]:
+    if table.has_path_loss and scenario.radio.model == "unit_disk":
+        hint = (
+            'leave it out to use "log_distance", or drop the path loss (`roamcast trace convert` keeps only positions)'
+        )
+        yield "radio.model", '"unit_disk", which cannot apply the path loss of the links', hint
 
 
 def _check_plugins(scenario: Scenario) -> Iterator[Finding]:

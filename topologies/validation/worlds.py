@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator
 
+from roamcast.mobility import LinkTable
 from roamcast.node.schema.ieee80211 import OFDM
 from roamcast.topologies.errors import Finding, show
 from roamcast.topologies.scenario import Scenario
@@ -35,16 +36,24 @@ def check_wmediumd(scenario: Scenario) -> Iterator[Finding]:
         yield "radio.base_rate", f'{rate:g} in world "mininet", whose wmediumd has no rate above 54e6', USE_HWSIM
     if scenario.mininet:
         yield from _check_wmediumd_path_loss(scenario)
+
+
+def check_wmediumd_links(scenario: Scenario, table: LinkTable) -> Iterator[Finding]:
+    """Refuse a link table that wmediumd cannot apply."""
+    if scenario.run.world != "mininet":
         return
-    losses = {(link.from_, link.to): link.loss for link in radio.links}
+    radio = scenario.radio
+    key = "radio.links" if radio.links else "mobility.trace"
     by_signal = 'in world "mininet", whose wmediumd loses frames by their signal alone'
-    if any(losses.get((to, from_), radio.loss) != loss for (from_, to), loss in losses.items()):
+    if scenario.mininet:
+        yield key, f"a setting {OWN_LINKS}", "leave out one of the two"
+    elif not table.is_symmetric:
         found = 'a one-way loss in world "mininet", whose wmediumd updates both directions of a link together'
-        yield "radio.links", found, f"give both the same loss, or {USE_HWSIM}"
-    elif losses and radio.model != "unit_disk":
-        yield "radio.links", f"losses on top of {show(radio.model)} {by_signal}", USE_HWSIM
-    elif len(set(losses.values())) > MAX_LOSS_RATES:
-        yield "radio.links", f"over {MAX_LOSS_RATES} different losses {by_signal}", f"round them, or {USE_HWSIM}"
+        yield key, found, f"give both the same loss, or {USE_HWSIM}"
+    elif table.ratios and radio.model != "unit_disk":
+        yield key, f"losses on top of {show(radio.model)} {by_signal}", USE_HWSIM
+    elif len(table.ratios) > MAX_LOSS_RATES:
+        yield key, f"over {MAX_LOSS_RATES} different losses {by_signal}", f"round them, or {USE_HWSIM}"
 
 
 def _check_wmediumd_path_loss(scenario: Scenario) -> Iterator[Finding]:
@@ -54,7 +63,6 @@ def _check_wmediumd_path_loss(scenario: Scenario) -> Iterator[Finding]:
     used = {
         "radio.model": radio.model != "unit_disk",
         "radio.loss": bool(radio.loss),
-        "radio.links": bool(radio.links),
         "radio.delay": bool(radio.delay and scenario.mininet.script),
         "radio.base_rate": radio.base_rate >= REDUCED_RANGE_RATE and not scenario.mininet.script,
     }

@@ -130,7 +130,7 @@ def _exec_driver(interpreter: str, plan: Plan, channel: Channel) -> None:
     files = {}
     if plan.scenario.mininet is None:
         files[driver.CONFIG] = snr.LinkSnrs(Clock(), plan, lambda kind, **fields: None).config()
-        files[driver.ERROR_TABLE] = snr.error_table(plan.scenario.radio)
+        files[driver.ERROR_TABLE] = snr.error_table(plan.scenario.radio, plan.movement.link_table)
     elif plan.scenario.mininet.cli:
         listener = socket.socket(socket.AF_UNIX)
         listener.bind(prompt.SOCKET)

@@ -18,6 +18,7 @@ from roamcast.emulation.radio.propagation import NOMINAL, LogDistance
 from roamcast.emulation.realtime.plan import Plan
 from roamcast.emulation.scheduler import Scheduler
 from roamcast.emulation.worlds.mininet.wmediumd import MIN_SNR, NOISE, supported_rate
+from roamcast.mobility import LinkTable
 from roamcast.node.schema.ieee80211 import DSSS, OFDM
 from roamcast.topologies.schema.radio import LINK_EXISTS, LogDistanceRadio, UnitDiskRadio
 
@@ -43,16 +44,16 @@ def signal_offset(radio: LogDistanceRadio) -> float:
     return sensitivity - radio.broadcast_sensitivity + max(0, NOISE + MIN_SNR - weakest_link)
 
 
-def error_table(radio: UnitDiskRadio | LogDistanceRadio) -> str:
+def error_table(radio: UnitDiskRadio | LogDistanceRadio, links: LinkTable | None) -> str:
     """Return the file for `wmediumd -x`: a row for each signal, with the frame error rates of hwsim's twelve rates."""
-    columns = [_error_rates(radio, rate) for rate in (*DSSS, *OFDM)]
+    columns = [_error_rates(radio, links, rate) for rate in (*DSSS, *OFDM)]
     return "".join(" ".join(f"{value:g}" for value in row) + "\n" for row in zip(SIGNALS, *columns))
 
 
-def _error_rates(radio: UnitDiskRadio | LogDistanceRadio, rate: float) -> list[float]:
+def _error_rates(radio: UnitDiskRadio | LogDistanceRadio, links: LinkTable | None, rate: float) -> list[float]:
     """Return the frame error rate at `rate` bit/s for each of SIGNALS."""
     if isinstance(radio, UnitDiskRadio):
-        losses = {signal: loss for loss, signal in _disk_signals(radio).items()}
+        losses = {signal: loss for loss, signal in _disk_signals(radio.loss, links).items()}
         return [round(losses.get(signal, 1.0), 6) for signal in SIGNALS]
     used = {**radio.unicast_rates(), radio.base_rate: radio.phy.min_sinr(radio.base_rate)}
     sinr = {supported_rate(known): sinr for known, sinr in used.items()}.get(rate / 1e6, radio.phy.min_sinr(rate))
@@ -61,9 +62,9 @@ def _error_rates(radio: UnitDiskRadio | LogDistanceRadio, rate: float) -> list[f
     return [round(1 - (1 - radio.loss) * fading.reception(signal - threshold), 6) for signal in SIGNALS]
 
 
-def _disk_signals(radio: UnitDiskRadio) -> dict[float, int]:
+def _disk_signals(radio_loss: float, links: LinkTable | None) -> dict[float, int]:
     """Return the signal (dBm) that stands for each loss rate on the unit disk, which has no signals of its own."""
-    losses = sorted({radio.loss, *(link.loss for link in radio.links)})
+    losses = sorted({radio_loss, *(1.0 - ratio for ratio in (links.ratios if links else ()))})
     return {loss: int(NOMINAL) - rank for rank, loss in enumerate(losses)}
 
 
@@ -74,12 +75,12 @@ class LinkSnrs:
         scenario = plan.scenario
         self._radio = scenario.radio
         self._propagation = propagation_of(scenario.radio, plan.movement, scenario.run.seed, scenario.radio_overrides)
-        self._link_loss = {(link.from_, link.to): link.loss for link in scenario.radio.links}
+        self._by_loss = _disk_signals(scenario.radio.loss, plan.movement.link_table)
         self.neighborhood = Neighborhood(
             scheduler,
             plan.movement,
             self._propagation,
-            self._loss,
+            scenario.radio.loss,
             record,
             scenario.run.duration,
             plan.late(),
@@ -102,9 +103,6 @@ class LinkSnrs:
         self._sent[changed] = snrs[changed]
         return list(np.column_stack([self._pairs[changed], snrs[changed]]).tolist())
 
-    def _loss(self, sender: int, receiver: int) -> float:
-        return self._link_loss.get((sender, receiver), self._radio.loss)
-
     def _snrs(self, time: float) -> np.ndarray:
         """Return the SNR (whole dB) of each pair."""
         signals = self._signals(time)
@@ -117,9 +115,9 @@ class LinkSnrs:
         reached = self.neighborhood.of
         signals = np.full((len(reached), len(reached)), -np.inf)
         if isinstance(radio, UnitDiskRadio):
-            by_loss = _disk_signals(radio)
             for sender, receivers in enumerate(reached):
-                signals[sender, list(receivers)] = [by_loss[self._loss(sender, other)] for other in receivers]
+                losses = [self.neighborhood.loss(sender, other) for other in receivers]
+                signals[sender, list(receivers)] = [self._by_loss[loss] for loss in losses]
             return signals
         assert isinstance(self._propagation, LogDistance)
         powers = np.array([self._propagation.powers(sender, others, time) for sender, others in enumerate(reached)])

@@ -1,6 +1,7 @@
 """Static topologies as JSON graphs: NetJSON's NetworkGraph, and node-link JSON (docs/reference/formats/contacts.md).
 
-A graph becomes a contact trace of duration 0 whose contacts never end, so it fits a run of any duration.
+A graph becomes a contact trace of duration 0 whose contacts never end, so it fits a run of any duration. A mesh map
+with link qualities becomes a link table.
 """
 
 from __future__ import annotations
@@ -15,7 +16,9 @@ import numpy as np
 
 from roamcast.mobility.contacts import CONTACT
 from roamcast.mobility.io.base import Capabilities, Format, Head, Match, Source
+from roamcast.mobility.io.contacts.mesh_metrics import delivery_ratios
 from roamcast.mobility.io.jsonfile import read_json
+from roamcast.mobility.io.link_rows import LinkRows, host_name
 from roamcast.mobility.io.samples import sort_numerically
 from roamcast.mobility.io.textfile import TraceError
 from roamcast.mobility.movement import Movement
@@ -45,12 +48,18 @@ def _read(source: Source) -> Movement:
     names = sort_numerically(list(dict.fromkeys([*listed, *(name for pair in pairs for name in pair)])))
     if not names:
         raise TraceError(path, None, "found a graph without nodes; expected at least one")
-    ids = {name: host for host, name in enumerate(names)}
-    contacts = [(ids[a], ids[b], 0.0, math.inf) for a, b in pairs if a != b]
-    source.assume("link direction and quality ignored")
-    source.count("self-loops skipped", len(pairs) - len(contacts))
     source.count("repeated node ids merged", len(listed) - len(set(listed)))
     source.count("unlisted nodes added", len(names) - len(set(listed)) if listed else 0)
+    if (ratios := delivery_ratios(source, graph, links, pairs)) is not None:
+        rows = LinkRows(source)
+        for name in names:
+            rows.declare(0, name)
+        for (sender, receiver), ratio in ratios.items():
+            rows.add(0, 0.0, sender, receiver, ratio)
+        return rows.movement()
+    ids = {name: host for host, name in enumerate(names)}
+    contacts = [(ids[a], ids[b], 0.0, math.inf) for a, b in pairs if a != b]
+    source.count("self-loops skipped", len(pairs) - len(contacts))
     return Movement.of_contacts(names, np.array(contacts, dtype=CONTACT), 0.0)
 
 
@@ -85,7 +94,7 @@ def _name(path: Path, key: str, node: Any) -> str:
     parts = identifier if isinstance(identifier, list) else [identifier]
     if not parts or not all(type(part) in (int, str) and part != "" for part in parts):
         raise TraceError(path, None, f"{key}: found the id {reprlib.repr(identifier)}; expected a string or an integer")
-    return re.sub(r"[\s:]", "-", "_".join(map(str, parts)))  # so that a scenario can name a host by its MAC address
+    return host_name("_".join(map(str, parts)))
 
 
 GRAPH = Format(

@@ -1,11 +1,13 @@
-"""Location events in EMANE's emulation event logs (EEL): docs/reference/formats/simulators.md."""
+"""Location and path loss events in EMANE's emulation event logs (EEL): docs/reference/formats/simulators.md."""
 
 from __future__ import annotations
 
 import math
 import re
+from pathlib import Path
 
 from roamcast.mobility.io.base import Capabilities, Files, Format, Source, Target
+from roamcast.mobility.io.link_rows import LinkRows
 from roamcast.mobility.io.samples import OPTIONS, Samples
 from roamcast.mobility.io.simulators.common import (
     content_lines,
@@ -20,12 +22,15 @@ from roamcast.mobility.movement import Movement
 
 _EVENT = re.compile(r"(\S+)\s+nem:([0-9]{1,9})\s+(\w+)\s*([^#]*)")
 _LOCATION = re.compile(r"gps\s+([^,\s]+),([^,\s]+),([^,\s]+)(?:,(msl|agl))?\s*")
+_PATH_LOSS = re.compile(r"nem:([0-9]{1,9}),([^,]+)(?:,([^,]+))?")
 _MAX_NEMS = 65534  # ids have 16 bits
 
 
 def _read(source: Source) -> Movement:
     path = source.path
     samples = Samples(source)
+    links = LinkRows(source)
+    located = set[str]()
     others = set[str]()
     last = -math.inf
     for line, text in content_lines(path):
@@ -39,15 +44,33 @@ def _read(source: Source) -> Movement:
             if not (place := _LOCATION.fullmatch(event[4])):
                 raise line_error(path, line, "time nem:ID location gps latitude,longitude,altitude")
             samples.add(line, host, time, *numbers(path, line, place.group(2, 1, 3)))
+            located.add(host)
         elif re.search(r"\blocation\s+gps\b", event[4]):
             raise TraceError(path, line, "found a location within another event; give each event its own line")
+        elif event[3].lower() == "pathloss":
+            _add_path_losses(links, path, line, time, host, event[4])
         else:
-            source.count("events other than locations skipped")
+            source.count("events other than locations and path loss skipped")
             others.add(event[3])
+    if len(links) and not (located >= set(links.names) or (located and source.options.unplaced)):
+        if located:
+            source.assume("locations ignored, because some hosts have none")
+        return links.movement()
     if others and not len(samples):
         found = f"this EMANE event log has only {', '.join(map(quote, sorted(others)[:8]))} events, and so no movement"
-        raise TraceError(path, None, f"{found}; give one with location events")
-    return samples.movement(degrees=True, stay=True, hold=True).replace(duration=last)
+        raise TraceError(path, None, f"{found}; give one with location or pathloss events")
+    movement = samples.movement(degrees=True, stay=True, hold=True)
+    return movement.replace(duration=last, link_table=links.table(movement.names) if len(links) else None)
+
+
+def _add_path_losses(links: LinkRows, path: Path, line: int, time: float, host: str, entries: str) -> None:
+    """Add both directions of each entry. As in EMANE, a single value applies to both."""
+    for entry in entries.split() or [""]:
+        if not (match := _PATH_LOSS.fullmatch(entry)):
+            raise line_error(path, line, "time nem:ID pathloss nem:ID,dB[,reverse dB] ...")
+        other = str(int(match[1]))
+        links.add(line, time, host, other, path_loss=number(path, line, match[2]))
+        links.add(line, time, other, host, path_loss=number(path, line, match[3] or match[2]))
 
 
 def _write(movement: Movement, target: Target) -> Files:

@@ -21,7 +21,7 @@ def recognize(head: Head) -> Match:
     """Return SURE for a table with a known header, and MAYBE for other rows of equal length with numbers."""
     if not head.lines or head.tags or head.lines[0][0] in "{[$":
         return Match.NO
-    if _find_header(head.lines, is_header) is not None:
+    if find_header(head.lines, is_header) is not None:
         return Match.SURE
     separator = _find_separator(head.lines[0])
     rows = [line.split(separator) for line in head.lines]
@@ -36,7 +36,7 @@ def read_rows(path: Path, source: Source, is_header: Callable[[Sequence[str]], b
     head = list(islice(lines, HEAD_LINES))
     if not head:
         return
-    start = 0 if source.options.columns else _find_header([text for _, text in head], is_header) or 0
+    start = 0 if source.options.columns else find_header([text for _, text in head], is_header) or 0
     if start:
         source.assume("lines before the header skipped")
     separator = _find_separator(head[start][1])
@@ -62,7 +62,8 @@ def _find_separator(line: str) -> str | None:
     return next((separator for separator in ";\t,|" if separator in line), None)
 
 
-def _find_header(lines: Sequence[str], is_header: Callable[[Sequence[str]], bool]) -> int | None:
+def find_header(lines: Sequence[str], is_header: Callable[[Sequence[str]], bool]) -> int | None:
+    """Return the index of the first line whose cells `is_header` accepts, or None."""
     for index, line in enumerate(lines):
         if not line[:1].isdigit() and is_header(line[:_MAX_ROW].split(_find_separator(line))):
             return index

@@ -19,7 +19,7 @@ from roamcast.node.interfaces import NeighborListener, Radio
 from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.discovery.beacon_backoff import BeaconBackoff
 from roamcast.node.link.discovery.binding import Binding
-from roamcast.node.link.discovery.hello import NO_CHECKSUM, BeaconEncoder, HeardList, is_partial
+from roamcast.node.link.discovery.hello import NO_CHECKSUM, SEQUENCE_MODULUS, BeaconEncoder, HeardList, is_partial
 from roamcast.node.link.discovery.neighbor import (
     BEACON_HISTORY,
     JITTER_MARGIN,
@@ -147,6 +147,16 @@ class Neighbors(Component):
     def loss(self, node: NodeId) -> float:
         """Return a two-way neighbor's average beacon loss, from 0 to 1."""
         return self._table[node].loss
+
+    def beacon_sequence(self, node: NodeId) -> int | None:
+        """Return the sequence number of the node's latest beacon modulo SEQUENCE_MODULUS, or None if it is unknown."""
+        entry = self._table.get(node)
+        return None if entry is None or entry.sequence is None else entry.sequence % SEQUENCE_MODULUS
+
+    def beacon_interval(self, node: NodeId) -> float:
+        """Return the longest time (s) between the node's beacons as it has announced, or else `hello_interval`."""
+        entry = self._table.get(node)
+        return self._interval if entry is None else entry.interval
 
     def heard_at(self, node: NodeId) -> float:
         """Return the arrival time (s) of the node's latest datagram, or minus infinity."""

@@ -34,15 +34,32 @@ def test_contacts_too_brief_for_the_neighbor_table_are_found_within_a_beacon_int
     assert list(zip(links.up, links.down)) == [pytest.approx(span, abs=0.5) for span in spans]
 
 
-def test_a_one_way_period_counts_for_the_bound_but_not_for_the_replay():
-    contacts = observe([heard(0, 1, 10, 60), heard(1, 0, 11, 30)], NodeConfig(), 100.0)
-    assert contacts.links[1, 0] == [pytest.approx((10, 60), abs=0.2)]
-    assert contacts.links[0, 1] == contacts.two_way[0, 1] == [pytest.approx((10, 30), abs=0.2)]
+def changes(contacts, *link):
+    """Return the time and the new delivery ratio of each row of a link."""
+    rows = contacts.table.rows.tolist()
+    return [(pytest.approx(t, abs=0.2), ratio) for t, *ends, ratio, _ in rows if tuple(ends) == link]
+
+
+def test_each_direction_has_its_own_contacts():
+    contacts = observe([heard(0, 1, 10, 60), heard(1, 0, 10.4, 30)], NodeConfig(), 100.0)
+    assert changes(contacts, 1, 0) == [(10, 1), (60, 0)]
+    assert changes(contacts, 0, 1) == [(10, 1), (30, 0)]
+
+
+def test_counted_beacons_give_the_delivery_ratio_of_the_time_before_and_the_records_of_the_bound():
+    counts = [(t, "beacons_heard", {"peer": 1, "received": n, "sent": 20}) for t, n in [(20, 18), (30, 18), (40, 8)]]
+    contacts = observe([history(0, (10, "contact_up", {"peer": 1}), *counts), history(1)], NodeConfig(), 100.0)
+    assert changes(contacts, 1, 0) == [(10, 0.9), (30, 0.4)]
+    assert [(round(row["t"]), row["kind"]) for row in contacts.world_records()] == [
+        (10, "radio_up"),
+        (30, "radio_weak"),
+    ]
 
 
 def test_logs_of_emulated_nodes_give_contacts_from_their_neighbor_tables():
     older = history(0, (11, "neighbor_up", {"neighbor": 1}), (31.5, "neighbor_down", {"neighbor": 1}))
-    assert observe([older], NodeConfig(), 100.0).two_way == {(0, 1): [pytest.approx((10, 30), abs=0.2)]}
+    contacts = observe([older], NodeConfig(), 100.0)
+    assert changes(contacts, 0, 1) == changes(contacts, 1, 0) == [(10, 1), (30, 0)]
 
 
 def test_the_links_of_roaming_clients_are_unknown():

@@ -35,7 +35,8 @@ def test_the_scenario_has_the_contacts_outages_and_workload_of_nodes_with_any_id
 
     scenario = topologies.load(tmp_path / "walk" / "scenario.toml")
     assert (scenario.run.world, scenario.names, scenario.node.root) == ("sim", ["ann", "17"], 1)
-    assert scenario.movement().links.tolist() == [pytest.approx((0, 1, 1, 40), abs=0.2)]
+    rows = [(round(t), *link) for t, *link, _ in scenario.link_table().rows.tolist()]
+    assert rows == [(1, 0, 1, 1), (1, 1, 0, 1), (40, 0, 1, 0)]  # node 3 never records the end of its contact
     assert [(fault.host, fault.action, round(fault.at)) for fault in scenario.faults] == [(1, "crash", 40)]
     assert [(table.hosts, round(table.until)) for table in scenario.workload.subscribe] == [((0,), 75), ((1,), 40)]
     assert [round(row.time) for row in scenario.logged_publications() if row.host == 1] == list(range(1, 41))
@@ -90,7 +91,7 @@ def test_a_walk_and_its_replays_agree_with_the_ground_truth(tmp_path):
     assert replayed["ratio"] == pytest.approx(walk["ratio"], abs=0.03)
     comparison = load([path, tmp_path / "replay"]).compare()
     assert list(comparison.comparisons[0].settings) == ["run.world"]
-    assert "observed bound" in str(comparison)
+    assert "observed" in str(comparison) and "physical" not in str(comparison)  # the heading of the bound
 
     flood = {"node.strategy": "flood", "node.tree": "none"}
     predicted = simulate(topologies.load(path / "scenario.toml", flood), tmp_path / "predicted")

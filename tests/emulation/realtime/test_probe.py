@@ -7,15 +7,26 @@ import pytest
 
 from roamcast.emulation.radio.medium import propagation_of
 from roamcast.emulation.realtime import probe
-from roamcast.topologies.schema.radio import LogDistanceRadio, RadioLink, UnitDiskRadio
-from tests.support.air import line, standing
+from roamcast.mobility import LinkTable, Movement
+from roamcast.topologies.schema.radio import LogDistanceRadio, UnitDiskRadio
+from tests.support.air import Air, line, standing
 
 
 def test_expected_reception_of_a_row():
-    radio = UnitDiskRadio(range=150.0, loss=0.1, links=(RadioLink.model_validate({"from": 0, "to": 1, "loss": 1.0}),))
-    movement = line(4)
+    radio = UnitDiskRadio(range=150.0, loss=0.1)
+    table = LinkTable([(0, 0, 1, 0.0, np.nan), (0, 0, 2, 0.4, np.nan), (5, 1, 0, 0.0, np.nan)])
+    movement = line(4).replace(link_table=table)
     found = probe.reception(movement, radio, propagation_of(radio, movement, 1), off={3})
-    assert found == pytest.approx(np.array([[0, 0, 0, 0], [0.9, 0, 0.9, 0], [0, 0.9, 0, 0], [0, 0, 0, 0]]))
+    assert found == pytest.approx(np.array([[0, 0, 0.4, 0], [0.9, 0, 0.9, 0], [0, 0.9, 0, 0], [0, 0, 0, 0]]))
+
+
+def test_the_self_check_expects_and_keeps_the_path_loss_of_time_0():
+    table = LinkTable([(0, 0, 1, np.nan, 70), (0, 1, 0, np.nan, 200), (0.1, 0, 1, np.nan, 200)])
+    movement = Movement.of_link_table("abc", table, 9)
+    radio = LogDistanceRadio()
+    found = probe.reception(movement, radio, propagation_of(radio, movement, 1), off=set())
+    assert found.tolist() == [[0, 1, 0], [0, 0, 0], [0, 0, 0]]
+    assert Air(probe.freeze(movement), model="log_distance").run(1).links() == {(0, 1)}
 
 
 def test_a_pair_exactly_at_the_range_is_not_checked():

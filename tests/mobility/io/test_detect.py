@@ -129,7 +129,6 @@ def test_the_error_names_the_right_gps_format(path, format):
 @pytest.mark.parametrize(
     ("path", "message"),
     [
-        ("eel/pathloss_only.eel", 'only "pathloss" events'),
         ("mininet-wifi/throughputData.dat", "replay of throughput"),
         ("mininet-wifi/node1_rssiData.dat", "replay of rssi"),
         ("mininet-wifi/clientTrace.txt", "replay of link conditions"),

@@ -77,6 +77,10 @@ class Example:
             self.path = folder / "x.json"
             self.options = {"format": name}
             self.path.write_text('{"links": [\n{"source": "a", "target": "b", "cost": 1.5}\n]}\n')
+        elif name == "links":
+            self.path = folder / "x.csv"
+            self.options = {"format": name}
+            self.path.write_text("time,src,dst,pdr\n0,a,b,0.5\n0,b,a,0.75\n2.5,a,b,0.25\n4,b,c,1.0\n")
         else:
             real = [path for path, facts in FACTS.items() if facts["read_as"]["format"] == name]
             path = min(real, key=lambda path: (TRACES / path).stat().st_size)

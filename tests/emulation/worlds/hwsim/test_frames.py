@@ -20,8 +20,8 @@ from roamcast.emulation.radio.medium import Medium
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.worlds.hwsim import frames, radio
 from roamcast.emulation.worlds.hwsim.devices import RadioFrame
-from roamcast.topologies.schema.radio import LogDistanceRadio, RadioLink, UnitDiskRadio
-from tests.support.air import line, standing
+from roamcast.topologies.schema.radio import LogDistanceRadio, UnitDiskRadio
+from tests.support.air import line, standing, with_losses
 
 FAMILY = 30
 
@@ -189,7 +189,7 @@ class Radios:
         self.clock = Clock()
         self.tx_status = []
         self.got = []
-        table["links"] = tuple(RadioLink(**{"from": a, "to": b, "loss": loss}) for a, b, loss in table.get("links", ()))
+        movement = with_losses(movement, table.pop("links", ()))
         self.medium = Medium(
             self.clock,
             movement,

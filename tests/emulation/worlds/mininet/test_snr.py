@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import re
+from pathlib import Path
 from types import SimpleNamespace
 
 import numpy as np
@@ -30,6 +31,7 @@ RADIOS = {
     "fading": FADING | {"radio.loss": 0.2, "hosts.0.tx_power": 5},
     "sensitive": FADING | {"radio.sensitivity": -101.4, "radio.tx_power": 0, "radio.nakagami_m": 1},
     "no fading": FADING | {"radio.fading": 0, "radio.sensitivity": -88.7, "radio.base_rate": 12e6},
+    "path loss table": {"radio.links": str(Path(__file__).parents[3] / "data/traces/eel/pathloss_only.eel")} | FADING,
     "too strong": FADING | {"radio.tx_power": 100},
 }
 
@@ -48,7 +50,7 @@ def test_broadcasts_arrive_as_in_the_weaker_direction_of_the_simulated_link(name
     links = snr.LinkSnrs(clock, SimpleNamespace(scenario=scenario, movement=movement, late=set), record)
     medium = Medium(clock, movement, radio, 1, print, lambda *_, **__: None, overrides=scenario.radio_overrides)
     column = 1 + (*DSSS, *OFDM).index(radio.base_rate)
-    errors = {row[0]: row[column] for row in np.loadtxt(snr.error_table(radio).splitlines())}
+    errors = {row[0]: row[column] for row in np.loadtxt(snr.error_table(radio, movement.link_table).splitlines())}
     snrs = {(int(a), int(b)): int(value) for a, b, value in re.findall(r"\((\d+), (\d+), (-?\d+)\)", links.config())}
     for time in (0.0, 4.0, 8.0):
         clock.run(time + 1e-6)

@@ -51,6 +51,10 @@ def test_variants_give_links_that_last_for_any_duration(tmp_path, graph, names):
         ({"nodes": nodes("id", 1)}, 'expected lists of "nodes" and "links"'),
         ({"type": "NetworkCollection", "collection": [NETJSON] * 2}, "no single graph"),
         ({"links": []}, "without nodes"),
+        (
+            {"links": [{"source": 1, "target": 2, "source_tq": 1.2}]},
+            r"links\[0\]: found source_tq = 1.2; expected 0 to 1",
+        ),
         ({"links": [{"source": 1}]}, r'links\[0\]: .* a "target"'),
         ({"links": links("ab", ("a", None))}, r"links\[1\]: found the id None"),
     ],
@@ -58,6 +62,27 @@ def test_variants_give_links_that_last_for_any_duration(tmp_path, graph, names):
 def test_malformed_graphs_are_refused(tmp_path, graph, message):
     with pytest.raises(mobility.TraceError, match=message):
         read(tmp_path, graph)
+
+
+def link(a, b, **values):
+    return {"source": a, "target": b, **values}
+
+
+OLSR = {"link_quality": 0.5, "neighbor_link_quality": 0.8}
+MAPS = {
+    "Meshviewer": ({"links": [link("a", "b", source_tq=q, target_tq=0.25) for q in (0.9, 0.1)]}, 0.9, 0.25),
+    "OLSR": ({"metric": "ETX", "links": [link("a", "b", cost=2.5, properties=OLSR)]}, 0.8, 0.5),
+    "ETX": ({"metric": "etx_ff", "links": [link("a", "b", cost=4)]}, 0.5, 0.5),
+    "batman-adv": ({"metric": "TQ", "links": [link("a", "b", cost=1.25), link("b", "a", cost=2)]}, 0.8, 0.5),
+    "directed": ({"directed": True, "edges": [link("a", "b")]}, 1),
+}
+
+
+@pytest.mark.parametrize("name", MAPS)
+def test_mesh_maps_give_a_delivery_ratio_per_direction(tmp_path, name):
+    graph, *ratios = MAPS[name]
+    rows = read(tmp_path, graph).link_table.rows
+    assert rows[["sender", "ratio"]].tolist() == list(enumerate(ratios))
 
 
 def test_a_graph_is_not_converted(tmp_path):

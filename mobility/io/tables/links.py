@@ -1,0 +1,179 @@
+"""Link tables as CSV and similar text, including k7 (docs/reference/formats/links.md)."""
+
+from __future__ import annotations
+
+import csv
+import io
+import math
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+
+from roamcast.mobility.io.base import Capabilities, Format, Head, Match, Source
+from roamcast.mobility.io.link_rows import LinkRows, host_name
+from roamcast.mobility.io.options import SECONDS
+from roamcast.mobility.io.tables import delimited
+from roamcast.mobility.io.tables.columns import HEADINGS, parse_heading, roles_by_heading
+from roamcast.mobility.io.tables.times import MISSING, TimeParser, decimal, with_date
+from roamcast.mobility.io.textfile import TraceError, write_files
+from roamcast.mobility.io.values import infer_time_unit, is_number, quote
+from roamcast.mobility.link_table import LinkTable
+from roamcast.mobility.movement import Movement
+
+LINKS = "links.csv"  # the link table in a run directory
+ASSUMED_POWER = 16.0  # dBm with which measured signals are taken to be sent; the default of radio.tx_power
+_ROLES = roles_by_heading(
+    {
+        "time": f"{HEADINGS['time']} at",
+        "date": HEADINGS["date"],
+        "sender": "sender src source from tx transmitter srcid sourceid senderid srcnode fromnode txnode",
+        "receiver": "receiver dst dest destination to rx target dstid destinationid receiverid dstnode tonode rxnode",
+        "ratio": "deliveryratio pdr prr packetdeliveryratio packetreceptionratio deliveryrate delivery ratio "
+        "linkquality quality lq",
+        "loss": "loss lossratio lossrate packetloss per",
+        "path_loss": "pathloss attenuation",
+        "signal": "rssi meanrssi avgrssi signal",
+        "channel": "channel",
+    }
+)
+_VALUES = ("ratio", "loss", "path_loss", "signal")  # of several in one row, the earliest here counts
+_UNIT = re.compile(r"(?i)[\s_(\[]*(%|percent|pct|dbm|db)[)\]]?\s*$")
+_COLUMNS_HINT = 'expected a header such as "time,src,dst,pdr", with loss, path_loss or rssi in place of pdr'
+
+
+def _parse_heading(cell: str) -> tuple[str | None, str | None]:
+    """Return the known name and the unit, which may also be "%" or "dB"."""
+    if not (suffix := _UNIT.search(cell)):
+        return parse_heading(cell, _ROLES)
+    name = parse_heading(cell[: suffix.start()], _ROLES)[0]
+    unit = "dB" if suffix[1].lower().startswith("db") else "%"
+    return "pathloss" if (name, unit) == ("loss", "dB") else name, unit
+
+
+def _assign_roles(headings: Sequence[str]) -> dict[str, int]:
+    names = [_parse_heading(cell.strip(' "'))[0] for cell in headings]
+    index = {role: names.index(name) for name, role in reversed(_ROLES.items()) if name in names}
+    if "time" not in index and "date" in index:
+        index["time"] = index.pop("date")
+    return index
+
+
+def _is_header(cells: Sequence[str]) -> bool:
+    roles = _assign_roles(cells).keys()
+    return roles >= {"sender", "receiver"} and not roles.isdisjoint(_VALUES)
+
+
+def _recognize(head: Head) -> Match:
+    is_table = not head.tags and delimited.find_header(head.lines, _is_header) is not None
+    return Match.SURE if is_table else Match.NO
+
+
+class _Reader:
+    """Reads one table. All methods raise TraceError."""
+
+    def __init__(self, source: Source) -> None:
+        self._source = source
+        self._path = path = source.path
+        self._rows = delimited.read_rows(path, source, _is_header)
+        line, self._first = next(self._rows, (0, ()))
+        self._headings = headings = source.options.columns.split(",") if source.options.columns else self._first
+        if not _is_header(headings):
+            raise TraceError(path, line, f"found no columns for sender, receiver and link quality; {_COLUMNS_HINT}")
+        self._index = _assign_roles(headings)
+        self._units = {role: _parse_heading(headings[column])[1] for role, column in self._index.items()}
+        self._time_unit = source.options.time_unit or self._units.get("time")
+        if self._time_unit and self._time_unit not in SECONDS:
+            raise TraceError(path, line, f"found time in {quote(self._time_unit)}; expected {' or '.join(SECONDS)}")
+        self._records = list(self._parse_rows(line))
+        self._times = TimeParser(source, lambda: (record["time"] for _, record in self._records))
+
+    def _parse_rows(self, first_line: int) -> Iterator[tuple[int, dict[str, str]]]:
+        """Yield the line and the cells by role of each row."""
+        values = [column for role, column in self._index.items() if role in _VALUES]
+        has_header = not any(is_number(cell) for column, cell in enumerate(self._first) if column in values)
+        for line, cells in (*(() if has_header else [(first_line, self._first)]), *self._rows):
+            if not any(cells) or (has_header and cells == self._first):
+                continue
+            if len(cells) <= max(self._index.values()) or any(cells[len(self._headings) :]):
+                raise TraceError(self._path, line, f"found {len(cells)} columns; expected {len(self._headings)}")
+            record = {role: cells[column].strip() for role, column in self._index.items()}
+            if "date" in record:
+                record["time"] = with_date(record["date"], record["time"])
+            yield line, record
+
+    def read(self) -> Movement:
+        links = LinkRows(self._source)
+        by_channel: dict[tuple[str, str, str], dict[str, float]] = {}  # the latest values of each link and column
+        for time, line, record in sorted(self._timed_records(), key=lambda row: row[0]):
+            role = next((role for role in _VALUES if record.get(role, "") not in MISSING), None)
+            if role is None or not record["sender"] or not record["receiver"]:  # k7 has such rows for averages
+                self._source.count("rows without a link or a value skipped")
+                continue
+            link = host_name(record["sender"]), host_name(record["receiver"])
+            column = "ratio" if role in ("ratio", "loss") else "path_loss"
+            channels = by_channel.setdefault((*link, column), {})
+            channels[record.get("channel", "")] = self._value(line, role, record[role])
+            if len(channels) > 1:
+                self._source.assume("channels averaged")
+            mean = sum(channels.values()) / len(channels)
+            ratio, path_loss = (mean, math.nan) if column == "ratio" else (math.nan, mean)
+            links.add(line, time, *link, ratio, path_loss)
+        if not len(links):
+            raise TraceError(self._path, None, "found no link; expected rows with two hosts and a link quality")
+        return links.movement()
+
+    def _timed_records(self) -> Iterator[tuple[float, int, dict[str, str]]]:
+        numbers = (float(text) for _, record in self._records if is_number(text := record.get("time", "0")))
+        unit = self._time_unit or infer_time_unit(max(numbers, default=0.0))
+        if unit != "s":
+            self._source.assume(f"times in {unit}")
+        for line, record in self._records:
+            link = f"{record['sender']} {record['receiver']}"
+            yield self._times.parse(self._path, line, record.get("time", "0"), SECONDS[unit], link), line, record
+
+    def _value(self, line: int, role: str, text: str) -> float:
+        """Return a cell as a delivery ratio, or as a path loss in dB."""
+        value = decimal(self._path, line, text.removesuffix("%"), 1.0)
+        if role == "path_loss":
+            return value
+        if role == "signal":
+            self._source.assume(f"signals taken as sent with {ASSUMED_POWER:g} dBm")
+            if value > ASSUMED_POWER:
+                raise TraceError(self._path, line, f"found a signal of {text}; expected dBm, such as -70")
+            return ASSUMED_POWER - value
+        in_percent = self._units[role] == "%" or text.endswith("%")
+        share = value / 100 if in_percent else value
+        if not 0 <= share <= 1:
+            heading = self._headings[self._index[role]].strip()
+            limits = (
+                "0 to 100 %" if in_percent else f"0 to 1, or percentages under the heading {quote(heading + ' (%)')}"
+            )
+            raise TraceError(
+                self._path,
+                line,
+                f"found a {'delivery' if role == 'ratio' else role} ratio of {text}; expected {limits}",
+            )
+        return share if role == "ratio" else 1 - share
+
+
+def write(table: LinkTable, names: Sequence[str] | Mapping[int, str], path: Path) -> None:
+    """Write a table as CSV that reads back exactly. Raises TraceError."""
+    text = io.StringIO()
+    writer = csv.writer(text, lineterminator="\n")
+    width = 5 if table.has_path_loss else 4
+    writer.writerow(("time", "sender", "receiver", "delivery_ratio", "path_loss")[:width])
+    for time, sender, receiver, *values in table.rows.tolist():
+        cells = (time, names[sender], names[receiver], *("" if math.isnan(value) else value for value in values))
+        writer.writerow(cells[:width])
+    write_files(path, {path: text.getvalue()})
+
+
+FORMAT = Format(
+    name="links",
+    title="a table of link quality (CSV or k7)",
+    endings=(".k7", ".links.csv"),
+    recognize=_recognize,
+    read=lambda source: _Reader(source).read(),
+    capabilities=Capabilities(motion="contacts"),
+    options=("columns", "time_unit"),
+)

@@ -1,0 +1,57 @@
+"""The loss per link and by distance in the report of a walk."""
+
+from __future__ import annotations
+
+import pandas as pd
+import pytest
+
+from roamcast import mobility, topologies
+from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.io import run as run_directory
+from roamcast.analysis.report.link_loss import link_loss
+from roamcast.emulation.field.collect import collect
+from roamcast.mobility.io.trace import MOVEMENTS
+from tests.support import walks
+
+RATIOS = {("0", "1"): 1.0, ("1", "0"): 0.6, ("1", "2"): 0.8, ("2", "1"): 0.8}
+WALK = """
+run.duration = 150
+radio.links = "true.csv"
+hosts.count = 3
+workload.flows = { pairs = [[0, 2]], every = 5 }
+"""
+
+
+@pytest.mark.extended
+def test_a_poor_link_is_not_overrated_while_other_traffic_keeps_its_contact_up(tmp_path):
+    (tmp_path / "true.csv").write_text("src,dst,pdr\n0,1,0.15\n1,0,0.15\n")
+    flood = {"node": {"strategy": "flood", "tree": "none", "force_beacons": True}, "workload.flows.every": 0.1}
+    walk = walks.scenario(tmp_path, flood | {"run.duration": 100}, WALK)
+    path = collect([walks.write_logs(walk, tmp_path / "logs")], tmp_path / "walk").path
+    loss = link_loss(run_directory.read(path), pd.DataFrame({"node": [0, 1], "up": 0, "down": 100}))
+    assert loss.by_link.set_index("sender")["loss"]["0"] == pytest.approx(0.85, abs=0.08)  # 3 sigma of 200 beacons
+
+
+@pytest.mark.extended
+def test_a_walk_measures_the_true_ratios_for_its_replay_and_its_report(tmp_path):
+    (tmp_path / "true.csv").write_text("src,dst,pdr\n" + "".join(f"{a},{b},{q}\n" for (a, b), q in RATIOS.items()))
+    path = collect([walks.write_logs(walks.scenario(tmp_path, text=WALK), tmp_path / "logs")], tmp_path / "walk").path
+    places = [mobility.Trajectory.fixed((x, 0)) for x in (0, 45, 145)]
+    mobility.write(mobility.Movement("012", places, 150), path / MOVEMENTS)
+    analyse_run(path, report=True)
+    report = (path / "report.html").read_text()
+    assert "All 4 directed links" in report
+    assert "Loss by distance" in report
+
+    uptime = pd.DataFrame({"node": [0, 1, 2], "up": 0, "down": 150})
+    loss = link_loss(run_directory.read(path), uptime)
+    by_link = loss.by_link.set_index(["sender", "receiver"])
+    assert (1 - by_link["loss"]).to_dict() == pytest.approx(RATIOS, abs=0.09)  # 3 sigma of 300 beacons
+    assert by_link.index[0] == ("1", "0")
+    assert by_link["distance"].tolist() == [45, 100, 100, 45]
+    assert loss.by_distance["from_m"].tolist() == [40, 100]
+    assert loss.by_distance["loss"].tolist() == pytest.approx([0.2, 0.2], abs=0.06)
+
+    replayed = topologies.load(path / "scenario.toml").link_table()
+    assert replayed.complete
+    assert replayed.rows.tobytes() == mobility.read(path / "links.csv").link_table.window(0, 150).rows.tobytes()

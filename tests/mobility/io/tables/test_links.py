@@ -1,0 +1,81 @@
+"""Link tables as CSV and k7."""
+
+from __future__ import annotations
+
+import math
+
+import pytest
+
+from roamcast import mobility
+from roamcast.mobility.io.tables import links
+from tests.support.traces import read, refusal
+
+K7 = """{"location": "roof", "start_date": "2020-03-01 10:00:00", "node_count": 3, "channels": [11, 12]}
+datetime,src,dst,channel,mean_rssi,pdr,tx_count
+2020-03-01 10:00:20,10,2,11,-70.5,0.0,100
+2020-03-01 10:00:00,10,2,11,-70.5,1.0,100
+2020-03-01 10:00:00,10,2,12,-80.5,0.5,100
+2020-03-01 10:00:05,,,11,-70.5,0.7,100
+2020-03-01 10:00:05,2,3,,-60.0,0.9,100
+"""
+
+
+def rows(movement, column="ratio"):
+    table = movement.link_table.rows[["time", "sender", "receiver", column]].tolist()
+    return [(time, movement.names[a], movement.names[b], round(value, 9)) for time, a, b, value in table]
+
+
+def test_k7_counts_from_its_first_date_and_averages_its_channels(tmp_path):
+    movement = read(tmp_path, K7)
+    assert movement.names == ["2", "3", "10"]
+    assert rows(movement) == [(0, "10", "2", 0.75), (5, "2", "3", 0.9), (20, "10", "2", 0.25)]
+    assert "channels averaged" in movement.summary()
+
+
+@pytest.mark.parametrize(
+    ("text", "options"),
+    [
+        ("time,source,destination,delivery_ratio\n0,a,b,1\n3,a,b,0.8", {}),
+        ("To;From;PRR (%);Time (ms)\nb;a;100;0\nb;a;80,0;3000", {}),
+        ("t sender receiver loss\n0 a b 0\n3 a b 20%", {}),
+        ("date,time,tx,rx,pdr\n31/12/2020,23:59:58,a,b,1\n01/01/2021,00:00:01,a,b,.8", {}),
+        ("a b 0 1\na b 3 0.8", {"format": "links", "columns": "src,dst,time,pdr"}),
+    ],
+)
+def test_headings_units_and_dates_are_understood(tmp_path, text, options):
+    assert rows(read(tmp_path, text, **options)) == [(0, "a", "b", 1), (3, "a", "b", 0.8)]
+
+
+@pytest.mark.parametrize("column", ["path_loss\n1,2,90", "Loss (dB)\n1,2,90", "rssi_dbm\n1,2,-74"])
+def test_path_loss_and_signal_need_no_times(tmp_path, column):
+    assert rows(read(tmp_path, f"from,to,{column}"), "path_loss") == [(0, "1", "2", 90)]
+
+
+def test_a_contact_lasts_while_either_direction_delivers(tmp_path):
+    movement = read(tmp_path, "t,src,dst,pdr\n0,a,b,1\n2,b,a,1\n4,a,b,0\n6,b,a,0\n8,a,b,.1\n")
+    assert movement.links.tolist() == [(0, 1, 0, 6), (0, 1, 8, math.inf)]
+    assert rows(movement.window(5, 2)) == [(0, "a", "b", 0), (0, "b", "a", 1), (1, "b", "a", 0)]
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        (
+            "0,a,b,1\n1,a,b,85",
+            ':3: found a delivery ratio of 85; expected 0 to 1, or percentages under the heading "pdr',
+        ),
+        ("0,a,b,-0.1", ":2: found a delivery ratio of -0.1"),
+        ("0,a,b,101%", ":2: found a delivery ratio of 101%; expected 0 to 100 %"),
+        ("0,a,b", ":2: found 3 columns; expected 4"),
+        ("soon,a,b,1", ':2: found "soon"'),
+        ("0,a,a,1", "found no link"),
+    ],
+)
+def test_malformed_rows_are_refused(tmp_path, text, message):
+    assert message in refusal(tmp_path, f"time,src,dst,pdr\n{text}\n")
+
+
+def test_a_written_table_reads_back_exactly(tmp_path):
+    table = mobility.LinkTable([(0, 0, 1, 1 / 3, math.nan), (0.1 + 0.2, 1, 0, math.nan, 77.7)])
+    links.write(table, ["a", "b"], tmp_path / "links.csv")
+    assert mobility.read(tmp_path / "links.csv").link_table.rows.tobytes() == table.rows.tobytes()
