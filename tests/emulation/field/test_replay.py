@@ -91,7 +91,8 @@ def test_a_walk_and_its_replays_agree_with_the_ground_truth(tmp_path):
     assert replayed["ratio"] == pytest.approx(walk["ratio"], abs=0.03)
     comparison = load([path, tmp_path / "replay"]).compare()
     assert list(comparison.comparisons[0].settings) == ["run.world"]
-    assert "observed" in str(comparison) and "physical" not in str(comparison)  # the heading of the bound
+    assert "observed" in str(comparison)  # the heading of the bound
+    assert "physical" not in str(comparison)
 
     flood = {"node.strategy": "flood", "node.tree": "none"}
     predicted = simulate(topologies.load(path / "scenario.toml", flood), tmp_path / "predicted")
