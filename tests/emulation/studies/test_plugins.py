@@ -91,7 +91,7 @@ def test_an_exception_in_a_timer_names_its_host(shell, tmp_path):
     )
     done = shell(f"{PLUGIN} roamcast run chain.toml --no-analysis --seed 7 --set radio.range=120")
     assert done.returncode == 1
-    assert re.search(r"on host 1 at 6\.00\d+ s: IndexError: .*, at \S*degree\.py:9\n", done.stderr)
+    assert re.search(r"on host 1 at 6\.00\d+ s: IndexError: .*, at \S*degree\.py:10\n", done.stderr)
     assert done.stderr.endswith(f"{PLUGIN} roamcast run chain.toml --set radio.range=120 --seed 7 --measure\n")
 
 
