@@ -44,11 +44,11 @@ SQL_SETTINGS = {
 }
 DEFAULTS = SQL_SETTINGS | {
     "spark.app.name": "roamcast",
-    "spark.ui.enabled": "false",
     "spark.ui.showConsoleProgress": "false",
     "spark.log.level": "ERROR",
 }
 EMBEDDED = {
+    "spark.ui.enabled": "false",
     "spark.driver.host": "127.0.0.1",
     "spark.driver.bindAddress": "127.0.0.1",
     "spark.driver.memory": "2g",

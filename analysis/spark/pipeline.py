@@ -15,6 +15,7 @@ from roamcast.analysis.errors import AnalysisError, file_errors
 from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path
 from roamcast.analysis.io.run import Run, read
 from roamcast.analysis.io.warehouse import RunTables, Warehouse, run_id, run_tables
+from roamcast.mobility import plugins
 from roamcast.util import sudo
 from roamcast.util.stages import PROGRESS, stage
 
@@ -127,17 +128,26 @@ def _run_jobs(
 def _analyse_small_runs(
     spark: SparkSession, runs: Sequence[tuple[AnyPath, RunTables]], reports: bool
 ) -> dict[RunTables, str]:
-    def analyse(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
+    from roamcast.analysis.spark.shipping import ship
+
+    def analyse_one(index: int, root: str) -> str | None:
         from roamcast.analysis.driver import analyse_run
 
+        path, tables = runs[index]
+        try:
+            if not path.is_dir():
+                raise AnalysisError("a Spark worker cannot find it; share the folder with the workers, or use S3")
+            analyse_run(path, tables, report=reports)
+        except Exception as error:  # a failed task would abort the other runs
+            return _describe(path, error)
+        return None
+
+    shipped = ship(spark, analyse_one, [plugins.METRICS])
+
+    def analyse(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
         for index in (index for batch in batches for index in batch["id"].to_pylist()):
-            path, tables = runs[index]
-            try:
-                if not path.is_dir():
-                    raise AnalysisError("a Spark worker cannot find it; share the folder with the workers, or use S3")
-                analyse_run(path, tables, report=reports)
-            except Exception as error:  # a failed task would abort the other runs
-                yield pa.record_batch({"id": [index], "error": [_describe(path, error)]})
+            if error := shipped(index):
+                yield pa.record_batch({"id": [index], "error": [error]})
 
     failures = spark.range(0, len(runs), numPartitions=len(runs)).mapInArrow(analyse, "id long, error string")
     return {runs[index][1]: error for index, error in failures.collect()}

@@ -7,7 +7,6 @@ The evaluations add their own backends.
 from __future__ import annotations
 
 import copy
-import hashlib
 import json
 import math
 import os
@@ -18,7 +17,6 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from functools import cache
 from pathlib import Path
 from types import FrameType
 from typing import Any, NamedTuple
@@ -29,29 +27,30 @@ from roamcast.analysis.metrics.streaming import MetricsCollector
 from roamcast.diagnostics import Diagnostic
 from roamcast.emulation import rundir, runner
 from roamcast.emulation.observe import observe
-from roamcast.emulation.studies.engine import Params, Result
+from roamcast.emulation.studies import inputs
+from roamcast.emulation.studies.engine import INPUT_ROOT, Params, Result
 from roamcast.emulation.worlds.base import WorldError
 from roamcast.emulation.worlds.sim.involvement import Involvement
 from roamcast.node.schema.plugins import PluginCrash
 from roamcast.topologies import Scenario
 from roamcast.topologies.keys import split_key
+from roamcast.util.source_digest import RESULT_PACKAGES, source_digest
 
 TIMEOUT = 4 * 3600  # s per run; enough for the classic 900 s with 50 busy hosts on a slow machine
 MAX_ATTEMPTS = 3  # of a run that is not valid
 _SCRATCH = "roamcast-run-"  # prefix of temporary folders, followed by the user id and the process id
-_PACKAGES = ("node", "mobility", "topologies", "emulation", "analysis")
 
 
 class Backend(NamedTuple):
     """A simulator. `run` must be a module-level function, because Spark pickles it."""
 
     run: Callable[[Params], Result]
-    packages: tuple[str, ...] = _PACKAGES  # the folders of roamcast whose code determines the result
+    packages: tuple[str, ...] = RESULT_PACKAGES  # the folders of roamcast whose code determines the result
 
     @property
     def code(self) -> str:
         """The digest of the source code, which identifies results of other versions."""
-        return source_digest(*(Path(topologies.__file__).parents[1] / name for name in self.packages))
+        return source_digest(self.packages)
 
     def execute(self, params: Params) -> Result:
         """Return the result of a run and `code`. After an exception or TIMEOUT, the key "failed" holds the reason."""
@@ -66,17 +65,6 @@ class Backend(NamedTuple):
         except _Timeout:
             result = {"parameters": params, "failed": f"it took more than {TIMEOUT} s"}
         return result | {"code": code}
-
-
-@cache
-def source_digest(*folders: Path) -> str:
-    """Return a digest of the Python and TOML files in the folders, except for the example scenarios."""
-    digest = hashlib.sha256()
-    for folder in folders:
-        for path in sorted(folder.rglob("*")):
-            if path.suffix == ".py" or (path.suffix == ".toml" and folder.name != "topologies"):
-                digest.update(path.read_bytes())
-    return digest.hexdigest()[:12]
 
 
 class _Timeout(BaseException):
@@ -167,7 +155,10 @@ def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
     from roamcast.analysis.io.study_table import RUN_DIRECTORIES, WAREHOUSE
     from roamcast.analysis.io.warehouse import Warehouse
 
-    scenario = topologies.build(params["scenario"], replaced_lists=params.get("replaced_lists", ()))
+    root = params.get(INPUT_ROOT, "")
+    scenario = topologies.build(
+        inputs.relocate(params["scenario"], root), replaced_lists=params.get("replaced_lists", ())
+    )
     run_id = params["run_id"]
     folder = params["folder"]
     with _scratch_folder() as scratch:
@@ -181,6 +172,9 @@ def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
             logs = {log.name: log.read_text(errors="replace") for log in sorted(path.glob("*.log"))}
             return {"failed": str(error).replace(f"{path.resolve()}/", ""), "logs": logs}
         cpu = _cpu_time() - start
+        if root:  # or the run's settings and warnings would differ from worker to worker
+            manifest = path / "manifest.json"
+            manifest.write_text(manifest.read_text().replace(json.dumps(root)[1:-1], ""))
         result = analyse_run(
             path, tables, setting=params["setting"], keep_records=bool(folder), report=params.get("report", False)
         )

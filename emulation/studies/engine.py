@@ -1,8 +1,8 @@
 """Parallel execution of runs on Spark, for sweeps and evaluations.
 
 Each run is a Spark job of its own, submitted from a thread. A result can thus be stored as soon as its run ends, and a
-crashed worker fails only one run. Results return through Spark: remote workers need the code and the traces under the
-same paths, but no shared folder.
+crashed worker fails only one run. Plug-ins, input files and results travel through Spark, so remote workers need no
+shared folder.
 """
 
 from __future__ import annotations
@@ -10,7 +10,12 @@ from __future__ import annotations
 import pickle
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor, as_completed, wait
+from functools import partial
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
+
+from roamcast.mobility.plugins import METRICS, MODELS
+from roamcast.node.schema.plugins import PARTS
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
@@ -21,6 +26,7 @@ Progress = Callable[[int, int, int], None]  # numbers of finished, planned and f
 JOBS_PER_CORE = 2  # on the embedded Spark, so that the next job is queued when a run ends
 MAX_REMOTE_JOBS = 64  # submitted at once to a cluster, which schedules them
 CANCEL_INTERVAL = 0.5  # s
+INPUT_ROOT = "input_root"  # the parameter that names the folder with a remote worker's copies of the files
 WORKER_DIED = "the process died: it was killed, or the machine ran out of memory"
 
 
@@ -32,18 +38,21 @@ def run_all(
     master: str | None = None,
     remote: str | None = None,
     spark: SparkSession | None = None,
+    files: Iterable[Path] = (),
 ) -> None:
     """Execute the runs, and call `on_result(params, result)` in this thread as each one finishes.
 
     `run` must be picklable and must not raise. If a worker dies, the result is {"failed": reason}. `jobs` is the number
     of parallel runs, by default one per processor. Raises AnalysisError if Spark fails. Any exception, including
     KeyboardInterrupt, cancels the remaining runs. See `get_session` for `master`, `remote` and `spark`.
+    On a cluster, a run finds the absolute path P of one of the `files` at `params[INPUT_ROOT] + P`.
     """
     if not runs:
         return
-    from roamcast.analysis.spark import session
+    from roamcast.analysis.spark import session, shipping
 
     spark = session.get_session(spark, master, remote, cores=jobs)
+    run = shipping.ship(spark, partial(_run_with_copies, run), (PARTS, MODELS, METRICS), files)
     max_jobs = jobs or MAX_REMOTE_JOBS
     if session.is_embedded(spark) and jobs in (None, cores := session.parallelism(spark)):
         max_jobs = JOBS_PER_CORE * cores
@@ -59,6 +68,16 @@ def run_all(
             while running:  # a job that Spark is still planning misses the cancellation
                 session.cancel(spark, tag)
                 running = wait(running, CANCEL_INTERVAL).not_done
+
+
+def _run_with_copies(run: Callable[[Params], Result], params: Params, root: str) -> Result:
+    """Execute a run whose files are below `root`. A failure names the user's own files."""
+    if not root:
+        return run(params)
+    result = run(params | {INPUT_ROOT: root})
+    if "failed" in result:
+        result["failed"] = result["failed"].replace(root, "")
+    return result
 
 
 def _run_job(spark: SparkSession, tag: str, run: Callable[[Params], Result], params: Params) -> Result:

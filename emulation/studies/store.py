@@ -1,4 +1,4 @@
-"""Result files, the folder that holds them, and the input files on which they depend.
+"""Result files, and the folder that holds them.
 
 Each run has one file, written atomically: the line `roamcast-overlay 1 SHA256`, then the result as JSON. The digest
 covers the JSON, so a truncated or edited file is detected and its run is repeated.
@@ -9,16 +9,14 @@ from __future__ import annotations
 import fcntl
 import hashlib
 import json
-import os
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from enum import Enum, auto
 from pathlib import Path
 from typing import Any
 
 from roamcast.analysis.errors import AnalysisError
-from roamcast.mobility.io.detect import files_of
 from roamcast.util import sudo
 from roamcast.util.atomic_write import TEMP_SUFFIX, check_destination, write_atomic
 
@@ -126,41 +124,3 @@ def locked_folder(out: Path, kind: str, name: str, product: str) -> Iterator[Pat
             print(name, file=file, flush=True)
         remove_temporary_files(folder)
         yield folder.resolve()
-
-
-class Inputs:
-    """Detects changes to the traces, logs and maps of scenarios, which each run reads anew."""
-
-    def __init__(self, scenarios: Iterable[dict[str, Any]]) -> None:
-        self._stamps = {path: _stamp(path) for scenario in scenarios for path in _files(scenario)}
-
-    def changed(self) -> Path | None:
-        """Return the first file that was modified since this object was created, or None."""
-        return next((path for path, stamp in self._stamps.items() if _stamp(path) != stamp), None)
-
-
-def files_in(value: object) -> Iterator[str]:
-    """Yield the strings in a nested value that name a file or folder, as a plug-in's parameters may."""
-    if isinstance(value, dict | list):
-        for inner in value.values() if isinstance(value, dict) else value:
-            yield from files_in(inner)
-    elif isinstance(value, str) and (os.path.isfile(value) or (os.path.isdir(value) and value.strip("./"))):
-        yield value
-
-
-def _files(scenario: dict[str, Any]) -> Iterator[Path]:
-    mobility = scenario["mobility"]
-    obstacles = scenario["radio"].get("obstacles", {})
-    if "trace" in mobility:
-        yield from files_of(Path(mobility["trace"]))
-    topology = scenario.get("mininet", {}).get("topology")
-    yield from map(Path, files_in([scenario["workload"].get("log"), obstacles.get("file"), topology]))
-    for name in files_in(mobility.get("parameters")):  # the model may read it as a trace
-        yield from files_of(Path(name))
-
-
-def _stamp(path: Path) -> tuple[int, int] | None:
-    try:
-        return (status := path.stat()).st_mtime_ns, status.st_size
-    except OSError:
-        return None

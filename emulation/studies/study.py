@@ -28,7 +28,8 @@ from roamcast.analysis.stats.confidence import estimate
 from roamcast.emulation import runner
 from roamcast.emulation.studies import backends, engine, store
 from roamcast.emulation.studies.engine import Params, Progress, Result
-from roamcast.emulation.studies.store import Inputs, files_in, locked_folder
+from roamcast.emulation.studies.inputs import Inputs, files_in
+from roamcast.emulation.studies.store import locked_folder
 from roamcast.emulation.workload.validation import WorkloadError
 from roamcast.mobility import plugins
 from roamcast.mobility.io.detect import files_of
@@ -46,7 +47,7 @@ if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
 KEEP = ("tables", "records", "captures")  # each includes the earlier ones
-OTHER_CODE = "other code made this run: its worker has another checkout, or the code changed during the sweep"
+OTHER_CODE = "other code made this run: the code changed during the sweep"
 
 
 class PlannedRun(NamedTuple):
@@ -331,16 +332,17 @@ class _Sweep:
 
     def _run_all(self, runs: list[Params], on_result: Callable[[Params, Result], None]) -> None:
         """Execute the emulations and then the simulations, whose speed would mislead the estimate of the time left."""
+        master, remote, spark = self._spark_options
         simulations = [params for params in runs if params["scenario"]["run"]["world"] == "sim"]
         if emulations := [params for params in runs if params["scenario"]["run"]["world"] != "sim"]:
             from roamcast.analysis.spark.session import get_session
             from roamcast.emulation.studies import emulated
 
             if simulations:  # if Spark cannot start, say so before the first run
-                master, remote, spark = self._spark_options
                 get_session(spark, master, remote, cores=self._jobs)
             emulated.run_all(backends.ANALYSE.execute, emulations, on_result, self._jobs)
-        engine.run_all(backends.ANALYSE.execute, simulations, on_result, self._jobs, *self._spark_options)
+        files = self._inputs.files()
+        engine.run_all(backends.ANALYSE.execute, simulations, on_result, self._jobs, master, remote, spark, files)
 
     def _params(self, run: PlannedRun) -> dict[str, Any]:
         is_kept = self._keep != "tables"

@@ -66,6 +66,14 @@ class Plugin(NamedTuple):
             raise PluginError(f"{self.file}: has changed since it was loaded; start again")
         return text
 
+    def is_installed(self) -> bool:
+        """Return whether the plugin comes from a package, as opposed to a file in an environment variable."""
+        return self.source != self.file.name
+
+    def modules(self) -> list[Path]:
+        """Return the files of the author's modules that the plugin imports, directly or indirectly."""
+        return list(_imported(self.file))
+
     def is_stale(self) -> bool:
         """Return whether the file, or a module of its author that it imports, has changed since it was loaded."""
         return _digest(self.file) != self.sha256 or _imported(self.file) != _imported.__wrapped__(self.file)
@@ -173,7 +181,7 @@ def describe_error(error: BaseException, files: Iterable[Path]) -> str:
 
 def source_digest(plugin: Plugin) -> str:
     """Return a digest of a plugin's file, the author's modules that it imports, and its package version."""
-    version = "" if plugin.source == plugin.file.name else plugin.source
+    version = plugin.source if plugin.is_installed() else ""
     if not (dependencies := version + "".join(sorted(_imported(plugin.file).values()))):
         return plugin.sha256
     return hashlib.sha256((plugin.sha256 + dependencies).encode()).hexdigest()

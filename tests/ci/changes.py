@@ -13,6 +13,7 @@ PACKAGING = ("pyproject.toml", "requirements.lock", "cli/bootstrap/locks/")
 # The subjects that neither a test's path nor its imports show, as prefixes of paths.
 SUBJECTS = {
     "tests/analysis/spark/test_deployments.py": ("analysis/spark/", *PACKAGING),
+    "tests/analysis/spark/test_shipping.py": ("emulation/studies/engine.py", "emulation/studies/inputs.py"),
     "tests/analysis/spark/test_versions.py": ("analysis/spark/", *PACKAGING),
     "tests/analysis/report/test_browser.py": ("analysis/report/templates/",),
     "tests/cli/bootstrap/test_minimal_roots.py": ("roamcast", "cli/bootstrap/", "requirements.lock"),

@@ -1,6 +1,7 @@
 """Real servers on loopback: a standalone Spark cluster, Spark Connect, and moto's S3."""
 
 import os
+import shutil
 import signal
 import socket
 import subprocess
@@ -12,6 +13,7 @@ from unittest.mock import patch
 from urllib.request import ProxyHandler, Request, build_opener
 
 import pyspark
+import pytest
 
 from tests.support.command import ENVIRONMENT
 
@@ -33,7 +35,7 @@ def free_port() -> int:
 
 @contextmanager
 def serve(command: list, port: int, folder: Path):
-    """Run a server in `folder`, wait until it listens, and finally kill it with its children."""
+    """Yield a server that runs in `folder` once it listens, and finally kill it with its children."""
     log = folder / f"server-{port}.log"
     variables = ENVIRONMENT | SPARK_VARIABLES | {"SPARK_LOCAL_DIRS": str(folder)}
     with log.open("w") as file:
@@ -48,35 +50,55 @@ def serve(command: list, port: int, folder: Path):
             assert process.poll() is None, log.read_text()
             assert time.monotonic() < deadline, log.read_text()
             time.sleep(0.2)
-        yield
+        yield process
     finally:
         with suppress(ProcessLookupError):
             os.killpg(process.pid, signal.SIGKILL)
         process.wait()
 
 
-@contextmanager
-def standalone_cluster(folder: Path):
-    """Yield the URL of a master with one worker, which keeps a folder per application in `folder / "work"`."""
+def hiding(folder: Path) -> list:
+    """Return a prefix for a command that shall see an empty `folder`, or skip the test."""
+    unshare = ["unshare", "--mount", *([] if os.geteuid() == 0 else ["--user", "--map-root-user"])]
+    prefix = [*unshare, "sh", "-c", 'mount -t tmpfs none "$0" && exec "$@"', folder]
+    if not shutil.which("unshare") or subprocess.run([*prefix, "true"], capture_output=True).returncode:
+        pytest.skip("hiding a folder needs root or user namespaces")
+    return prefix
 
-    def daemon(name, port, *arguments):
-        options = ["--host", "127.0.0.1", "--port", port, "--webui-port", 0, "--properties-file", properties]
-        command = [SPARK_HOME / "bin/spark-class", f"org.apache.spark.deploy.{name}", *options, *arguments]
-        return serve(command, port, folder)
 
+def _daemon(name: str, port: int, folder: Path, *arguments, prefix=()):
     properties = folder / "cluster.conf"
     properties.write_text("spark.master.rest.enabled false\n")
-    url = f"spark://127.0.0.1:{(port := free_port())}"
-    with daemon("master.Master", port):
-        with daemon("worker.Worker", free_port(), "--cores", 1, "--memory", "1g", "--work-dir", folder / "work", url):
-            yield url
+    options = ["--host", "127.0.0.1", "--port", port, "--webui-port", 0, "--properties-file", properties]
+    command = [SPARK_HOME / "bin/spark-class", f"org.apache.spark.deploy.{name}", *options, *arguments]
+    return serve([*prefix, *command], port, folder)
 
 
 @contextmanager
-def connect_server(folder: Path):
+def master(folder: Path):
+    """Yield the URL of a standalone master without workers."""
+    with _daemon("master.Master", port := free_port(), folder):
+        yield f"spark://127.0.0.1:{port}"
+
+
+def worker(url: str, folder: Path, prefix=()):
+    """Return a context for the process of a worker with one core. `folder / "work"` gets a folder per application."""
+    options = ["--cores", 1, "--memory", "1g", "--work-dir", folder / "work"]
+    return _daemon("worker.Worker", free_port(), folder, *options, url, prefix=prefix)
+
+
+@contextmanager
+def standalone_cluster(folder: Path):
+    """Yield the URL of a master with one `worker`."""
+    with master(folder) as url, worker(url, folder):
+        yield url
+
+
+@contextmanager
+def connect_server(folder: Path, prefix=()):
     """Yield the URL of a Spark Connect server with Spark's default SQL settings."""
     port = free_port()
-    command = [*SPARK_SUBMIT, "--master", "local[1]"]
+    command = [*prefix, *SPARK_SUBMIT, "--master", "local[1]"]
     command += ["--conf", "spark.connect.grpc.binding.address=127.0.0.1"]
     command += ["--conf", f"spark.connect.grpc.binding.port={port}"]
     with serve([*command, "--class", "org.apache.spark.sql.connect.service.SparkConnectServer"], port, folder):

@@ -1,0 +1,21 @@
+"""Digests of Roamcast's source code, which tell versions apart. A compiled build does not change them."""
+
+from __future__ import annotations
+
+import hashlib
+from functools import cache
+
+from roamcast import compiled
+
+RESULT_PACKAGES = ("node", "mobility", "topologies", "emulation", "analysis")  # their code determines a run's results
+
+
+@cache
+def source_digest(packages: tuple[str, ...] = RESULT_PACKAGES) -> str:
+    """Return a digest of the Python and TOML files in these folders of Roamcast, except for the example scenarios."""
+    digest = hashlib.sha256()
+    for package in packages:
+        for path in sorted((compiled.SOURCES / package).rglob("*")):
+            if path.suffix == ".py" or (path.suffix == ".toml" and package != "topologies"):
+                digest.update(path.read_bytes())
+    return digest.hexdigest()[:12]
