@@ -3,6 +3,7 @@
     ROOT/TABLE/run_id=ID/part-N.parquet           the tables in schema.TABLES
     ROOT/records/KIND/run_id=ID/part-N.parquet
     ROOT/_commits/ID.json                         the commit marker
+    ROOT/TABLE/merged-NAME-N.parquet              the rows of many runs, in place of their folders (compaction.py)
 
 An analysis deletes a run's marker first and writes it last, and readers list only runs with a marker. File names are
 fixed, so a retried task overwrites its own output. This needs no renames or locks, which object stores lack.
@@ -17,8 +18,8 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
-from functools import cache
-from typing import TYPE_CHECKING, Any
+from functools import cache, lru_cache
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pyarrow as pa
 import pyarrow.parquet as pq
@@ -42,7 +43,16 @@ SUMMARY_FILE = "summary.json"  # in the run directory
 REPORT_FILE = "report.html"
 # Each file repeats its partition's key, so that Spark can read files of several warehouses at once. Arrow infers this
 # type from the folder names, and refuses a column of another.
-_RUN_ID = pa.field("run_id", pa.dictionary(pa.int32(), pa.string()))
+RUN_ID = pa.field("run_id", pa.dictionary(pa.int32(), pa.string()))
+
+
+class Slice(NamedTuple):
+    """Consecutive rows of one run in a merged file."""
+
+    path: AnyPath
+    row_group: int
+    offset: int  # within the row group
+    length: int
 
 
 class Warehouse:
@@ -88,20 +98,29 @@ class RunTables:
         return self.root / COMMITS / f"{self.run_id}.json"
 
     def folder(self, table: str) -> AnyPath:
-        return self.root / (f"records/{table}" if table in records.schemas() else table) / f"run_id={self.run_id}"
+        return table_folder(self.root, table) / f"run_id={self.run_id}"
 
     def file(self, table: str, part: int) -> AnyPath:
         return self.folder(table) / f"part-{part:05}.parquet"
 
     def files(self, table: str) -> list[AnyPath]:
-        """Return a table's files in order."""
+        """Return the run's own files of a table, in order."""
         paths: list[AnyPath] = [*self.folder(table).glob("part-*.parquet")]
         return sorted(paths, key=str)
 
+    def sources(self, table: str) -> Sequence[AnyPath | Slice]:
+        """Return the places of a table's rows in order: the run's own files, or else slices of merged ones."""
+        files = self.files(table)  # first, because a compaction changes the marker before it deletes them
+        if not (merged := (self.marker() or {}).get("merged")):
+            return files
+        folder = table_folder(self.root, table)
+        slices = [Slice(folder / name, *rows) for name, *rows in merged["slices"].get(table, ())]
+        return slices if slices and slices[0].path.is_file() else []  # users delete tables to save space
+
     def batches(self, table: str, columns: Sequence[str] | None = None) -> Iterator[pa.Table]:
         """Yield a table in parts of at most BATCH_ROWS rows, without `run_id`."""
-        for path in self.files(table):
-            yield from read_batches(path, columns)
+        for source in self.sources(table):
+            yield from read_batches(source, columns)
 
     def read(self, table: str, columns: Sequence[str] | None = None) -> pa.Table:
         """Return a table without `run_id`. An absent table is empty."""
@@ -112,9 +131,12 @@ class RunTables:
     def writer(self, table: str, schema: pa.Schema, part: int = 0) -> Iterator[Callable[[pa.Table], None]]:
         """Replace one file of a table. Yield a function that appends rows."""
         self.folder(table).mkdir(parents=True, exist_ok=True)
-        run_id = pa.scalar(self.run_id, _RUN_ID.type)
-        with self.file(table, part).open("wb") as file, pq.ParquetWriter(file, schema.append(_RUN_ID)) as writer:
-            yield lambda rows: writer.write_table(rows.append_column(_RUN_ID, pa.repeat(run_id, len(rows))))
+        with self.file(table, part).open("wb") as file, pq.ParquetWriter(file, schema.append(RUN_ID)) as writer:
+            yield lambda rows: writer.write_table(self.with_run_id(rows))
+
+    def with_run_id(self, rows: pa.Table) -> pa.Table:
+        """Return the rows as a file holds them."""
+        return rows.append_column(RUN_ID, pa.repeat(pa.scalar(self.run_id, RUN_ID.type), len(rows)))
 
     def write(self, table: str, rows: pa.Table | pd.DataFrame, part: int = 0) -> None:
         """Replace one file of a table. A DataFrame is converted to the table's schema, with null for NaN."""
@@ -131,7 +153,7 @@ class RunTables:
             remove_tree(self.folder(kind.name))
 
     def clear(self) -> None:
-        """Hide the run from readers, and then delete its tables."""
+        """Hide the run from readers, and then delete its own files."""
         self._marker_path.unlink(missing_ok=True)
         self.drop_records()
         for folder in (self.staging, *map(self.folder, TABLES)):
@@ -164,7 +186,12 @@ class RunTables:
     def is_current(self, run: Run) -> bool:
         """Return whether the tables are committed, and a new analysis of `run` would give the same."""
         marker = self.marker()
-        return marker is not None and marker.get("inputs") == input_fingerprint(run) and bool(self.files("outcomes"))
+        return marker is not None and marker.get("inputs") == input_fingerprint(run) and bool(self.sources("outcomes"))
+
+
+def table_folder(root: AnyPath, table: str) -> AnyPath:
+    """Return the folder of a table in the warehouse `root`."""
+    return root / (f"records/{table}" if table in records.schemas() else table)
 
 
 def is_warehouse(path: PathLike) -> bool:
@@ -211,13 +238,25 @@ def input_fingerprint(run: Run) -> str:
     return _digest([SCHEMA_VERSION, _record_schema_digest(), metric_plugins, run.scenario, run.manifest, files])
 
 
-def read_batches(path: AnyPath, columns: Sequence[str] | None = None) -> Iterator[pa.Table]:
-    """Yield one file of a table in parts, with those of the `columns` that it has, and without `run_id`."""
-    with path.open("rb") as file:
+def read_batches(source: AnyPath | Slice, columns: Sequence[str] | None = None) -> Iterator[pa.Table]:
+    """Yield a file or a slice in parts, with those of the `columns` that it has, and without `run_id`."""
+    if isinstance(source, Slice):
+        if source.length:
+            group = _read_row_group(source.path, source.row_group, None if columns is None else tuple(columns))
+            yield group.slice(source.offset, source.length)
+        return
+    with source.open("rb") as file:
         parquet = pq.ParquetFile(file, pre_buffer=False)
         names = _select(parquet.schema_arrow, columns)
         for batch in parquet.iter_batches(BATCH_ROWS, columns=names, use_threads=False):
             yield pa.Table.from_batches([batch])
+
+
+@lru_cache(maxsize=4)  # consecutive runs share a row group, and a merged file never changes
+def _read_row_group(path: AnyPath, index: int, columns: tuple[str, ...] | None) -> pa.Table:
+    with path.open("rb") as file:
+        parquet = pq.ParquetFile(file, pre_buffer=False)
+        return parquet.read_row_group(index, _select(parquet.schema_arrow, columns), use_threads=False)
 
 
 def read_table(partitions: Sequence[RunTables], table: str, columns: Sequence[str] | None = None) -> pa.Table:

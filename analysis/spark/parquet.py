@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable, Iterator
+from functools import reduce
 
 import pyarrow as pa
 from pyspark.sql import DataFrame, SparkSession
+from pyspark.sql.functions import col
 from pyspark.sql.pandas.types import from_arrow_schema
 
-from roamcast.analysis.io.filesystem import RemotePath, to_spark
-from roamcast.analysis.io.warehouse import RunTables, read_batches
+from roamcast.analysis.io.filesystem import AnyPath, RemotePath, to_spark
+from roamcast.analysis.io.warehouse import RunTables, Slice, read_batches
 from roamcast.analysis.spark import versions
 from roamcast.analysis.spark.session import parallelism
 
@@ -25,18 +28,37 @@ def from_arrow(spark: SparkSession, table: pa.Table) -> DataFrame:
 def read_parquet(spark: SparkSession, partitions: Iterable[RunTables], table: str, columns: pa.Schema) -> DataFrame:
     """Return `run_id` and the `columns` of a table. The partitions may belong to different warehouses."""
     schema = columns.insert(0, pa.field("run_id", pa.string()))
-    files = [(tables.run_id, path) for tables in partitions for path in tables.files(table)]
-    if not files:
+    sources = [(tables.run_id, source) for tables in partitions for source in tables.sources(table)]
+    if not sources:
         return from_arrow(spark, schema.empty_table())
-    if not any(isinstance(path, RemotePath) for _, path in files):
-        # The files hold run_id themselves. This option turns off partition discovery, which needs a single root.
-        reader = spark.read.schema(from_arrow_schema(schema)).option("recursiveFileLookup", True)
-        return reader.parquet(*(to_spark(path) for _, path in files))
+    if not any(isinstance(source.path if isinstance(source, Slice) else source, RemotePath) for _, source in sources):
+        return _read_local(spark, sources, schema)
 
     def read(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:  # PySpark ships no S3 connector
-        for run_id, path in (files[index] for batch in batches for index in batch["id"].to_pylist()):
-            for rows in read_batches(path, schema.names):
+        for run_id, source in (sources[index] for batch in batches for index in batch["id"].to_pylist()):
+            for rows in read_batches(source, schema.names):
                 yield from rows.add_column(0, "run_id", pa.repeat(run_id, len(rows))).cast(schema).to_batches()
 
-    indices = spark.range(len(files), numPartitions=min(len(files), parallelism(spark)))
+    indices = spark.range(len(sources), numPartitions=min(len(sources), parallelism(spark)))
     return indices.mapInArrow(read, from_arrow_schema(schema))
+
+
+def _read_local(spark: SparkSession, sources: Iterable[tuple[str, AnyPath | Slice]], schema: pa.Schema) -> DataFrame:
+    """Return the rows of the sources, each given with its run's id, through Spark's own reader."""
+
+    def scan(*paths: AnyPath) -> DataFrame:
+        # The files hold run_id themselves. This option turns off partition discovery, which needs a single root.
+        reader = spark.read.schema(from_arrow_schema(schema)).option("recursiveFileLookup", True)
+        return reader.parquet(*map(to_spark, paths))
+
+    files = []
+    merged: defaultdict[AnyPath, set[str]] = defaultdict(set)  # a file may also hold other runs, or superseded ones
+    for run_id, source in sources:
+        if isinstance(source, Slice):
+            merged[source.path].add(run_id)
+        else:
+            files.append(source)
+    frames = [scan(path).where(col("run_id").isin(sorted(run_ids))) for path, run_ids in merged.items()]
+    if files:
+        frames.append(scan(*files))
+    return reduce(lambda left, right: left.union(right), frames)

@@ -21,7 +21,7 @@ import tomli_w
 
 from roamcast.analysis.api import MAX_DEFAULT_REPORTS, Results
 from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.io import catalog, filesystem, study_table
+from roamcast.analysis.io import catalog, compaction, filesystem, study_table
 from roamcast.analysis.io.warehouse import COMMITS, Warehouse
 from roamcast.analysis.metrics.registry import BY_KEY, find_metric
 from roamcast.analysis.stats.confidence import estimate
@@ -250,6 +250,8 @@ class _Sweep:
         with stage("write the table"):
             table = self._table(planned)
             study_table.write(self._out, table)
+        with stage("merge the runs' files"):
+            compaction.compact(self._warehouse)
         return Outcome(table, self._done, self._reused, self._other_code, count, widest)
 
     def _plan(self, seeds: Sequence[int]) -> Iterator[PlannedRun]:

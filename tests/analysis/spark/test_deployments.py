@@ -163,6 +163,15 @@ def test_runs_and_a_warehouse_on_s3(expected, bucket, remote, tmp_path):
     assert row["bytes"] > 0
 
 
+def test_an_uploaded_study(expected, bucket, remote, tmp_path):
+    succeed("sweep", "mine.toml", "--out", "study", "--remote", remote, cwd=tmp_path)
+    for file in filter(lambda path: path.is_file(), (tmp_path / "study").rglob("*")):
+        (as_path(bucket) / file.relative_to(tmp_path)).write_bytes(file.read_bytes())
+    assert outcomes(f"{bucket}/study/tables") == expected
+    output = succeed("sql", f"{bucket}/study", COUNT, "--format", "json", "--remote", remote, cwd=tmp_path)
+    assert json.loads(output) == {"pairs": len(expected)}
+
+
 def test_a_missing_bucket(expected, bucket, tmp_path):
     for arguments in (["s3://absent/runs/*"], ["run", "--warehouse", "s3://absent/warehouse"]):
         assert_one_error(roamcast("analyse", *arguments, cwd=tmp_path), "s3://absent: no such bucket")

@@ -80,6 +80,10 @@ def test_a_sweep_has_every_metric_and_is_repeatable_and_resumable(tmp_path):
 
     more = study.sweep(write_study(tmp_path, STUDY.replace("1-2", "1-3")), out)
     assert (more.done, more.reused) == (2, 4)
+    assert len(list(out.glob("tables/outcomes/**/*.parquet"))) == 2
+    pairs = analyse(out).sql("SELECT run_id, count(*) FROM outcomes GROUP BY ALL").collect()
+    assert dict(pairs) == analyse(out).to_pandas("outcomes")["run_id"].value_counts().to_dict()
+    assert len(pairs) == 6
     with pytest.raises(AnalysisError, match="out: holds the results of 6 runs, but none belongs to this study"):
         study.sweep(write_study(tmp_path, base=BASE.replace("20", "21")), out)
     (tmp_path / "other.toml").write_text(STUDY)
