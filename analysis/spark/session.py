@@ -30,6 +30,9 @@ CONNECT_PARALLELISM = 8  # assumed, because Spark Connect does not reveal the nu
 CONNECT_RETRIES = 4  # about 5 s; PySpark's default is 10 minutes
 MAX_MESSAGE = 500  # characters
 
+# The parts of PySpark that Roamcast uses work with pandas 3.
+warnings.filterwarnings("ignore", "PySpark does not yet fully support pandas", FutureWarning)
+
 _lock = threading.Lock()
 _connections: dict[str, SparkSession] = {}  # by URL
 
