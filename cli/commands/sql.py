@@ -1,16 +1,20 @@
-"""`roamcast sql`: run a Spark SQL query over the tables of any number of runs."""
+"""`roamcast sql`: run Spark SQL queries over the tables of any number of runs."""
 
 from __future__ import annotations
 
 import argparse
 import csv
+import glob
 import json
+import os
+import re
 import sys
 from collections.abc import Sequence
 from numbers import Number
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from roamcast.cli import sql_prompt
 from roamcast.cli.console import has_reader, info, print_lines, warn
 from roamcast.cli.errors import UserError
 from roamcast.cli.results import SelectionArguments, add_selection, load
@@ -18,12 +22,15 @@ from roamcast.cli.results import SelectionArguments, add_selection, load
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame
 
+    from roamcast.analysis import Results
+
 HELP = "query the tables, records and captures of runs with SQL"
 MAX_ROWS = 1000  # in the format `table`
+_CREATE_VIEW = re.compile(r"(?is)create\s+(?:or\s+replace\s+)?(?:temp(?:orary)?\s+)?view\s+(\w+)\s+as\b(.*)")
 
 
 class Arguments(SelectionArguments):
-    query: str
+    query: str | None
     format: str
     view: list[Path]
 
@@ -45,28 +52,61 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help="add the query in this file as the view NAME, or replace the shipped one; may be repeated",
     )
     add_selection(parser)
-    parser.add_argument("query", metavar="QUERY", help="a query in Spark SQL, or - to read it from standard input")
+    # With nargs="?", argparse would accept no query after an option.
+    query = parser.add_argument(
+        "query",
+        metavar="[QUERY]",
+        help="a query in Spark SQL; without one, Spark keeps running and answers queries from a prompt or a pipe",
+    )
+    query.required = False
 
 
 def run(args: Arguments) -> int:
     from roamcast.analysis.spark import versions
 
     versions.require()
+    views = {path.stem: _read_view(path) for path in args.view}
+    paths, query = args.paths, args.query
+    if query is not None and _is_path(query):
+        paths, query = [*paths, query], None
+    results = load(args, paths)
+
+    def execute(statement: str) -> None:
+        if view := _CREATE_VIEW.match(statement):  # Spark's own views would not find the tables in a later query
+            results.sql(f"SELECT * FROM {view[1]}", views | {view[1]: view[2]})
+            views[view[1]] = view[2]
+        else:
+            _print_result(results, results.sql(statement, views), args.format)
+
+    if query is None or query == "-":
+        _print_warnings(results)
+        _ = results.spark  # if Spark cannot start, no query will work
+        return sql_prompt.run(execute)
+    execute(query)
+    _print_warnings(results)
+    return 0
+
+
+def _is_path(argument: str) -> bool:
+    """Return whether the last argument is a further path. Every query has a space."""
+    return argument != "-" and (len(argument.split()) == 1 or os.path.exists(argument) or bool(glob.glob(argument)))
+
+
+def _print_warnings(results: Results) -> None:
+    for warning in results.warnings:
+        warn(warning)
+
+
+def _print_result(results: Results, frame: DataFrame, format: str) -> None:
     from roamcast.analysis.spark.session import running_jobs
 
-    views = {path.stem: _read_view(path) for path in args.view}
-    results = load(args, args.paths)
-    frame = results.sql(sys.stdin.read() if args.query == "-" else args.query, views)
     with running_jobs(results.spark):
-        if args.format == "table":
+        if format == "table":
             _print_table(frame.columns, frame.take(MAX_ROWS + 1))
-        elif args.format == "json":
+        elif format == "json":
             print_lines(json.dumps(row.asDict(recursive=True), default=str) for row in frame.toLocalIterator())
         else:
             _print_csv(frame)
-    for warning in results.warnings:
-        warn(warning)
-    return 0
 
 
 def _read_view(path: Path) -> str:

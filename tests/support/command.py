@@ -7,6 +7,7 @@ import io
 import os
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 from unittest.mock import patch
 
@@ -33,19 +34,21 @@ def roamcast(*arguments: object, cwd: Path, **options) -> subprocess.CompletedPr
     return subprocess.CompletedProcess(process.args, process.returncode, out, err)
 
 
-def here(*arguments: object, cwd: Path) -> subprocess.CompletedProcess:
+def here(*arguments: object, cwd: Path, stdin: str = "") -> subprocess.CompletedProcess:
     """Like `roamcast`, but in this process, which avoids starting Python and Spark again."""
     from roamcast.cli.main import main
 
     out, err = (io.TextIOWrapper(io.BytesIO(), encoding="utf-8", write_through=True) for _ in range(2))
     words = [str(argument) for argument in arguments]
     with (
-        open(os.devnull) as nothing,
+        tempfile.TemporaryFile("w+") as given,
         contextlib.chdir(cwd),
         contextlib.redirect_stdout(out),
         contextlib.redirect_stderr(err),
-        patch.object(sys, "stdin", nothing),
+        patch.object(sys, "stdin", given),
     ):
+        given.write(stdin)
+        given.seek(0)
         try:
             code = main(words)
         except SystemExit as exit:  # argparse exits after --help

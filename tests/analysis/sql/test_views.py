@@ -137,6 +137,21 @@ def test_the_command_prints_a_table_csv_or_json(results, folder):
 
 
 @pytest.mark.extended
+def test_piped_queries_go_on_after_an_error(results, folder):
+    script = """
+        CREATE VIEW mine AS SELECT seed FROM runs;  -- s1 and s2
+        CREATE VIEW mine AS SELECT nope FROM runs;
+        SELECT 1 / (node - node) FROM outcomes; SELECT sum(seed) AS seeds
+        FROM mine
+    """
+    result = here("sql", "s1", "s2", cwd=folder, stdin=script)
+    errors = [line for line in result.stderr.splitlines() if line.startswith("roamcast: ")]
+    assert (result.returncode, result.stdout, len(errors)) == (2, "seeds\n    3\n", 2), result.stderr
+    assert here("sql", "s1", "--format", "csv", cwd=folder, stdin="SELECT 1 AS a;").stdout == "a\n1\n"
+    assert here("sql", "s1", "--format", "csv", "SELECT 2 AS b", cwd=folder).stdout == "b\n2\n"
+
+
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "query, message",
     [
