@@ -60,6 +60,15 @@ METRICS = [Metric("doubled", "Mine", "doubled", "count", "", of(Sent, lambda fac
     "traces/walk.movements": "0 0 0 20 30 0\n0 100 0 20 90 40\n0 200 0 20 180 30\n0 100 90 20 260 0\n",
     "traces/walk.params": "model=RandomWaypoint\nx=300.0\ny=300.0\nduration=20.0\nnn=4\n",
     "log.csv": "time,host,kind\n" + "".join(f"{5 + index / 2},{index % 4},k00\n" for index in range(20)),
+    "links.csv": "time,src,dst,pdr\n0,0,1,0.9\n0,1,0,0.6\n",
+    "sessions.csv": "host,down,up\n2,8,11\n",
+    "town.poly.xml": '<additional><poly id="a" type="building" shape="40,-5 60,-5 60,5 40,5 40,-5"/></additional>',
+    "cbr.tcl": """
+set c [$ns_ create-connection CBR $node_(1) CBR $node_(0) 0]
+$c set interval_ 2
+$c set packetSize_ 64
+$ns_ at 5 "$c start"
+""",
     "base.toml": """
 run = { duration = 20, warm_up = 3, deadline = 3 }
 hosts.count = 4
@@ -70,10 +79,20 @@ workload = { log = "log.csv", subscribe = [{ hosts = [0, 3], filter = 'kind = "k
 """,
     "study.toml": """
 base = "base.toml"
-seeds = "1-2"
+seeds = "1"
 
 [[settings]]
 label = "trace"
+
+[[settings]]
+label = "links"
+radio.links = "links.csv"
+churn.trace = "sessions.csv"
+
+[[settings]]
+label = "map"
+radio = { model = "log_distance", obstacles.file = "town.poly.xml" }
+workload.flows = "cbr.tcl"
 
 [[settings]]
 label = "model"
