@@ -210,6 +210,18 @@ class Results:
             raise AnalysisError(f"{name}: has no column {unknown[0]}")
         return frame[list(columns)] if columns else frame
 
+    def trace(self, event: str) -> pd.DataFrame:
+        """Return the history of an event such as `"2.1.46"`, in a selection of one run. This needs no Spark.
+
+        There is a row for each receiver of each transmission, and one for each action of a host, in order of time `t`.
+        `outcome` is [what happened](../how-to/analyse/analysis.md#trace-an-event) at `host`. The rows of one
+        `transmission` share its number, `sender`, `broadcast`, `attempt` and `message`; `interferer` is the other
+        sender in a collision. For an action, `detail` has the client or the reason.
+        """
+        from roamcast.analysis.tracing.lookup import find_trace
+
+        return find_trace(self.runs, event).to_frame()
+
     def table(self, name: str) -> DataFrame:
         """Return a table, a view or the records of one kind as a Spark DataFrame, with the column `run_id`."""
         return self._query(lambda views: views.table(name))

@@ -26,7 +26,7 @@ DESCRIPTION = "Emulate publish-subscribe on mobile ad hoc networks, from simulat
 GROUPS = {  # the sections of the help
     "Run and compare": ("run", "example", "check", "sweep", "analyse", "compare", "plot", "sql", "serve"),
     "Prepare movement": ("trace",),
-    "Inspect and debug": ("capture", "journal", "exec"),
+    "Inspect and debug": ("explain", "capture", "journal", "exec"),
     "On real hosts": ("fleet", "key", "node", "radio", "status", "pub", "sub", "mqtt"),
     "Repeat the papers' evaluation": ("reproduce",),
     "Set up and develop": ("doctor", "compile", "guest", "test", "completion"),

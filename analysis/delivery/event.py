@@ -11,6 +11,7 @@ import pyarrow as pa
 
 from roamcast.analysis.delivery.areas import Area, destination
 from roamcast.analysis.delivery.matching import Attributes
+from roamcast.analysis.tracing import medium
 
 # The record kinds that refer to an event. For speed, a record is a plain tuple of these fields.
 EVENT_FIELDS = {
@@ -28,6 +29,8 @@ EVENT_FIELDS = {
     "event_evicted": ["node"],
     "publication_dropped": ["node"],
     "buffer_dropped": ["t", "node", "device", "reason"],
+    "radio_dropped": ["host", "recipients", "reason"],
+    medium.KIND: medium.FIELDS,  # not grouped with the others; see `medium.TransmissionIndex`
 }
 
 Client = tuple[int, str]  # host and name

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from roamcast.analysis.delivery.congestion import RADIO_REPORT_INTERVAL
 from roamcast.analysis.delivery.evidence import EventTrace, Evidence, LinkProgress
-from roamcast.analysis.delivery.mesh import MeshTrace
+from roamcast.analysis.delivery.mesh import FailedHop, MeshTrace
 from roamcast.analysis.delivery.reasons import REASONS, withheld_by
 from roamcast.analysis.stabilization.routing import TableHop
 from roamcast.node.schema import messages
@@ -23,6 +23,8 @@ if TYPE_CHECKING:
     from roamcast.analysis.delivery.event import Client, PublishedEvent
     from roamcast.analysis.delivery.state import NetworkState
     from roamcast.analysis.network.forest import Hop
+    from roamcast.analysis.tracing.medium import TransmissionIndex
+    from roamcast.analysis.tracing.transmission import Transmission
 
 Cause = tuple[str, str]  # the columns `reason` and `detail` of the outcomes
 
@@ -32,6 +34,11 @@ DROPS = {
     "overflow": ("overflow", "a queue on the way was full"),
     "link_lost": ("link_broke", "a link broke while it carried the event"),
     "hops": ("stale_route", "it reached the hop limit"),
+}
+# Causes by the reason in `radio_dropped`.
+RADIO_DROPS = {
+    "overflow": ("overflow", "a radio's queue on the way was full"),
+    "host_down": ("node_down", "a host went down with it"),
 }
 # Details by the reason in `buffer_dropped`. Any other reason ended the session.
 EVICTIONS = {
@@ -75,7 +82,13 @@ class LossClassifier:
     """
 
     def __init__(
-        self, state: NetworkState, evidence: Evidence, event: PublishedEvent, filters: frozenset[str], due: float
+        self,
+        state: NetworkState,
+        evidence: Evidence,
+        event: PublishedEvent,
+        filters: frozenset[str],
+        due: float,
+        transmissions: TransmissionIndex | None = None,
     ) -> None:
         """`filters` holds the hashes of the filters that the event matches, and `due` (s) starts the deadline."""
         self._state = state
@@ -83,6 +96,7 @@ class LossClassifier:
         self._evidence = evidence
         self._event = event
         self._filters = filters
+        self._transmissions = transmissions
         fetched_by = {
             host
             for _, host, name, _, recovered, _ in event.records("delivered")
@@ -101,6 +115,7 @@ class LossClassifier:
         path = self._tree_path(host)
         by_broadcast = self._by_broadcast(host, path)
         remaining = self._trace.remaining(path) if path and not by_broadcast else []
+        hop: FailedHop = (remaining[0].near, remaining[0].far) if remaining else (None, None)
         cause = (
             self._at_endpoints(client, bound, source_down)
             or self._rejected(host, remaining, by_broadcast)
@@ -112,15 +127,16 @@ class LossClassifier:
         if cause is None and self._evidence.middleware:
             cause = "unknown", f"{self._evidence.middleware} does not record the paths of events"
         elif cause is None and by_broadcast:
-            cause = self._without_tree(host)
+            cause, hop = self._without_tree(host)
             cause = self._moved(host, remaining, cause) or cause
         elif cause is None:
             cause = self._tree_split(host) if path is None else self._on_path(host, remaining)
             cause = self._moved(host, remaining, cause) or cause
         cause = self._held(client, remaining, cause) or cause
         cause = self._corrupted(client, remaining, cause) or cause
+        cause = self._on_air(*hop, cause) or cause
         reason, detail = self._congested(host, bound, remaining[:1] or path or [], cause) or cause
-        return (reason, detail, remaining[0].near, remaining[0].far) if remaining else (reason, detail, None, None)
+        return reason, detail, *hop
 
     def _tree_path(self, host: int) -> list[Hop] | None:
         """Return the path from the publisher, or else from the nearest host at which a broadcast entered the tree."""
@@ -243,6 +259,23 @@ class LossClassifier:
         at = seen.get(hops[0].node, min(seen.values()))
         return ("corrupted", REASONS["corrupted"]) if missing.blocks(self._filters, hops, at) else None
 
+    def _on_air(self, near: int | None, far: int | None, cause: Cause) -> Cause | None:
+        """Say why the last frame over the failed hop was lost, if the world has recorded that."""
+        if cause[0] != "radio" or near is None or far is None:
+            return None
+        for host, recipients, reason in self._event.records("radio_dropped"):
+            if host == near and (recipients is None or far in recipients) and reason in RADIO_DROPS:
+                return RADIO_DROPS[reason]
+        for sent in reversed(self._frames):
+            outcome = sent.outcome_at(far) if sent.sender == near else None
+            if sent.start > self._deadline or outcome is None or (outcome == "received" and sent.is_fragment):
+                continue
+            if outcome == "collided":
+                other = "its own frame" if sent.interferers[far] == far else f"a frame of host {sent.interferers[far]}"
+                return "radio", f"the frame of host {near} collided at host {far} with {other}"
+            return ("radio", f"the frame of host {near} faded before host {far}") if outcome == "faded" else None
+        return None
+
     def _congested(self, host: int, bound: float | None, hops: list[Hop], cause: Cause) -> Cause | None:
         """Override a `cause` that is a symptom of congestion, unless movement or a crash explains it.
 
@@ -279,16 +312,16 @@ class LossClassifier:
 
     # Routing without a tree
 
-    def _without_tree(self, host: int) -> Cause:
+    def _without_tree(self, host: int) -> tuple[Cause, FailedHop]:
         source = self._event.source
         published = self._event.published
         if self._only_at_source and self._radio_overflowed(source, published):
-            return "overflow", "the publisher's radio had a full queue"
+            return ("overflow", "the publisher's radio had a full queue"), (None, None)
         if self._only_at_source and not self._was_up(source, published, published + RADIO_REPORT_INTERVAL):
-            return HOLDER_DOWN
+            return HOLDER_DOWN, (None, None)
         broker = self._broker_of(host)
         if broker in self._trace.seen:
-            return BROKER_KEPT if broker != host else NOT_DELIVERED
+            return BROKER_KEPT if broker != host else NOT_DELIVERED, (None, None)
         return self._mesh.cause(broker)
 
     def _broker_of(self, host: int) -> int:
@@ -483,6 +516,11 @@ class LossClassifier:
         selfish = self._selfish_holders
         arrivals = self._state.radio.earliest_arrivals(event.source, event.published, self._deadline, selfish)
         return [time < math.inf for time in arrivals.time]
+
+    @cached_property
+    def _frames(self) -> list[Transmission]:
+        """The event's transmissions, if the world has recorded them."""
+        return [] if self._transmissions is None else self._transmissions.of(self._event.id)
 
     @cached_property
     def _only_at_source(self) -> bool:

@@ -16,6 +16,9 @@ if TYPE_CHECKING:
     from roamcast.analysis.delivery.event import PublishedEvent
     from roamcast.analysis.delivery.state import NetworkState
 
+FailedHop = tuple[int | None, int | None]  # the columns `near` and `far` of the outcomes
+Finding = tuple[tuple[str, str], FailedHop]  # `reason` and `detail`, and the hop
+
 
 class MeshTrace:
     """The transmissions of one event. `holders` are the hosts that had it, and `selfish` those that withheld it."""
@@ -32,42 +35,56 @@ class MeshTrace:
             if sender not in devices:
                 self._hears[receiver].add(sender)
 
-    def cause(self, broker: int) -> tuple[str, str]:
-        """Return the reason why a broker never got the event, and the detail."""
-        if cause := self._failure({broker}, "the subscriber's host"):
-            return cause
+    def cause(self, broker: int) -> Finding:
+        """Return the reason why a broker never got the event and the detail, and the hop at which the event ended."""
+        if finding := self._failure([broker], "the subscriber's host"):
+            return finding
+        region = self._region(broker)
         if self._selfish:
-            region = self._region(broker)
             beside = {sender for host in region for sender in self._hears[host]} & self._selfish
             if beside or not self._state.config.radio_known:
-                return self._failure(region, "a host on the way") or withheld_by(beside or self._selfish)
+                withheld = withheld_by(beside or self._selfish), self._nearest_hop(beside, region)
+                return self._failure(region, "a host on the way") or withheld
         if self._sent and not self._state.config.radio_known:
             if self._holders <= {sender for _, sender, recipient in self._sent if recipient is None}:
-                return "radio", "every host that had the event broadcast it"
-            return "unknown", "without the radio's links, a lost frame looks like the strategy's decision"
-        if not self._hears[broker].isdisjoint(self._holders):
-            return "not_forwarded", "a host in range had the event, and did not send it to the subscriber"
-        stopped = "not_forwarded", "no host sent it towards the subscriber"
-        return self._failure(self._region(broker), "a host on the way") or stopped
+                return ("radio", "every host that had the event broadcast it"), (None, None)
+            return ("unknown", "without the radio's links, a lost frame looks like the strategy's decision"), (
+                None,
+                None,
+            )
+        nearest = self._nearest_hop(self._holders, region)
+        if nearest[1] == broker:
+            return ("not_forwarded", "a host in range had the event, and did not send it to the subscriber"), nearest
+        stopped = ("not_forwarded", "no host sent it towards the subscriber"), nearest
+        return self._failure(region, "a host on the way") or stopped
 
-    def _region(self, broker: int) -> set[int]:
-        region = {broker}
+    def _region(self, broker: int) -> list[int]:
+        """Return the hosts of the broker's region, the nearest first."""
+        region = [broker]
         frontier = {broker}
-        while frontier := {sender for host in frontier for sender in self._hears[host]} - region - self._holders:
-            region |= frontier
+        while frontier := {sender for host in frontier for sender in self._hears[host]}.difference(
+            region, self._holders
+        ):
+            region += sorted(frontier)
         return region
 
-    def _failure(self, hosts: Set[int], description: str) -> tuple[str, str] | None:
+    def _nearest_hop(self, holders: Set[int], region: list[int]) -> FailedHop:
+        """Return the link from one of these holders into the region that ends nearest to the subscriber."""
+        return next(((min(near), far) for far in region if (near := self._hears[far] & holders)), (None, None))
+
+    def _failure(self, hosts: list[int], description: str) -> Finding | None:
         """Explain the first transmission to one of these hosts, none of which received it."""
         state = self._state
         for t, sender, recipient in self._sent:
             if recipient is None:
-                if any(sender in self._hears[host] and state.radio.has_link(sender, host, t) for host in hosts):
-                    return "radio", f"broadcast in range of {description}, and not received"
+                for host in hosts:
+                    if sender in self._hears[host] and state.radio.has_link(sender, host, t):
+                        return ("radio", f"broadcast in range of {description}, and not received"), (sender, host)
             elif recipient in hosts:
+                hop = sender, recipient
                 if not state.uptime.was_up(recipient, t, t):
-                    return "node_down", f"sent to {description}, which was down"
+                    return ("node_down", f"sent to {description}, which was down"), hop
                 if state.config.radio_known and not state.radio.has_link(sender, recipient, t):
-                    return "link_broke", f"sent to {description}, which had moved out of range"
-                return "radio", f"sent to {description}, and not received"
+                    return ("link_broke", f"sent to {description}, which had moved out of range"), hop
+                return ("radio", f"sent to {description}, and not received"), hop
         return None

@@ -31,6 +31,9 @@ from roamcast.analysis.io.schema import arrow_schema
 from roamcast.analysis.network.roaming import AssociationIndex
 from roamcast.analysis.network.timeline import in_window, round_time
 from roamcast.analysis.quality.unrecorded import SequenceCounts
+from roamcast.analysis.tracing import medium
+from roamcast.analysis.tracing.medium import TransmissionIndex
+from roamcast.util.garbage_collection import paused_gc
 
 if TYPE_CHECKING:
     from roamcast.mobility import Trajectory
@@ -88,13 +91,18 @@ class EventResults(NamedTuple):
     totals: EventTotals
 
 
+@paused_gc()
 def evaluate_events(state: NetworkState, tables: Iterable[tuple[str, pa.Table]]) -> EventResults:
     """Evaluate the events in `tables`, which must hold all their records as (kind, result of `event_columns`)."""
-    return evaluate_grouped(state, group_records(tables))
+    tables = list(tables)
+    transmissions = TransmissionIndex([table for kind, table in tables if kind == medium.KIND])
+    return evaluate_grouped(state, group_records(item for item in tables if item[0] != medium.KIND), transmissions)
 
 
-def evaluate_grouped(state: NetworkState, events: Mapping[str, Records]) -> EventResults:
-    """Evaluate events whose records are already grouped by event id."""
+def evaluate_grouped(
+    state: NetworkState, events: Mapping[str, Records], transmissions: TransmissionIndex | None = None
+) -> EventResults:
+    """Evaluate events whose records are already grouped by event id. `transmissions` refine the loss causes."""
     totals = EventTotals()
     batches = []
     rows: list[tuple[object, ...]] = []
@@ -110,7 +118,7 @@ def evaluate_grouped(state: NetworkState, events: Mapping[str, Records]) -> Even
         if start <= event.published <= end:
             _count_leavers(state, event, subscribers, totals)
         for demand in _demands(state, event, subscribers):
-            rows += _outcomes(state, event, filters, demand, totals)
+            rows += _outcomes(state, event, filters, demand, totals, transmissions)
         if len(rows) >= BATCH_ROWS:
             batches.append(_to_table(state, rows))
             rows = []
@@ -142,7 +150,12 @@ def _demands(state: NetworkState, event: PublishedEvent, subscribers: Subscriber
 
 
 def _outcomes(
-    state: NetworkState, event: PublishedEvent, filters: frozenset[str], demand: _Demand, totals: EventTotals
+    state: NetworkState,
+    event: PublishedEvent,
+    filters: frozenset[str],
+    demand: _Demand,
+    totals: EventTotals,
+    transmissions: TransmissionIndex | None,
 ) -> Iterator[tuple[object, ...]]:
     """Yield the _ROW_FIELDS for each client at which the event is expected."""
     config = state.config
@@ -173,7 +186,7 @@ def _outcomes(
             if clock_error != math.inf:  # leaving out the delays below a finite error would bias the rest
                 latency = delivered - published
         elif not node_down and state.evidence is not None:
-            classifier = classifier or LossClassifier(state, state.evidence, event, filters, published)
+            classifier = classifier or LossClassifier(state, state.evidence, event, filters, published, transmissions)
             loss = classifier.classify(client, bound, source_down)
             if loss[0] == "corrupted":
                 totals.error_times.add(published)

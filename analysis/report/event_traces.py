@@ -1,192 +1,177 @@
-"""A sample of a run's losses and of its events' hops, for the report's timeline and map.
+"""A sample of a run's losses, slowest deliveries and traces, for the report's timeline and map (templates/trace.js).
 
-A hop departs when a host records `forwarded`, and arrives with the first record of the event at the link's other end.
-The page's size is bounded: events with losses have priority, and the sample is spread evenly over the run.
+The page's size is bounded: the events of losses and slow deliveries have priority, and the sample is spread evenly
+over the run. Only some traces are complete.
 """
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
-from collections.abc import Iterator, Sequence
-from itertools import accumulate, chain
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from itertools import accumulate, chain, zip_longest
 from typing import TYPE_CHECKING, Any
 
-import numpy as np
 import pandas as pd
-import pyarrow as pa
-import pyarrow.compute as pc
 
 from roamcast.analysis.delivery.areas import destination
 from roamcast.analysis.delivery.reasons import REASONS, WITHOUT_RADIO
 from roamcast.analysis.network import roaming
 from roamcast.analysis.network.forest import Forest
+from roamcast.analysis.tracing.sample import even_order, sample_losses, slowest_deliveries
+from roamcast.analysis.tracing.trace import Trace, read_records, read_traces
+from roamcast.analysis.tracing.transmission import FAILURES, RECEPTIONS, Transmission
+from roamcast.util.garbage_collection import paused_gc
 
 if TYPE_CHECKING:
     from roamcast.analysis.io.warehouse import RunTables
     from roamcast.analysis.result import RunResult
 
 MAX_LOSSES = 3_000
+MAX_SLOW = 30
 MAX_EVENTS = 3_000
 MAX_HOPS = 60_000  # hops and deliveries of all events together
+MAX_COMPLETE_BYTES = 40_000  # The complete traces take about this much of the page at most.
+TRANSMISSION_BYTES, RECEPTION_BYTES = 20, 4  # Each takes about this much of the page.
 TICK = 1e-4  # s
-_GOLDEN_RATIO = (1 + 5**0.5) / 2
-_LOSS_COLUMNS = ["event", "node", "client", "source", "published", "delivered", "reason", "detail", "near", "far"]
-_RECORD_COLUMNS = {
-    "published": ["t", "node"],
-    "forwarded": ["t", "node", "from", "to"],
-    "event_sent": ["t", "node", "recipient"],
-    "event_received": ["t", "node", "sender"],
-    "delivered": ["t", "node"],
-    "undelivered": ["t", "node"],
-    "duplicate": ["t", "node", "link"],
-    "event_recovered": ["t", "node"],
-    "event_carried": ["t", "node"],
-}
-_Records = dict[str, list[tuple[Any, ...]]]  # one event's rows of _RECORD_COLUMNS, by kind
+_CODES = {outcome: code for code, outcome in enumerate(RECEPTIONS)}
 
 
+@paused_gc()
 def trace_events(result: RunResult) -> tuple[dict[str, Any], list[str]]:
     """Return the data for the page's scripts, and notes on the size of the sample. Times are in TICK.
 
     The data has these keys:
         reasons: `name`, `meaning` and `count` of each loss cause, the most frequent first.
-        events: By id, `t`, `source`, and two flat lists with times since `t`: `hops` (departure, sender, receiver,
-            arrival or -1) and `deliveries` (time, host). An event for an area also has `area` (m).
-        losses: `t`, `event`, `node`, `client`, `reason`, `detail`, the failed hop `near` and `far`, the `path` through
-            the tree at time `t`, and the `latency` of a late delivery. Unknown values are None.
+        receptions: The outcomes at a receiver, by their code.
+        events: By id, `t`, `source`, and lists with times since `t`. `deliveries` is a flat list of time and host.
+            Each item of `sent` has the start, the duration, the sender, the attempt of a unicast or 0, and then a list
+            for each outcome: its code and the hosts, each followed by the interferer if it collided. An event for an
+            area has `area` (m). An event in `losses` or `slow` has `actions` (time, host, outcome, detail), the hosts
+            that have `not_forwarded` it, and whether `sent` is `complete`.
+        losses, slow: `t`, `event`, `node`, `client`, `reason`, `detail`, the failed hop `near` and `far`, the `path`
+            through the tree at time `t`, and the `latency` of a delivery. Unknown values are None.
         lost: The number of lost pairs in the whole run.
     """
-    lost, lost_count = _sample_losses(result.tables)
-    event_ids, event_count = _sample_events(result.tables, lost)
-    links = _links(result)
-    events = _trace(result.tables, event_ids, links)
-    forest = None if result.run.treeless else Forest(links, result.tree_ends)
-    losses = list(_describe_losses([loss for loss in lost if loss["event"] in events], forest))
+    tables = result.tables
+    lost, lost_count = sample_losses(tables, MAX_LOSSES)
+    slow = slowest_deliveries(tables, MAX_SLOW)
+    selectable = _by_priority(lost, slow)
+    event_ids, event_count = _sample_events(tables, selectable)
+    events = _encode_traces(read_traces(tables, event_ids), set(selectable))
+    for event, (attributes,) in read_records(tables, "published", ["attributes"], event_ids):
+        if (area := destination(attributes)) is not None:
+            events[event]["area"] = area
+    forest = None if result.run.treeless else Forest(_links(result), result.tree_ends)
+    losses = [_describe_pair(pair, forest) for pair in lost if pair["event"] in events]
     meanings = REASONS if result.run.radio_known else REASONS | WITHOUT_RADIO
     counts = result.breakdown.reasons.groupby("reason")["expected"].sum().sort_values(ascending=False, kind="stable")
-    reasons = [{"name": name, "meaning": meanings[name], "count": int(count)} for name, count in counts.items()]
     notes = []
     if len(losses) < lost_count:
         notes.append(f"the timeline marks {len(losses):,} of {lost_count:,} losses; the table `outcomes` has them all")
     if len(events) < event_count:
         notes.append(f"the map plays {len(events):,} of {event_count:,} events, preferring those with losses")
-    return {"reasons": reasons, "events": events, "losses": losses, "lost": lost_count}, notes
+    data = {
+        "reasons": [{"name": name, "meaning": meanings[name], "count": int(count)} for name, count in counts.items()],
+        "receptions": list(RECEPTIONS),
+        "events": events,
+        "losses": losses,
+        "slow": [_describe_pair(pair, None) for pair in slow if pair["event"] in events],
+        "lost": lost_count,
+    }
+    return data, notes
 
 
-def _sample_losses(tables: RunTables) -> tuple[list[dict[str, Any]], int]:
-    """Return up to MAX_LOSSES lost pairs in order of publication, and their total. Two passes bound the memory."""
-
-    def lost(columns: list[str]) -> Iterator[pa.Table]:
-        for batch in tables.batches("outcomes", [*columns, "local", "node_down"]):
-            yield batch.filter(pc.and_not(pc.is_valid(batch["reason"]), pc.or_(batch["local"], batch["node_down"])))
-
-    times = np.concatenate([[], *(batch["published"].to_numpy() for batch in lost(["published", "reason"]))])
-    selected = np.zeros(len(times), dtype=bool)
-    selected[np.argsort(times, kind="stable")[_even_order(len(times))[:MAX_LOSSES]]] = True
-    rows = []
-    offset = 0
-    for batch in lost(_LOSS_COLUMNS):
-        rows += batch.filter(selected[offset : offset + len(batch)]).to_pylist()
-        offset += len(batch)
-    return sorted(rows, key=lambda row: (row["published"], row["event"], row["node"], row["client"])), len(times)
+def _by_priority(lost: list[dict[str, Any]], slow: list[dict[str, Any]]) -> list[str]:
+    """Return the ids of the pairs' events. Slow and lost ones take turns."""
+    lost_ids = list(dict.fromkeys(pair["event"] for pair in lost))
+    slow_ids = dict.fromkeys(pair["event"] for pair in slow)
+    turns = zip_longest((lost_ids[index] for index in even_order(len(lost_ids))), slow_ids)
+    return list(dict.fromkeys(filter(None, chain.from_iterable(turns))))
 
 
-def _sample_events(tables: RunTables, lost: list[dict[str, Any]]) -> tuple[list[str], int]:
+def _sample_events(tables: RunTables, preferred: list[str]) -> tuple[list[str], int]:
     """Return the ids of the events that fit within MAX_EVENTS and MAX_HOPS, and the number of all events."""
     published = tables.read("published", ["event", "t"]).sort_by([("t", "ascending"), ("event", "ascending")])
     all_ids = published["event"].unique()
-    lost_ids = list(dict.fromkeys(loss["event"] for loss in lost))
-    candidates = [lost_ids[index] for index in _even_order(len(lost_ids))]
-    candidates += all_ids.take(_even_order(len(all_ids))[:MAX_EVENTS]).to_pylist()
-    candidates = list(dict.fromkeys(candidates))[:MAX_EVENTS]
-    sizes = Counter(event for (event,) in _read(tables, "delivered", [], candidates))
-    for event, links in _read(tables, "forwarded", ["to"], candidates):
+    others = all_ids.take(even_order(len(all_ids))[:MAX_EVENTS]).to_pylist()
+    candidates = list(dict.fromkeys(preferred + others))[:MAX_EVENTS]
+    sizes: Counter[str] = Counter()
+    for kind in ("delivered", "event_received"):
+        for batch in tables.batches(kind, ["event"]):
+            sizes.update({row["values"]: row["counts"] for row in batch["event"].value_counts().to_pylist()})
+    for event, (links,) in read_records(tables, "forwarded", ["to"], candidates):
         sizes[event] += len(links)
-    sizes.update(event for (event,) in _read(tables, "event_received", [], candidates))
     totals = accumulate(sizes[event] for event in candidates)
     return [event for event, total in zip(candidates, totals, strict=True) if total <= MAX_HOPS], len(all_ids)
 
 
-def _trace(tables: RunTables, event_ids: Sequence[str], links: pd.DataFrame) -> dict[str, dict[str, Any]]:
-    by_event: dict[str, _Records] = {event: defaultdict(list) for event in event_ids}
-    for kind, columns in _RECORD_COLUMNS.items():
-        for row in _read(tables, kind, columns, event_ids):
-            by_event[row[0]][kind].append(row[1:])
-    ends = {link: (int(i), int(j)) for link, i, j in links[["link", "i", "j"]].itertuples(index=False)}
+def _encode_traces(traces: dict[str, Trace], selectable: set[str]) -> dict[str, dict[str, Any]]:
+    """The first selectable traces stay complete. Other events are only played, so their first copies suffice."""
     events = {}
-    for event, records in by_event.items():
-        start, source = min(records["published"])
-        events[event] = {
-            "t": _ticks(start),
-            "source": source,
-            "hops": list(chain(*_hops(records, ends, start), *_mesh_hops(records, start))),
-            "deliveries": list(chain(*((_ticks(t - start), node) for t, node in sorted(records["delivered"])))),
-        }
-    for event, attributes in _read(tables, "published", ["attributes"], event_ids):
-        if (area := destination(attributes)) is not None:
-            events[event]["area"] = area
+    remaining = MAX_COMPLETE_BYTES
+    for event, trace in traces.items():
+        start = trace.published
+        deliveries = [(_ticks(t - start), host) for t, host, outcome, _ in trace.actions if outcome == "delivered"]
+        entry: dict[str, Any] = {"t": _ticks(start), "source": trace.source, "deliveries": list(chain(*deliveries))}
+        if event in selectable:
+            size = _estimate_bytes(trace.transmissions)
+            entry["complete"] = size <= remaining
+            remaining -= size if entry["complete"] else 0
+            sent = trace.transmissions if entry["complete"] else _abridge(trace.transmissions, trace.source)
+            entry["not_forwarded"] = sorted(host for _, host, outcome, _ in trace.actions if outcome == "not_forwarded")
+            entry["actions"] = [
+                (_ticks(t - start), host, outcome, detail)
+                for t, host, outcome, detail in trace.actions
+                if outcome in ("dropped", "not_sent")
+            ]
+            entry["sent"] = [_encode(one, one.receivers.items(), start) for one in sent]
+        else:
+            firsts = (one for one in trace.transmissions if "received" in one.receivers)
+            entry["sent"] = [_encode(one, [("received", one.receivers["received"])], start) for one in firsts]
+        events[event] = entry
     return events
 
 
-def _hops(records: _Records, ends: dict[str, tuple[int, int]], start: float) -> list[tuple[int, int, int, int]]:
-    departures = sorted(
-        (t, sender, sum(ends[link]) - sender, link)
-        for t, sender, _, links in records["forwarded"]
-        for link in links
-        if sender in ends.get(link, ())
-    )
-    pending = defaultdict(list)  # by receiver
-    for index, (t, _, receiver, link) in enumerate(departures):
-        pending[receiver].append((index, t, link))
-    arrivals: dict[int, int] = {}
-    for t, node, link in _arrivals(records):
-        matches = [i for i, sent, over in pending[node] if i not in arrivals and sent <= t and link in (None, over)]
-        if matches:  # earlier copies were lost, or are still in flight
-            arrivals[matches[-1]] = _ticks(t - start)
-    return [
-        (_ticks(t - start), sender, receiver, arrivals.get(index, -1))
-        for index, (t, sender, receiver, _) in enumerate(departures)
-    ]
+def _estimate_bytes(transmissions: Sequence[Transmission]) -> int:
+    receptions = sum(len(hosts) for sent in transmissions for hosts in sent.receivers.values())
+    return TRANSMISSION_BYTES * len(transmissions) + RECEPTION_BYTES * receptions
 
 
-def _mesh_hops(records: _Records, start: float) -> list[tuple[int, int, int, int]]:
-    """Return the hops that brought each host its first copy, under a strategy without a tree."""
-    sent = defaultdict(list)
-    for t, sender, recipient in records["event_sent"]:
-        sent[sender, recipient].append(t)
-    hops = []
-    for arrival, node, sender in records["event_received"]:
-        departure = max((t for t in sent[sender, node] + sent[sender, None] if t <= arrival), default=arrival)
-        hops.append((_ticks(departure - start), sender, node, _ticks(arrival - start)))
-    return sorted(hops)
+def _abridge(transmissions: Sequence[Transmission], source: int) -> list[Transmission]:
+    """Keep the first copies, and each sender's last failure at each host that never got one."""
+    reached = {source}.union(*(sent.receivers.get("received", ()) for sent in transmissions))
+    failed: set[tuple[int, int]] = set()
+    kept = []
+    for sent in reversed(transmissions):
+        receivers = {}
+        for outcome, hosts in sent.receivers.items():
+            if outcome == "received":
+                receivers[outcome] = hosts
+            elif outcome in FAILURES and not reached.issuperset(hosts):
+                if last := [host for host in hosts if host not in reached and (sent.sender, host) not in failed]:
+                    receivers[outcome] = last
+                    failed.update((sent.sender, host) for host in last)
+        if receivers:
+            kept.append(sent._replace(receivers=receivers))
+    return kept[::-1]
 
 
-def _arrivals(records: _Records) -> list[tuple[float, int, str | None]]:
-    """Return the time, host and link of each arrival. Arrivals over an unknown link come last."""
-    relayed: dict[tuple[int, str], float] = {}
-    for t, node, link, _ in records["forwarded"]:
-        if link is not None:
-            relayed[node, link] = min(t, relayed.get((node, link), t))
-    # A recovered or carried event did not arrive over a tree link.
-    explained = {node for node, _ in relayed} | {
-        node for _, node in records["event_recovered"] + records["event_carried"]
+def _encode(sent: Transmission, receivers: Iterable[tuple[str, list[int]]], published: float) -> list[Any]:
+    start = _ticks(sent.start - published)
+    row: list[Any] = [start, _ticks(sent.end - published) - start, sent.sender, sent.attempt or 0]
+    for outcome, hosts in receivers:
+        numbers = chain(*((host, sent.interferers[host]) for host in hosts)) if outcome == "collided" else hosts
+        row.append([_CODES[outcome], *numbers])
+    return row
+
+
+def _describe_pair(pair: dict[str, Any], forest: Forest | None) -> dict[str, Any]:
+    path = None if forest is None else forest.path(pair["source"], pair["node"], pair["published"])
+    return {key: pair[key] for key in ("event", "node", "client", "reason", "detail", "near", "far")} | {
+        "t": _ticks(pair["published"]),
+        "path": None if path is None else [pair["source"], *(int(hop.far) for hop in path)],
+        "latency": None if pd.isna(pair["delivered"]) else _ticks(pair["delivered"] - pair["published"]),
     }
-    leaves: dict[int, float] = {}
-    for t, node in sorted(records["delivered"] + records["undelivered"]):
-        if node not in explained:
-            leaves.setdefault(node, t)
-    linked = [(t, node, link) for (node, link), t in relayed.items()] + [row for row in records["duplicate"] if row[2]]
-    return [*sorted(linked), *((t, node, None) for node, t in leaves.items())]
-
-
-def _describe_losses(lost: list[dict[str, Any]], forest: Forest | None) -> Iterator[dict[str, Any]]:
-    for loss in lost:
-        path = None if forest is None else forest.path(loss["source"], loss["node"], loss["published"])
-        yield {key: loss[key] for key in ("event", "node", "client", "reason", "detail", "near", "far")} | {
-            "t": _ticks(loss["published"]),
-            "path": None if path is None else [loss["source"], *(int(hop.far) for hop in path)],
-            "latency": None if pd.isna(loss["delivered"]) else _ticks(loss["delivered"] - loss["published"]),
-        }
 
 
 def _links(result: RunResult) -> pd.DataFrame:
@@ -195,20 +180,6 @@ def _links(result: RunResult) -> pd.DataFrame:
         return result.tree_links
     attached = roaming.attachments(result.ingest.tables, result.uptime, max(result.run.ended, result.ingest.last))
     return pd.concat([result.tree_links, roaming.as_links(attached)], ignore_index=True)
-
-
-def _even_order(count: int) -> np.ndarray:
-    """Return a permutation of range(count) whose every prefix is spread evenly (a low-discrepancy sequence)."""
-    return np.argsort((np.arange(count) * _GOLDEN_RATIO) % 1.0, kind="stable")
-
-
-def _read(tables: RunTables, kind: str, columns: list[str], event_ids: Sequence[str]) -> Iterator[tuple[Any, ...]]:
-    """Yield the event id and `columns` of the records about the given events."""
-    wanted = pa.array(event_ids, pa.string())
-    columns = ["event", *columns]
-    for batch in tables.batches(kind, columns):
-        rows = batch.filter(pc.is_in(batch["event"], wanted))
-        yield from zip(*(rows[column].to_pylist() for column in columns), strict=True)
 
 
 def _ticks(seconds: float) -> int:

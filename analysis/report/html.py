@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from roamcast.analysis.result import RunResult
 
 MAX_ROWS = 200  # The report lists this many gap notices, links, changes of access point, and hosts by energy.
+MAX_DETAILS = 10  # The report lists this many details of each loss cause.
 _OUTCOMES = {
     "complete": "The run completed.",
     "interrupted": "The run was interrupted; the analysis covers what it had recorded by then.",
@@ -46,7 +47,6 @@ def render(result: RunResult) -> str:
     [metrics] = summary.numbers
     sections, omitted_keys = run_details.scenario_sections(run)
     families = result.sent.groupby("family", as_index=False)[["messages", "bytes", "cost"]].sum(min_count=1)
-    losses = breakdown.reasons.sort_values("expected", ascending=False)
     channel, channel_width = channel_series(result.tables, run.ended)
     drawn = _draw_charts(result, channel, channel_width)
     if (links := link_loss(run, result.uptime)) is not None and len(links.by_distance):
@@ -66,7 +66,7 @@ def render(result: RunResult) -> str:
         channel=channel,
         channel_width=channel_width,
         bin_width=breakdown.bin_width,
-        losses=losses.assign(share=losses["expected"] / losses["expected"].sum()).to_dict("records"),
+        losses=_loss_rows(breakdown.reasons),
         gaps=_gap_rows(result.ingest.tables["gap"]),
         gap_counts=result.ingest.tables["gap"].groupby("reason").size().to_dict(),
         event_kinds=_delivery_rows(run, breakdown.kinds, "kind", {}),
@@ -152,6 +152,21 @@ def _flow_cells(result: RunResult) -> list[list[str]]:
         return []
     outcomes = result.tables.read("outcomes", flows.OUTCOME_COLUMNS)
     return flow_table.cells(flows.by_flow(outcomes, run.window, run.grace).to_dict("records"), run.hosts)
+
+
+def _loss_rows(reasons: pd.DataFrame) -> list[dict[str, Any]]:
+    """Return the most frequent details of each reason, and a row for its others. Details may name hosts."""
+    reasons = reasons.sort_values("expected", ascending=False, kind="stable")
+    is_listed = reasons.groupby("reason").cumcount() < MAX_DETAILS
+    rows = reasons[is_listed].to_dict("records") + [
+        {
+            "reason": reason,
+            "detail": f"{len(rest):,} others, in the table `outcomes`",
+            "expected": rest["expected"].sum(),
+        }
+        for reason, rest in reasons[~is_listed].groupby("reason")
+    ]
+    return [row | {"share": row["expected"] / reasons["expected"].sum()} for row in rows]
 
 
 def _gap_rows(gaps: pd.DataFrame) -> list[dict[str, Any]]:

@@ -99,6 +99,8 @@ def _describe_mobility(run: Run) -> str:
     text: str = _trace(run) or run.scenario.get("mobility", {}).get("model", "")
     if text and run.area:
         text += f" in {run.area[0]:,g} × {run.area[1]:,g} m"
+    if speeds := run.scenario.get("mobility", {}).get("speed"):
+        text += f" at {' to '.join(f'{speed:g}' for speed in dict.fromkeys(speeds))} m/s"
     if fixed := run.per_host("position") | run.per_host("location"):
         text += f", {len(fixed)} fixed"
     for name, group in run.scenario.get("groups", {}).items():

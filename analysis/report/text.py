@@ -23,7 +23,7 @@ UNSAFE = "safety (nothing twice, unpublished, unsubscribed) is VIOLATED"
 # The rows of the brief table, where a run has them. Losses, violations and the metrics of plug-ins are added.
 HEADLINE = {
     *("expected", "delivered", "ratio", "bound", "ratio_to_bound", "gap_notices"),
-    *("latency_mean", "latency_p95", "airtime_per_delivery", "bytes_per_delivery"),
+    *("latency_mean", "latency_median", "latency_p95", "airtime_per_delivery", "bytes_per_delivery"),
     *("roam_moves", "heal_tables", "heal_bound", "heal_late", "heal_never"),
     *("batteries_empty", "network_lifetime"),
 }

@@ -11,7 +11,7 @@ class LinkRecords:
     """Records when directed links appear and vanish, and when they become weak or strong.
 
     Attributes:
-        up: By sender, the receivers of its links as recorded.
+        up: By sender, the receivers of its links as recorded. A change replaces the set.
         weak: Those of them whose link is weak.
     """
 
@@ -25,7 +25,7 @@ class LinkRecords:
         link = {"from": sender, "to": receiver}
         exists = link_exists(probability)
         if exists != (receiver in self.up[sender]):
-            self.up[sender] ^= {receiver}
+            self.up[sender] = self.up[sender] ^ {receiver}
             self._record("radio_up" if exists else "radio_down", **link)
         is_weak = link_is_weak(probability)
         if is_weak != (receiver in self.weak[sender]):

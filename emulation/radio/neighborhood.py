@@ -55,6 +55,7 @@ class Neighborhood:
         self._cut: set[tuple[int, int]] = set()
         self._down: set[int] = set(down)
         self._recorded = LinkRecords(count, record)
+        self.linked = self._recorded.up  # by sender, the hosts in reach whose link is good enough to be recorded
         table = movement.link_table
         radii = [] if table is not None and table.complete else sorted(set(propagation.reach))
         self.symmetric = len(radii) <= 1 and table is None  # whether every link has a reverse
@@ -77,10 +78,6 @@ class Neighborhood:
     def loss(self, sender: int, receiver: int) -> float:
         """Return the share of frames that a link now loses on top of propagation and collisions."""
         return self._link_loss.get((sender, receiver), self._loss)
-
-    def linked(self, sender: int) -> set[int]:
-        """Return the hosts in reach to which the sender's link is good enough to be recorded."""
-        return self._recorded.up[sender]
 
     # ---- faults ------------------------------------------------------------------------------
     def cut(self, a: int, b: int) -> None:

@@ -37,7 +37,7 @@ def test_observed_records_equal_those_of_a_run_directory(tmp_path, watched):
     files = {-1: path / "world.jsonl"} | {host: path / "nodes" / f"{host}.jsonl" for host in range(9)}
     for node, file in files.items():
         written = map(json.loads, file.read_text().splitlines())
-        assert json.loads(json.dumps(heard[node])) == [row for row in written if row["kind"] != "radio_transmission"]
+        assert json.loads(json.dumps(heard[node])) == [row for row in written if row["kind"] != "radio_transmissions"]
 
 
 def line(hosts: int, gap: float = 100.0):

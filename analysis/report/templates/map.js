@@ -1,4 +1,4 @@
-// The map, drawn from the data of map.py and event_traces.py.
+// The map, drawn from the data of map.py. trace.js adds the events.
 // Times are in 0.01 s, except those of events (0.0001 s). Coordinates are in 0.1 m.
 "use strict";
 (() => {
@@ -142,6 +142,7 @@
     );
     if ($("show-areas")?.checked)
       drawAreas(ctx, (x, y) => [x0 + zoom * (10 * x - left), height - footer - y0 - zoom * (10 * y - bottom)]);
+    ctx.globalAlpha = player.selection ? 0.3 : 1; // the links recede behind the selected event
     if ($("show-radio").checked) {
       ctx.strokeStyle = theme.radio;
       ctx.lineWidth = 1;
@@ -152,8 +153,9 @@
       ctx.strokeStyle = paint;
       line(tree.filter(([i]) => fragment[i] === f));
     }
-    drawRoute(ctx, pixels);
-    if ($("show-events").checked) drawEvents(ctx, pixels);
+    ctx.globalAlpha = 1;
+    if (player.selection) player.drawSelection(ctx, pixels);
+    else if ($("show-events").checked) drawEvents(ctx, pixels);
     if (!data.schematic) drawScale(ctx, zoom * 10, Math.max(margin, x0), height - 12, width - 2 * Math.max(margin, x0));
     const size = Math.max(4, Math.min(8, 60 / Math.sqrt(hosts)));
     ctx.font = "600 11px system-ui, sans-serif";
@@ -171,7 +173,7 @@
         ctx.stroke();
         ctx.setLineDash([]);
       } else {
-        ctx.fillStyle = broadcasting[h] ? theme.ink : color.get(fragment[h]) || theme.alone;
+        ctx.fillStyle = broadcasting[h] ? theme.ink : color.get(fragment[h]) || (data.treeless ? theme.main : theme.alone);
         ctx.fill();
         ctx.strokeStyle = theme["host-edge"];
         ctx.lineWidth = 1.5;
@@ -297,8 +299,8 @@
     const subscribed = data.areas.filter(([, , up, down]) => up <= t && t < down);
     paint(subscribed, theme.good, [6, 5], "subscribed by");
     const destinations = Object.entries(data.events)
-      .filter(([id, event]) => (player.loss ? id === player.loss.event : t < event.t / 100 + AREA_TIME))
-      .filter(([, event]) => event.area && (player.loss || event.t / 100 <= t))
+      .filter(([id, event]) => (player.selection ? id === player.selection.event : t < event.t / 100 + AREA_TIME))
+      .filter(([, event]) => event.area && (player.selection || event.t / 100 <= t))
       .map(([, event]) => [event.area, event.source]);
     paint(destinations, theme.warm, [], "event from");
     ctx.restore();
@@ -336,37 +338,20 @@
     ctx.textBaseline = "alphabetic";
   }
 
-  // All hops in order of departure. A publication or a delivery is a hop with near === far.
-  const moves = (player.moves = []);
-  Object.entries(data.events).forEach(([event, { t, source, hops, deliveries }]) => {
-    const add = (from, until, near, far, arrived) =>
-      moves.push({ from: from / 100, until: until / 100, near, far, arrived, event });
-    add(t, t, source, source, false);
-    for (let k = 0; k < hops.length; k += 4) {
-      const arrived = hops[k + 3] >= 0;
-      add(t + hops[k], t + (arrived ? hops[k + 3] : hops[k]), hops[k + 1], hops[k + 2], arrived);
-    }
-    for (let k = 0; k < deliveries.length; k += 2)
-      add(t + deliveries[k], t + deliveries[k], deliveries[k + 1], deliveries[k + 1], true);
-  });
-  moves.sort((a, b) => a.from - b.from);
-
-  // Draw the current hops, and fade out recent ones. The selected loss's event is highlighted.
+  // Draw the current hops, and fade out recent ones.
   function drawEvents(ctx, pixels) {
     const t = player.now;
     const fadeTime = Math.min(60 * player.speed, 100);
-    const selected = player.loss ? player.loss.event : null;
-    for (const move of moves) {
+    for (const move of player.moves) {
       if (move.from > t) break;
       const since = t - Math.max(move.until, move.from);
       const near = pixels[move.near];
       const far = pixels[move.far];
-      const isSelected = move.event === selected;
-      if (since > (isSelected ? Math.max(fadeTime, 20) : fadeTime) || !near || !far) continue;
-      const fade = since < 0 ? 1 : 1 - since / (isSelected ? Math.max(fadeTime, 20) : fadeTime);
-      ctx.globalAlpha = isSelected ? Math.max(fade, 0.35) : selected === null ? fade : 0.15 * fade;
+      if (since > fadeTime || !near || !far) continue;
+      const fade = since < 0 ? 1 : 1 - since / fadeTime;
+      ctx.globalAlpha = fade;
       if (move.near === move.far) drawRing(ctx, near, move.arrived, fade);
-      else drawHop(ctx, near, far, move, t, isSelected);
+      else drawHop(ctx, near, far, move, t);
     }
     ctx.globalAlpha = 1;
   }
@@ -379,98 +364,26 @@
     ctx.stroke();
   }
 
-  function drawHop(ctx, near, far, move, t, isSelected) {
-    const fraction = !move.arrived
-      ? 0.35
-      : move.until > move.from
-        ? Math.min(1, (t - move.from) / (move.until - move.from))
-        : 1;
+  function drawHop(ctx, near, far, move, t) {
+    const fraction = move.until > move.from ? Math.min(1, (t - move.from) / (move.until - move.from)) : 1;
     const [x, y] = [near[0] + fraction * (far[0] - near[0]), near[1] + fraction * (far[1] - near[1])];
     ctx.strokeStyle = ctx.fillStyle = theme.ink;
-    ctx.lineWidth = isSelected ? 3 : 2;
-    if (!move.arrived) ctx.setLineDash([3, 4]);
+    ctx.lineWidth = 2;
     ctx.beginPath();
     ctx.moveTo(...near);
     ctx.lineTo(x, y);
     ctx.stroke();
-    ctx.setLineDash([]);
     ctx.beginPath();
-    ctx.arc(x, y, isSelected ? 6 : 4.5, 0, 2 * Math.PI);
+    ctx.arc(x, y, 4.5, 0, 2 * Math.PI);
     ctx.fill();
     ctx.strokeStyle = theme["host-edge"];
     ctx.lineWidth = 1.5;
     ctx.stroke();
   }
 
-  // Draw the selected loss: its route through the tree, the failed hop, the publisher and the subscriber.
-  function drawRoute(ctx, pixels) {
-    if (!player.loss) return;
-    const { event, node, near, far, path } = player.loss;
-    const source = data.events[event].source;
-    const halo = (color, width, dash, points) => {
-      if (points.length < 2 || points.some((p) => !p)) return;
-      ctx.setLineDash([]);
-      ctx.strokeStyle = theme["host-edge"];
-      ctx.lineWidth = width + 5;
-      polyline(ctx, points);
-      ctx.setLineDash(dash);
-      ctx.strokeStyle = color;
-      ctx.lineWidth = width;
-      polyline(ctx, points);
-      ctx.setLineDash([]);
-    };
-    if (path) {
-      const stop = near === null ? path.length - 1 : path.indexOf(near);
-      halo(
-        theme.ink,
-        4,
-        [],
-        path.slice(0, stop + 1).map((h) => pixels[h]),
-      );
-      halo(
-        theme.bad,
-        2,
-        [2, 6],
-        path.slice(stop + 1).map((h) => pixels[h]),
-      );
-    } else halo(theme.bad, 2, [2, 7], [pixels[source], pixels[node]]);
-    if (near !== null && pixels[near] && pixels[far]) {
-      halo(theme.bad, 4, [8, 6], [pixels[near], pixels[far]]);
-      const [x, y] = [(pixels[near][0] + pixels[far][0]) / 2, (pixels[near][1] + pixels[far][1]) / 2];
-      ctx.strokeStyle = theme["host-edge"];
-      ctx.lineWidth = 8;
-      cross(ctx, x, y, 8);
-      ctx.strokeStyle = theme.bad;
-      ctx.lineWidth = 4;
-      cross(ctx, x, y, 8);
-    }
-    for (const [host, color, dash] of [
-      [source, theme.ink, []],
-      [node, theme.bad, [5, 4]],
-    ]) {
-      if (!pixels[host]) continue;
-      ctx.beginPath();
-      ctx.arc(...pixels[host], 17, 0, 2 * Math.PI);
-      ctx.strokeStyle = color;
-      ctx.lineWidth = 3;
-      ctx.setLineDash(dash);
-      ctx.stroke();
-      ctx.setLineDash([]);
-    }
-  }
-
   function polyline(ctx, points) {
     ctx.beginPath();
     points.forEach((p, k) => (k ? ctx.lineTo(...p) : ctx.moveTo(...p)));
-    ctx.stroke();
-  }
-
-  function cross(ctx, x, y, r) {
-    ctx.beginPath();
-    ctx.moveTo(x - r, y - r);
-    ctx.lineTo(x + r, y + r);
-    ctx.moveTo(x - r, y + r);
-    ctx.lineTo(x + r, y - r);
     ctx.stroke();
   }
 

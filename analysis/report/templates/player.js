@@ -17,6 +17,7 @@ const player = (() => {
     const style = getComputedStyle(document.documentElement);
     for (const name of [
       "ink",
+      "main",
       "faint",
       "partition",
       "radio",
@@ -95,6 +96,13 @@ const player = (() => {
     if (speed) speed.value = String(factor);
   }
 
+  function element(tag, text, className) {
+    const node = document.createElement(tag);
+    if (text !== undefined) node.textContent = text;
+    if (className) node.className = className;
+    return node;
+  }
+
   const player = {
     data,
     $,
@@ -102,6 +110,11 @@ const player = (() => {
     views,
     now: 0,
     speed: 10,
+    moves: [], // the hops of all events in order of departure; a publication or a delivery has near === far
+    selection: null, // see trace.js
+    element,
+    hostName: (host) => data.names[host] ?? String(host),
+    isPlaying: () => playing,
     resetCanvas,
     draw,
     seek,

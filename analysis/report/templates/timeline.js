@@ -1,24 +1,15 @@
-// The timeline: fragments and partitions, and a lane for each loss cause (event_traces.py).
-// Selecting a loss sets `player.loss`, seeks to its publication, and fills the card beside the map.
+// The timeline: fragments and partitions, a lane for each loss cause, and one for the slowest deliveries.
+// Selecting a mark sets `player.selection`, seeks to its publication, and fills the card beside the map.
 "use strict";
 (() => {
-  const { data, $, theme, resetCanvas } = player;
+  const { data, $, theme, resetCanvas, element, hostName: name } = player;
   const lanes = $("lanes");
-  const card = $("loss");
+  const card = $("selection");
   const strip = $("strip");
-  const name = (host) => data.names[host] ?? String(host);
   const formatTime = (ticks) => (ticks / 1e4).toFixed(3) + " s";
   const formatDelay = (ticks) => (ticks >= 1e4 ? (ticks / 1e4).toFixed(2) + " s" : (ticks / 10).toFixed(1) + " ms");
   const formatCount = (n) => n.toLocaleString("en");
-  player.loss = null;
   let savedSpeed = null; // restored after slow playback
-
-  function element(tag, text, className) {
-    const node = document.createElement(tag);
-    if (text !== undefined) node.textContent = text;
-    if (className) node.className = className;
-    return node;
-  }
 
   const toPixel = (t, width) => (width * t) / data.end; // t in 0.01 s
 
@@ -59,19 +50,19 @@
     cursor(ctx, width, height);
   }
 
-  function drawLane(canvas, losses, color) {
+  function drawLane(canvas, pairs, color) {
     const { ctx, width, height } = resetCanvas(canvas);
     ctx.fillStyle = theme.partition;
     const [from, until] = data.window.map((t) => toPixel(t, width));
     ctx.fillRect(from, 0, until - from, height);
-    ctx.globalAlpha = Math.max(0.15, Math.min(0.85, (0.5 * width) / losses.length)); // dense marks look darker
+    ctx.globalAlpha = Math.max(0.15, Math.min(0.85, (0.5 * width) / pairs.length)); // dense marks look darker
     ctx.fillStyle = color;
-    for (const loss of losses) ctx.fillRect(toPixel(loss.t / 100, width) - 1, 2, 2, height - 4);
+    for (const pair of pairs) ctx.fillRect(toPixel(pair.t / 100, width) - 1, 2, 2, height - 4);
     ctx.globalAlpha = 1;
     cursor(ctx, width, height);
-    if (player.loss && losses.includes(player.loss)) {
-      const x = toPixel(player.loss.t / 100, width);
-      ctx.fillStyle = theme.bad;
+    if (player.selection && pairs.includes(player.selection)) {
+      const x = toPixel(player.selection.t / 100, width);
+      ctx.fillStyle = player.selection.reason === null ? theme.ink : theme.bad;
       ctx.fillRect(x - 1.5, 0, 3, height);
       ctx.beginPath();
       ctx.moveTo(x - 6, 0);
@@ -81,153 +72,118 @@
     }
   }
 
-  function makeLane(reason) {
-    const title = reason.name.replaceAll("_", " ");
-    const losses = data.losses.filter((loss) => loss.reason === reason.name);
+  // `pairs` are in order of time, and `count` includes those without a mark.
+  function makeLane(title, pairs, count, color) {
     const row = element("div", undefined, "lane");
     const canvas = element("canvas");
     const label = element("div", undefined, "lane-name");
-    label.append(element("span", title), element("b", formatCount(reason.count)));
-    canvas.tabIndex = losses.length ? 0 : -1;
+    label.append(element("span", title), element("b", formatCount(count)));
+    canvas.tabIndex = pairs.length ? 0 : -1;
     canvas.setAttribute("role", "slider");
-    canvas.setAttribute("aria-label", `Losses, ${title}: arrow keys seek from speed to the next`);
+    canvas.setAttribute("aria-label", `${title}: the arrow keys go from one mark to the next`);
     canvas.setAttribute("aria-valuemin", 0);
-    canvas.setAttribute("aria-valuemax", losses.length);
+    canvas.setAttribute("aria-valuemax", pairs.length);
     canvas.addEventListener("click", (e) => {
-      const distance = (loss) => Math.abs(toPixel(loss.t / 100, canvas.clientWidth) - e.offsetX);
-      const near = losses.reduce((best, loss) => (best && distance(best) <= distance(loss) ? best : loss), null);
+      const distance = (pair) => Math.abs(toPixel(pair.t / 100, canvas.clientWidth) - e.offsetX);
+      const near = pairs.reduce((best, pair) => (best && distance(best) <= distance(pair) ? best : pair), null);
       if (near && distance(near) <= 10) select(near);
       else player.seek((data.end * e.offsetX) / canvas.clientWidth);
     });
     canvas.addEventListener("keydown", (e) => {
       const to = { ArrowRight: 1, ArrowDown: 1, ArrowLeft: -1, ArrowUp: -1, Home: -Infinity, End: Infinity }[e.key];
-      if (to === undefined || !losses.length) return;
+      if (to === undefined || !pairs.length) return;
       e.preventDefault();
-      selectNext(losses, to);
+      selectNext(pairs, to);
     });
     row.append(label, canvas);
     lanes.append(row);
     player.views.push(() => {
-      drawLane(canvas, losses, theme[title === "partitioned" ? "bound" : "warm"]);
-      const index = losses.indexOf(player.loss);
+      drawLane(canvas, pairs, theme[color]);
+      const index = pairs.indexOf(player.selection);
       canvas.setAttribute("aria-valuenow", index + 1);
       canvas.setAttribute(
         "aria-valuetext",
-        index < 0 ? "none chosen" : `${index + 1} of ${losses.length}, at ${formatTime(player.loss.t)}`,
+        index < 0 ? "none chosen" : `${index + 1} of ${pairs.length}, at ${formatTime(player.selection.t)}`,
       );
     });
   }
 
-  // Select the next or previous loss, starting at the selected one or else at the current time.
-  function selectNext(losses, step) {
-    if (!losses.length) return;
-    let index = losses.indexOf(player.loss);
-    if (Math.abs(step) === Infinity) index = step < 0 ? 0 : losses.length - 1;
-    else if (index >= 0) index = (index + step + losses.length) % losses.length;
+  // Select the next or previous pair, starting at the selected one or else at the current time.
+  function selectNext(pairs, step) {
+    if (!pairs.length) return;
+    let index = pairs.indexOf(player.selection);
+    if (Math.abs(step) === Infinity) index = step < 0 ? 0 : pairs.length - 1;
+    else if (index >= 0) index = (index + step + pairs.length) % pairs.length;
     else {
-      const after = losses.findIndex((loss) => loss.t / 100 > player.now);
-      index = step > 0 ? Math.max(after, 0) : (after < 0 ? losses.length : after) - 1;
+      const after = pairs.findIndex((pair) => pair.t / 100 > player.now);
+      index = step > 0 ? Math.max(after, 0) : (after < 0 ? pairs.length : after) - 1;
     }
-    select(losses[(index + losses.length) % losses.length]);
+    select(pairs[(index + pairs.length) % pairs.length]);
   }
 
-  function select(loss) {
+  function select(pair) {
     player.setPlaying(false);
-    player.loss = loss;
+    player.selection = pair;
     updateCard();
-    if (loss) player.seek(loss.t / 100);
+    if (pair) player.seek(pair.t / 100);
     else player.draw();
   }
 
   function updateCard() {
-    const loss = player.loss;
-    card.classList.toggle("selected", Boolean(loss));
-    card.replaceChildren(
-      ...(loss
-        ? describe(loss)
-        : [
-            element(
-              "p",
-              data.losses.length
-                ? "Choose a mark on the timeline to see a lost event's route and where it ended."
-                : "No event was lost at a host that stayed up.",
-              "hint",
-            ),
-          ]),
-    );
+    const pair = player.selection;
+    const hint = data.losses.length
+      ? "Choose a mark on the timeline to see the hops of a lost or slow event."
+      : "No event was lost at a host that stayed up." + (data.slow.length ? " Choose a mark to see a slow one." : "");
+    card.className = !pair ? "" : pair.reason === null ? "slow" : "lost";
+    card.closest(".stage").classList.toggle("selected", Boolean(pair));
+    card.replaceChildren(...(pair ? describe(pair) : [element("p", hint, "hint")]));
   }
 
-  function describe(loss) {
-    const { t, event, node, client, reason, detail, latency } = loss;
-    const { source } = data.events[event];
-    const { meaning } = data.reasons.find((entry) => entry.name === reason);
+  function describe(pair) {
+    const { t, event, node, client, reason, detail, latency } = pair;
     const facts = element("dl");
     for (const [key, value] of [
       ["event", event],
-      ["published", `${formatTime(t)}, at ${name(source)}`],
+      ["published", `${formatTime(t)}, at ${name(data.events[event].source)}`],
       ["wanted by", `${client} at ${name(node)}`],
       ["arrived", latency === null ? "never" : `${formatDelay(latency)} after its publication`],
       ["evidence", detail],
     ])
-      facts.append(element("dt", key), element("dd", value));
-    const head = element(
-      "p",
-      `loss ${formatCount(data.losses.indexOf(loss) + 1)} of ${formatCount(data.losses.length)}` +
-        (data.lost > data.losses.length ? ` that are marked, ${formatCount(data.lost)} in all` : ""),
-      "hint",
-    );
+      if (value !== null) facts.append(element("dt", key), element("dd", value));
+    return [...(reason === null ? slowHeading(pair) : lossHeading(pair)), facts, ...player.describeTrace(), buttons(pair)];
+  }
+
+  function lossHeading(loss) {
+    const { meaning } = data.reasons.find((entry) => entry.name === loss.reason);
+    const rest = data.lost > data.losses.length ? ` that are marked, ${formatCount(data.lost)} in all` : "";
     return [
-      head,
-      element("h3", reason.replaceAll("_", " ")),
+      element("p", `loss ${formatCount(data.losses.indexOf(loss) + 1)} of ${formatCount(data.losses.length)}${rest}`, "hint"),
+      element("h3", loss.reason.replaceAll("_", " ")),
       element("p", meaning, "meaning"),
-      facts,
-      route(loss),
-      buttons(loss),
     ];
   }
 
-  // Return the hosts on the route, with the failed hop marked.
-  function route(loss) {
-    const { near, far, path } = loss;
-    const line = element("p", undefined, "route");
-    if (!path) {
-      line.append(
-        data.treeless
-          ? "This run has no tree."
-          : "The tree had no route to the subscriber at publication.",
-      );
-      return line;
-    }
-    line.append(element("span", "route through the tree: ", "hint"));
-    path.forEach((host, k) => {
-      const broken = k > 0 && path[k - 1] === near && host === far;
-      if (k) line.append(element("span", broken ? " ✕ " : " → ", broken ? "broken" : ""));
-      line.append(element("b", name(host)));
-    });
-    if (near !== null) line.append(element("span", `; it ended between ${name(near)} and ${name(far)}`));
-    return line;
+  function slowHeading(pair) {
+    const rank = `${data.slow.indexOf(pair) + 1} of the ${data.slow.length} slowest deliveries`;
+    return [element("p", rank, "hint"), element("h3", formatDelay(pair.latency))];
   }
 
-  function buttons(loss) {
+  function buttons(pair) {
     const row = element("p", undefined, "buttons");
-    const { t, hops, deliveries } = data.events[loss.event];
-    const last = Math.max(
-      0,
-      ...hops.filter((_, k) => k % 4 === 0 || k % 4 === 3),
-      ...deliveries.filter((_, k) => k % 2 === 0),
-    );
+    const { t, sent, deliveries } = data.events[pair.event];
+    const last = player.traceEnd(data.events[pair.event]);
     const close = element("button", "Close", "plain");
     close.type = "button";
     close.addEventListener("click", () => {
       if (savedSpeed !== null) player.setSpeed(savedSpeed);
       savedSpeed = null;
       select(null);
-      $("next-loss").focus();
+      $(pair.reason === null ? "next-slow" : "next-loss").focus();
     });
     if ($("play")) {
       const slow = element("button", "Play it slowly");
       slow.type = "button";
-      slow.disabled = !hops.length && !deliveries.length;
+      slow.disabled = !sent.length && !deliveries.length;
       if (slow.disabled) slow.title = "No host forwarded it";
       slow.addEventListener("click", () => {
         // takes about five seconds
@@ -244,7 +200,16 @@
     return row;
   }
 
-  data.reasons.forEach(makeLane);
+  for (const { name: reason, count } of data.reasons) {
+    const losses = data.losses.filter((loss) => loss.reason === reason);
+    makeLane(reason.replaceAll("_", " "), losses, count, reason === "partitioned" ? "bound" : "warm");
+  }
+  const slowByTime = [...data.slow].sort((a, b) => a.t - b.t);
+  if (data.slow.length) makeLane("slowest", slowByTime, data.slow.length, "main");
+  $("next-slow").disabled = !data.slow.length;
+  $("next-slow").addEventListener("click", () =>
+    select(data.slow[(data.slow.indexOf(player.selection) + 1) % data.slow.length]),
+  );
   $("last-loss").addEventListener("click", () => selectNext(data.losses, -1));
   $("next-loss").addEventListener("click", () => selectNext(data.losses, 1));
   for (const id of ["last-loss", "next-loss"]) $(id).disabled = !data.losses.length;

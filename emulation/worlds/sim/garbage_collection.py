@@ -6,6 +6,8 @@ import gc
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from roamcast.util.garbage_collection import paused_gc
+
 GC_THRESHOLD = 50_000  # allocations between two collections under `reduced_gc`
 
 
@@ -16,13 +18,8 @@ def manual_gc() -> Iterator[None]:
     Python's generations would scan the live nodes again and again, and hardly ever reach the stopped ones. Drop the
     simulation before leaving the context, so that the next collection frees the nodes in one pass.
     """
-    was_enabled = gc.isenabled()
-    gc.disable()
-    try:
+    with paused_gc():
         yield
-    finally:
-        if was_enabled:
-            gc.enable()
 
 
 @contextmanager

@@ -98,9 +98,10 @@ class Simulation:
         self.disks = [Disk() for _ in movement.names]
         self._epochs = [0] * len(movement.names)
         self.started: list[Callable[[int, Broker | Device], None]] = []  # called after each start of a node
-        recorder = None
+        recorder: TransmissionRecorder | None = None
         if record_transmissions:
-            recorder = TransmissionRecorder(world_record, self._decode, config, lambda: self.medium)
+            recorder = TransmissionRecorder(world_record, self.clock.now, self._decode, config, lambda: self.medium)
+        self._recorder = recorder
         self.medium = Medium(
             self.clock,
             movement,
@@ -172,6 +173,12 @@ class Simulation:
     def flush_records(self) -> None:
         """Record the pending counters of the nodes and the medium at the end of the run."""
         self.flush_node_records()
+        self.record_traffic()
+
+    def record_traffic(self) -> None:
+        """Record the traffic on the medium since the previous call."""
+        if self._recorder is not None:
+            self._recorder.flush()
         self.medium.record_traffic()
 
     def flush_node_records(self) -> None:

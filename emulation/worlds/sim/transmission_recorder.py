@@ -1,8 +1,9 @@
-"""Records what happens to each frame that carries an event: the kinds `radio_transmission` and `radio_dropped`."""
+"""Records what happens to each frame that carries an event: the kinds `radio_transmissions` and `radio_dropped`."""
 
 from __future__ import annotations
 
 import re
+from collections import defaultdict
 from collections.abc import Callable, Sequence
 from typing import Any, Final
 
@@ -16,6 +17,7 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.wire.events import id_text
 
+BATCH_ATTEMPTS = 128  # The datagrams of a batch this small are nearly always still in the nodes' DecodeCache.
 MAX_FRAGMENTED = 4096  # This many fragmented messages can be under way at once.
 _ENVELOPES: Final = frozenset({"DATA", "ONCE", "RELAY", "ROUTED"})  # as in the records `traffic`
 _FRAGMENTS: Final = frozenset({"CHANNEL_EVENT_FRAGMENT", "BROADCAST_FRAGMENT", "ROUTED_FRAGMENT"})
@@ -39,39 +41,47 @@ _CODES = b"|".join(re.escape(cbor2.dumps(code)) for code in (wire.Event.code, wi
 _EVENT_START: Final = re.compile(rb"[\x88-\x8f](?:%b)%b[\xf9-\xfb]" % (_CODES, 3 * _UNSIGNED), re.DOTALL)
 
 Carried = tuple[str, str, list[int] | None]  # the event's id, the type of its message, and the recipients
+Losses = tuple[dict[int, int], set[int]]  # the interferers by host, and the hosts in range
+Attempt = tuple[Transmission, int, float, Sequence[int], Losses | None]  # with its number, end (s) and hosts reached
 
 
 class TransmissionRecorder:
-    """Provides the medium's callbacks `tried` and `dropped`."""
+    """Provides the medium's callbacks `tried` and `dropped`.
+
+    Attempts wait for `flush`. In batches, they take half the time, and the frames of an event share a record.
+    """
 
     def __init__(
-        self, record: Callable[..., None], cache: wire.DecodeCache, config: NodeConfig, medium: Callable[[], Medium]
+        self,
+        record: Callable[..., None],
+        now: Callable[[], float],
+        cache: wire.DecodeCache,
+        config: NodeConfig,
+        medium: Callable[[], Medium],
     ) -> None:
         """`cache` and `config` are those of the nodes. `medium` returns the medium, which is created later."""
         self._record = record
+        self._now = now
         self._cache = cache
         self._is_keyed = bool(config.secret)
         self._keys = Keyring.from_passphrase(config.secret) if config.encryption else None
         self._medium = medium
+        self._attempts: list[Attempt] = []
         self._fragmented: BoundedDict[tuple[int, str, int], list[str]] = BoundedDict(MAX_FRAGMENTED)
         self._missed_first_fragment = False
 
     def tried(self, transmission: Transmission, arrived: Sequence[int]) -> None:
         frame = transmission.frame
-        carried = self._carried(frame)
-        if not carried:
-            return
-        fields: dict[str, object] = {"start": round(transmission.start, 6), "sender": frame.sender, "received": arrived}
-        if frame.destination is not None:
-            fields["attempt"] = frame.tries
-            if not arrived:
-                self._add_failures(fields, transmission, [frame.destination])
-        elif len(arrived) < len(transmission.receivers):
-            self._add_failures(fields, transmission, sorted(set(transmission.receivers).difference(arrived)))
-        for event, message, recipients in carried:
-            self._record("radio_transmission", event=event, message=message, recipients=recipients, **fields)
+        if len(arrived) == (len(transmission.receivers) if frame.destination is None else 1):
+            self._attempts.append((transmission, frame.tries, self._now(), arrived, None))
+        else:  # the links can change before the flush, and a unicast's collisions while it waits for its ACK
+            losses = dict(transmission.collided or ()), self._medium().neighborhood.linked[frame.sender]
+            self._attempts.append((transmission, frame.tries, self._now(), arrived, losses))
+        if len(self._attempts) >= BATCH_ATTEMPTS:
+            self.flush()
 
     def dropped(self, frame: Frame, reason: str) -> None:
+        self.flush()
         self._missed_first_fragment = False
         carried = self._carried(frame)
         if self._missed_first_fragment:  # it is still in the queue
@@ -81,14 +91,29 @@ class TransmissionRecorder:
         for event, _, recipients in carried:
             self._record("radio_dropped", event=event, host=frame.sender, recipients=recipients, reason=reason)
 
-    def _add_failures(self, fields: dict[str, object], transmission: Transmission, hosts: list[int]) -> None:
-        interferers = transmission.collided or {}
-        in_range = self._medium().neighborhood.linked(transmission.frame.sender)
-        if collided := [host for host in hosts if interferers.get(host, NOISE) != NOISE]:
-            fields["collided"] = collided
-            fields["interferers"] = [interferers[host] for host in collided]
-        if faded := [host for host in hosts if host in in_range and host not in collided]:
-            fields["faded"] = faded
+    def flush(self) -> None:
+        """Record the attempts since the previous call."""
+        by_event: defaultdict[str, list[dict[str, object]]] = defaultdict(list)
+        for transmission, tries, end, arrived, losses in self._attempts:
+            frame = transmission.frame
+            for event, message, recipients in self._carried(frame):
+                item: dict[str, object] = {
+                    "start": round(transmission.start * 1e6) / 1e6,  # twice as fast as rounding to six digits
+                    "end": round(end * 1e6) / 1e6,
+                    "sender": frame.sender,
+                    "message": message,
+                    "received": arrived,
+                }
+                if recipients is not None:
+                    item["recipients"] = recipients
+                if frame.destination is not None:
+                    item["attempt"] = tries
+                if losses is not None:
+                    _add_losses(item, transmission, arrived, losses)
+                by_event[event].append(item)
+        self._attempts.clear()
+        for event, frames in by_event.items():
+            self._record("radio_transmissions", event=event, frames=frames)
 
     def _carried(self, frame: Frame) -> list[Carried]:
         """Return the events in a frame, or parts of them."""
@@ -133,6 +158,23 @@ class TransmissionRecorder:
         if name == "LOG_REPLY":
             return [event for *_, data in message.entries for event in _encoded_events(data)]
         return []
+
+
+def _add_losses(item: dict[str, object], transmission: Transmission, arrived: Sequence[int], losses: Losses) -> None:
+    interferers, in_range = losses
+    destination = transmission.frame.destination
+    collided: list[int] = []
+    faded: list[int] = []
+    for host in transmission.receivers if destination is None else (destination,):
+        if host in interferers and interferers[host] != NOISE:
+            collided.append(host)
+        elif host in in_range and host not in arrived:
+            faded.append(host)
+    if collided:
+        item["collided"] = collided
+        item["interferers"] = [interferers[host] for host in collided]
+    if faded:
+        item["faded"] = faded
 
 
 def _recipients(frame: Frame, message: wire.Message, last: wire.Message) -> list[int] | None:

@@ -134,7 +134,7 @@ class ScenarioSimulation:
         """Record the medium's traffic, report progress, and periodically flush the records and collect garbage."""
         now = self._clock.time
         if now > 0.0:
-            self.simulation.medium.record_traffic()
+            self.simulation.record_traffic()
             if round(now) % FLUSH_INTERVAL == 0 and time.monotonic() >= self._next_flush:
                 self._recorders.flush()
                 self._next_flush = time.monotonic() + MIN_FLUSH_SPACING

@@ -13,7 +13,7 @@ MIN_ACCURACY = 0.99
 MIN_LOSSES = 100  # per run
 MIN_REAL_TIME_LOSSES = 30  # losses; a fault may come late there, when some of its events have passed
 SEEDS = 10  # of the long sweep
-REAL = {name: injection for name, injection in INJECTIONS.items() if injection.real}
+REAL = {name: one._replace(detail=one.real_detail or one.detail) for name, one in INJECTIONS.items() if one.real}
 
 
 def check(injection: Injection, losses: pd.DataFrame, enough: int = MIN_LOSSES) -> None:

@@ -1,11 +1,14 @@
 """Loss causes and traces under strategies without a tree, from simulations with one known cause each."""
 
+from collections import Counter
+
 import pytest
 
 from roamcast import topologies
 from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.report.event_traces import trace_events
 from roamcast.emulation import runner
+from tests.analysis.support.simulated import hidden_terminals
 
 pytestmark = pytest.mark.extended
 CHAIN = [[0, 0], [100, 0], [200, 0]]
@@ -22,22 +25,36 @@ def analysed(folder, positions, node, **tables):
 
 
 @pytest.mark.parametrize(
-    ("positions", "node", "tables", "reason"),
+    ("positions", "node", "tables", "reason", "hops"),
     [
-        (CHAIN, DETERMINISTIC | {"horizon": 1}, {}, "not_forwarded"),
-        (DETOUR, DETERMINISTIC | {"horizon": 0}, {}, "not_forwarded"),
-        (DETOUR, DETERMINISTIC, {"faults": [{"at": 5.9, "link": [0, 2], "action": "cut"}]}, "link_broke"),
-        (CHAIN, {"strategy": "structureless"}, {"radio": {"loss": 0.4}}, "radio"),
+        (CHAIN, DETERMINISTIC | {"horizon": 1}, {}, "not_forwarded", {(0, 1)}),
+        (DETOUR, DETERMINISTIC | {"horizon": 0}, {}, "not_forwarded", {(0, 2)}),
+        (DETOUR, DETERMINISTIC, {"faults": [{"at": 5.9, "link": [0, 2], "action": "cut"}]}, "link_broke", {(0, 2)}),
+        (CHAIN, {"strategy": "structureless"}, {"radio": {"loss": 0.4}}, "radio", {(0, 1), (1, 2)}),
     ],
 )
-def test_loss_causes(tmp_path, positions, node, tables, reason):
-    outcomes = analysed(tmp_path, positions, node, **tables).tables.read("outcomes")
-    assert set(outcomes["reason"].drop_null().to_pylist()) == {reason}
+def test_loss_causes(tmp_path, positions, node, tables, reason, hops):
+    outcomes = analysed(tmp_path, positions, node, **tables).tables.read("outcomes").to_pylist()
+    lost = [row for row in outcomes if row["reason"]]
+    assert {row["reason"] for row in lost} == {reason}
+    assert {(row["near"], row["far"]) for row in lost} == hops
+    if reason == "radio":
+        forms = "the frame of host {near} faded before host {far}", "the frame of host {near} collided at host {far} "
+        assert all(row["detail"].startswith(tuple(form.format(**row) for form in forms)) for row in lost)
+        assert any("faded" in row["detail"] for row in lost)
+
+
+def test_each_loss_at_a_hidden_terminal_names_the_collision_its_place_and_both_senders(tmp_path):
+    outcomes = analyse_run(hidden_terminals(tmp_path)).tables.read("outcomes").to_pylist()
+    assert Counter((row["source"], row["reason"], row["detail"], row["near"], row["far"]) for row in outcomes) == {
+        (0, "radio", "the frame of host 0 collided at host 1 with a frame of host 2", 0, 1): 13,
+        (2, "radio", "the frame of host 2 collided at host 1 with a frame of host 0", 2, 1): 13,
+    }
 
 
 def test_the_map_shows_the_hops(tmp_path):
     result = analysed(tmp_path, CHAIN, DETERMINISTIC)
     assert result.numbers["ratio"] == 1
     assert result.numbers["hops_mean"] == 2
-    hops = trace_events(result)[0]["events"]["0.1.1"]["hops"]
-    assert (hops[1::4], hops[2::4]) == ([0, 1], [1, 2])
+    sent = trace_events(result)[0]["events"]["0.1.1"]["sent"]
+    assert [(sender, received) for _, _, sender, _, received in sent] == [(0, [0, 1]), (1, [0, 2])]

@@ -14,8 +14,10 @@ from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
 from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.tracing.trace import read_trace
 from tests.analysis.support.browser import chromium
 from tests.analysis.support.rundirs import network
+from tests.analysis.support.simulated import lossy_flood
 from tests.support.command import here
 from tests.support.scenarios import chain, flow
 
@@ -151,8 +153,8 @@ def lanes(browser) -> list:
 
 
 def card(browser) -> dict[str, str]:
-    """Return the texts in the selected loss's card."""
-    box = browser.find_element(By.ID, "loss")
+    """Return the texts in the selection's card."""
+    box = browser.find_element(By.ID, "selection")
     facts = dict(
         zip(
             [element.text for element in box.find_elements(By.TAG_NAME, "dt")],
@@ -162,14 +164,15 @@ def card(browser) -> dict[str, str]:
     )
     return facts | {
         "reason": box.find_element(By.TAG_NAME, "h3").text,
-        "route": box.find_element(By.CLASS_NAME, "route").text,
+        "route": "".join(element.text for element in box.find_elements(By.CLASS_NAME, "route")),
     }
 
 
 def test_the_numbers_on_the_page_match_the_tables(browser, outcomes, lost):
     counted = outcomes[~outcomes["local"] & ~outcomes["node_down"]]
     assert f"{counted['in_time'].sum()} of {len(counted)} expected" in browser.find_element(By.CLASS_NAME, "cards").text
-    names = [lane.find_element(By.CLASS_NAME, "lane-name").text.split("\n") for lane in lanes(browser)]
+    *names, slowest = [lane.find_element(By.CLASS_NAME, "lane-name").text.split("\n") for lane in lanes(browser)]
+    assert slowest == ["slowest", "30"]
     assert len(lost) > 10
     assert {name.replace(" ", "_"): int(n) for name, n in names} == lost["reason"].value_counts().to_dict()
     charts = {
@@ -242,7 +245,7 @@ def test_losses_can_be_selected_with_the_keyboard(browser, lost):
 @pytest.mark.real_time
 def test_an_event_is_replayed_in_slow_motion(browser, lost):
     browser.find_element(By.ID, "next-loss").click()
-    while not (slow := browser.find_element(By.CSS_SELECTOR, "#loss button")).is_enabled():
+    while not (slow := browser.find_element(By.CSS_SELECTOR, "#selection button")).is_enabled():
         browser.find_element(By.ID, "next-loss").click()
     start = clock(browser)
     slow.click()
@@ -253,8 +256,8 @@ def test_an_event_is_replayed_in_slow_motion(browser, lost):
     # the displayed time is rounded
     assert browser.find_element(By.ID, "play").text == "Play"
     assert start - 0.1 < clock(browser) < start + 10
-    browser.find_element(By.XPATH, "//div[@id='loss']//button[text()='Close']").click()
-    assert "Choose a mark" in browser.find_element(By.ID, "loss").text
+    browser.find_element(By.XPATH, "//div[@id='selection']//button[text()='Close']").click()
+    assert "Choose a mark" in browser.find_element(By.ID, "selection").text
     assert browser.execute_script("return player.speed") == 10
 
 
@@ -308,5 +311,76 @@ def test_the_map_shows_areas_while_they_apply(browser, report, tmp_path):
             before = picture(browser)
             browser.find_element(By.ID, "show-areas").click()
             assert (picture(browser) != before) == shown, seconds
+    finally:
+        browser.get(report.as_uri())
+
+
+def test_play_is_in_view_without_scrolling(browser):
+    browser.set_window_size(1280, 900)
+    bottom, height = browser.execute_script(
+        "return [document.getElementById('play').getBoundingClientRect().bottom + scrollY, innerHeight]"
+    )
+    assert bottom < height
+
+
+def listed_receptions(browser) -> set[tuple[int, str, int]]:
+    """Return the sender, outcome and receiver of each reception in the selected event's list of hops."""
+    found = set()
+    for row in browser.find_elements(By.CSS_SELECTOR, "#selection .hops tbody tr"):
+        _, sender, outcomes = row.find_elements(By.TAG_NAME, "td")
+        for line in outcomes.find_elements(By.TAG_NAME, "div"):
+            outcome, _, hosts = line.get_attribute("textContent").partition(" with ")[0].partition(" at ")
+            found |= {(int(sender.get_attribute("textContent")), outcome, int(h)) for h in hosts.split(", ") if h}
+    return found
+
+
+def drawn_lines(browser) -> set[tuple[int, int, bool]]:
+    """Return the pairs of hosts that the selection joins with a line, and whether that has the color of a failure."""
+    lines = browser.execute_script("""
+        const pixels = player.data.names.map((_, host) => [1000 * host, 0]);
+        const lines = [];
+        let points = [];
+        const ctx = new Proxy({}, { get: (state, key) => ({
+            beginPath: () => (points = []),
+            lineTo: (x) => points.push(Math.round(x / 1000)),
+            stroke: () => lines.push([points[0], points.at(-1), state.strokeStyle === player.theme.bad]),
+        })[key] ?? (() => {}) });
+        player.drawSelection(ctx, pixels);
+        return lines;""")
+    return {(first, last, has_failed) for first, last, has_failed in lines if first != last}
+
+
+def test_a_lost_and_a_slow_event_of_a_flood_show_their_hops(browser, report, tmp_path):
+    tables = analyse_run(lossy_flood(tmp_path), report=True).tables
+    outcomes = tables.read("outcomes").to_pandas()
+
+    def receptions(event: str) -> set[tuple[int, str, int]]:
+        frame = read_trace(tables, event).to_frame().dropna(subset="sender")
+        return set(zip(frame["sender"], frame["outcome"], frame["host"], strict=True))
+
+    browser.get((tmp_path / "run/report.html").as_uri())
+    try:
+        assert "alone" not in browser.find_element(By.CLASS_NAME, "legend").text
+        unselected = picture(browser)
+        lanes(browser)[0].find_element(By.TAG_NAME, "canvas").send_keys(Keys.HOME)
+        loss = outcomes[outcomes["reason"] == "radio"].iloc[0]
+        near, far = int(loss["near"]), int(loss["far"])
+        assert (card(browser)["event"], card(browser)["evidence"]) == (loss["event"], loss["detail"])
+        assert card(browser)["route"].endswith(f"it ended between {near} and {far}")
+        assert (near, "faded", far) in listed_receptions(browser) == receptions(loss["event"])
+        assert (near, far, True) in drawn_lines(browser)
+        lost = picture(browser)
+
+        browser.find_element(By.ID, "next-slow").click()
+        slowest = outcomes.loc[outcomes["latency"].idxmax()]
+        assert card(browser)["event"] == slowest["event"]
+        assert float(card(browser)["arrived"].split()[0]) == pytest.approx(1000 * slowest["latency"], abs=0.1)
+        assert listed_receptions(browser) == receptions(slowest["event"])
+        first = {(sender, host) for sender, outcome, host in receptions(slowest["event"]) if outcome == "received"}
+        assert {(sender, host) for sender, host, has_failed in drawn_lines(browser) if not has_failed} == first
+        route = [int(host) for host in card(browser)["route"].removeprefix("route: ").split(" → ")]
+        assert (route[0], route[-1], len(route) - 1) == (0, slowest["node"], slowest["hops"])
+        assert len({unselected, lost, picture(browser)}) == 3
+        assert [entry for entry in browser.get_log("browser") if entry["level"] == "SEVERE"] == []
     finally:
         browser.get(report.as_uri())

@@ -12,7 +12,9 @@ import pytest
 from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.report import event_traces
 from roamcast.analysis.report.event_traces import TICK, trace_events
-from tests.analysis.support.rundirs import Log, network
+from roamcast.analysis.tracing.transmission import FAILURES, RECEPTIONS
+from tests.analysis.support.rundirs import network
+from tests.analysis.support.simulated import lossy_flood
 
 
 @pytest.fixture(scope="module")
@@ -27,7 +29,13 @@ def lost(result):
 
 
 def hops(event: dict) -> list[tuple[int, ...]]:
-    return list(zip(*[iter(event["hops"])] * 4, strict=True))
+    """Return the departure, sender, receiver and arrival of each reception. A failed one arrives at -1."""
+    return [
+        (start, sender, host, -1 if list(RECEPTIONS)[code] in FAILURES else start + duration)
+        for start, duration, sender, _, *groups in event["sent"]
+        for code, *hosts in groups
+        for host in hosts
+    ]
 
 
 def test_losses_match_the_outcomes(result, lost):
@@ -59,12 +67,16 @@ def test_the_path_follows_the_tree_and_contains_the_failed_hop(result):
             assert next(hop for hop in pairwise(path) if hop not in completed) == (loss["near"], loss["far"])
 
 
-def test_hops_and_deliveries_match_the_records(result):
+def test_hops_and_deliveries_match_the_records(result, monkeypatch):
+    monkeypatch.setattr(event_traces, "MAX_SLOW", 10_000)  # other events are left with their first copies
     events = trace_events(result)[0]["events"]
     read = result.tables.read
     all_hops = [hop for event in events.values() for hop in hops(event)]
     assert len(events) == len(read("published"))
-    assert len(all_hops) == sum(map(len, read("forwarded")["to"].to_pylist()))
+    assert len(all_hops) == sum(
+        len(row["to"]) for row in read("forwarded").to_pylist() if events[row["event"]].get("complete")
+    ) + sum(len(hops(event)) for event in events.values() if not event.get("complete"))
+    assert sum(bool(event.get("complete")) for event in events.values()) > 50
     assert all(arrival == -1 or arrival >= departure for departure, _, _, arrival in all_hops)
     deliveries = {
         (name, node): event["t"] + delay
@@ -75,45 +87,33 @@ def test_hops_and_deliveries_match_the_records(result):
     assert deliveries == pytest.approx(recorded, abs=1.01)
 
 
-@pytest.mark.extended
-def test_a_hop_arrives_with_the_receivers_first_record(tmp_path):
-    log = Log(3, 60.0)
-    log.up(0, 1, 2)
-    first, second = log.link(0, 1, 1.0), log.link(1, 2, 1.0, nonce=2)
-    log.publish(0, 10.0, "0.1.1", {"kind": "a"})
-    log.add(0, 10.0, "forwarded", event="0.1.1", to=[first], **{"from": None})
-    log.add(1, 10.004, "forwarded", event="0.1.1", to=[second, "1-9.0000000a"], **{"from": first})
-    log.deliver(2, 10.0105, "0.1.1", 2, 10.0)
-    log.publish(0, 20.0, "0.1.2", {"kind": "a"})
-    log.add(0, 20.0, "forwarded", event="0.1.2", to=[first], **{"from": None})
-    events = trace_events(analyse_run(log.write(tmp_path / "run")))[0]["events"]
-    assert [(event["t"], event["source"]) for event in events.values()] == [(100_000, 0), (200_000, 0)]
-    assert hops(events["0.1.1"]) == [(0, 0, 1, 40), (40, 1, 2, 105)]  # the other link's far end is unknown
-    assert events["0.1.1"]["deliveries"] == [105, 2]
-    assert hops(events["0.1.2"]) == [(0, 0, 1, -1)]
+def test_the_slowest_deliveries_come_slowest_first(result):
+    latencies = [row["latency"] for row in result.tables.read("outcomes").to_pylist() if not row["local"]]
+    expected = sorted(filter(None, latencies), reverse=True)[: event_traces.MAX_SLOW]
+    data = trace_events(result)[0]
+    assert [pair["latency"] for pair in data["slow"]] == [round(latency / TICK) for latency in expected]
+    assert all("actions" in data["events"][pair["event"]] for pair in data["slow"])
 
 
 @pytest.mark.extended
-def test_a_delivery_ends_only_the_hop_that_brought_the_event(tmp_path):
-    log = Log(3, 60.0)
-    log.up(0, 1, 2)
-    old, new = log.link(0, 1, 1.0), log.link(0, 1, 1.0, nonce=2)
-    for number in (1, 2, 3):
-        log.publish(0, 10.0 * number, f"0.1.{number}", {})
-        log.add(0, 10.0 * number, "forwarded", event=f"0.1.{number}", to=[old], **{"from": None})
-    log.add(0, 11.0, "forwarded", event="0.1.1", to=[new], **{"from": None})  # lost, then replayed
-    log.deliver(1, 11.1, "0.1.1", 1, 10.0)
-    log.deliver(1, 20.1, "0.1.2", 1, 20.0)  # arrived, and replayed all the same
-    log.add(0, 21.0, "forwarded", event="0.1.2", to=[new], **{"from": None})
-    log.add(1, 21.1, "duplicate", event="0.1.2", link=new)
-    log.add(1, 31.0, "event_recovered", event="0.1.3", received_from=2, rounds=1, seconds=0.5)  # lost, then recovered
-    log.deliver(1, 31.0, "0.1.3", 1, 30.0)
-    events = trace_events(analyse_run(log.write(tmp_path / "run")))[0]["events"]
-    assert [[hop[3] for hop in hops(event)] for _, event in sorted(events.items())] == [
-        [-1, 11_000],
-        [1_000, 11_000],
-        [-1],
-    ]
+def test_an_abridged_trace_keeps_first_copies_and_failures_at_hosts_without_one(tmp_path, monkeypatch):
+    result = analyse_run(lossy_flood(tmp_path))
+    complete = trace_events(result)[0]["events"]
+    monkeypatch.setattr(event_traces, "MAX_COMPLETE_BYTES", 0)
+    data = trace_events(result)[0]
+    omitted = 0
+    for loss in data["losses"]:
+        whole, abridged = complete[loss["event"]], data["events"][loss["event"]]
+        assert (whole["complete"], abridged["complete"]) == (True, False)
+        first = {}
+        for hop in hops(whole):
+            if hop[3] >= 0 and hop[2] != whole["source"]:
+                first.setdefault(hop[2], hop)
+        missed = {hop for hop in hops(whole) if hop[2] not in (*first, whole["source"])}
+        assert set(hops(abridged)) == missed.union(first.values())
+        assert missed
+        omitted += len(hops(whole)) - len(hops(abridged))
+    assert omitted > 0
 
 
 def test_the_sample_is_bounded_and_spread_over_the_run(result, lost, monkeypatch):

@@ -14,6 +14,7 @@ from roamcast.analysis.io.warehouse import RunTables
 from roamcast.analysis.spark.distributed import analyse_large_run
 from tests.analysis.support import reference
 from tests.analysis.support.rundirs import Log
+from tests.analysis.support.simulated import hidden_terminals
 from tests.support.command import ENVIRONMENT, ROOT
 
 pytestmark = pytest.mark.extended
@@ -33,6 +34,14 @@ def test_both_drivers_write_the_same_tables(spark, tmp_path, name):
     expected = analyse_run(path).tables
     for table in TABLES.keys() - {"runs"}:  # its sums of floats depend on the order
         assert sorted(map(str, tables.read(table).to_pylist())) == sorted(map(str, expected.read(table).to_pylist()))
+
+
+def test_the_frames_of_an_event_reach_the_task_that_evaluates_it(spark, tmp_path):
+    path = hidden_terminals(tmp_path)
+    tables = RunTables(tmp_path / "warehouse", "hidden")
+    analyse_large_run(spark, read(path), tables, bucket_records=40)
+    assert len(tables.files("outcomes")) > 1
+    assert ["collided at host 1" in detail for detail in tables.read("outcomes")["detail"].to_pylist()] == [True] * 26
 
 
 def test_a_run_without_events_is_committed(spark, tmp_path):

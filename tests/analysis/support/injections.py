@@ -32,6 +32,7 @@ class Injection(NamedTuple):
     reason: str
     scenario: Callable[[int], Table]
     detail: str = ""  # a substring of the expected detail
+    real_detail: str = ""  # replaces it in real time, where the world does not record single frames
     real: bool = True  # whether real time and namespaces are exact enough for it
     limit: int | None = None  # hop limit, in place of the node's 255
     silence: int | None = None  # the host whose records are taken away
@@ -376,8 +377,8 @@ INJECTIONS = {
     "corrupted": Injection("corrupted", corrupted),
     "full channel": Injection("overflow", full_channel, "a queue on the way was full"),
     "full radio": Injection("congestion", full_radio, "the radio's queue was full", real=False),
-    "bad radio": Injection("radio", bad_radio, "sent once over a link", real=False),
-    "bad broadcasts": Injection("radio", bad_broadcasts, "broadcast in range of"),
+    "bad radio": Injection("radio", bad_radio, "the frame of host 0 faded before host 1", real=False),
+    "bad broadcasts": Injection("radio", bad_broadcasts, "faded before host", real_detail="broadcast in range of"),
     "next down": Injection("node_down", next_down, "the next host on its way was down"),
     "publisher down": Injection("node_down", publisher_down, "a host went down with it", real=False),
     "late backfill": Injection("late", late_backfill, "by a backfill"),

@@ -6,22 +6,18 @@ from collections import Counter
 
 import pytest
 
-from roamcast import topologies
-from roamcast.emulation import records, runner
+from roamcast.emulation import records
+from tests.analysis.support import simulated
 
-CHAIN = [[0, 0], [100, 0], [200, 0]]
 FLOOD = {"strategy": "flood"}
 
 
-def simulate(folder, node, positions=CHAIN, publish=None, **tables):
-    """Host 0 publishes at 6 s for host 2. Return the world's records of single frames."""
-    workload = {
-        "subscribe": [{"hosts": [2], "filter": "x = 1"}],
-        "publish": [{"hosts": [0], "at": 6, "event": {"x": 1}} | (publish or {})],
-    }
-    tables |= {"run": {"duration": 8, "deadline": 1}, "mobility": {"positions": positions}, "workload": workload}
-    path = runner.run(topologies.build(tables | {"node": dict(node)}), folder / "run")
-    return [row for row in records.read(path / "world.jsonl") if row["kind"] in ("radio_transmission", "radio_dropped")]
+def simulate(*arguments, **tables):
+    """Host 0 publishes at 6 s for host 2. Return the frames that were sent, and then those dropped."""
+    path = simulated.simulate(*arguments, **tables)
+    world = list(records.read(path / "world.jsonl"))
+    sent = [row | frame for row in world if row["kind"] == "radio_transmissions" for frame in row["frames"]]
+    return sent + [row for row in world if row["kind"] == "radio_dropped"]
 
 
 @pytest.mark.extended_after(2)
@@ -43,7 +39,7 @@ def test_every_frame_of_an_event_is_recorded_at_each_hop(tmp_path, node, payload
     assert {(row["event"], row["message"]) for row in rows} == {("0.1.1", message)}
     hops = Counter((row["sender"], host) for row in rows for host in row["received"])
     assert (hops[0, 1], hops[1, 2]) == (frames, frames)
-    assert all(6 <= row["start"] < row["t"] for row in rows)
+    assert all(6 <= row["start"] < row["end"] <= row["t"] for row in rows)
 
 
 def test_a_collision_names_the_other_sender(tmp_path):

@@ -1,0 +1,49 @@
+"""Transmissions from the simulator's records `radio_transmissions`."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from functools import cached_property
+
+import pyarrow as pa
+
+from roamcast.analysis.tracing.transmission import Transmission, radio_transmission
+
+KIND = "radio_transmissions"
+FIELDS = ["frames"]
+# The fields of a frame, in the order of the arguments of `radio_transmission`.
+_MEMBERS = "start end sender recipients attempt message received collided interferers faded".split()
+
+
+def transmissions(records: pa.Table) -> Iterator[tuple[str, Transmission]]:
+    """Return the event's id and the transmission for each frame of the records, which have `event` and FIELDS."""
+    lists = records["frames"].combine_chunks()
+    frames = lists.flatten()
+    events = records["event"].take(lists.value_parent_indices()).to_pylist()
+    return zip(events, map(radio_transmission, *(frames.field(name).to_pylist() for name in _MEMBERS)), strict=True)
+
+
+class TransmissionIndex:
+    """Finds the transmissions of an event. Most records are never asked for, so they stay in Arrow's form."""
+
+    def __init__(self, tables: Sequence[pa.Table]) -> None:
+        """The tables have the columns `event` and FIELDS."""
+        self._tables = tables
+
+    def of(self, event: str) -> list[Transmission]:
+        """Return the transmissions, earliest first."""
+        if not (rows := self._rows.get(event)):
+            return []
+        return sorted((sent for _, sent in transmissions(self._table.take(rows))), key=lambda sent: sent.start)
+
+    @cached_property
+    def _table(self) -> pa.Table:
+        return pa.concat_tables(self._tables).combine_chunks()
+
+    @cached_property
+    def _rows(self) -> dict[str, list[int]]:
+        rows = defaultdict(list)
+        for row, event in enumerate(self._table["event"].to_pylist() if self._tables else ()):
+            rows[event].append(row)
+        return rows

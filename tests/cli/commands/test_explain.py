@@ -1,0 +1,48 @@
+"""`roamcast explain`."""
+
+from __future__ import annotations
+
+import pytest
+
+from roamcast.analysis.driver import analyse_run
+from tests.analysis.support.simulated import hidden_terminals
+from tests.support.command import here
+
+COLLISION = "app at host 1: lost (radio): the frame of host 0 collided at host 1 with a frame of host 2"
+
+
+@pytest.fixture(scope="module")
+def folder(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("explain")
+    analyse_run(hidden_terminals(folder))
+    return folder
+
+
+def test_an_event_is_shown_with_its_transmissions_and_its_subscribers(folder):
+    done = here("explain", "run", "0.1.10", cwd=folder)
+    assert done.returncode == 0
+    assert done.stdout.splitlines() == [
+        "Event 0.1.10, published at 9.000000 s by host 0",
+        "",
+        "        ms  host",
+        "     0.000     0  published by app",
+        "     0.000     0  broadcast: collided at 1 with a frame of 2",
+        "",
+        COLLISION,
+    ]
+
+
+def test_without_an_event_the_losses_are_listed(folder):
+    lines = here("explain", "run", cwd=folder).stdout.splitlines()
+    assert lines[:2] == ["Losses (26, of which 20 spread over the run):", f"  0.1.7   {COLLISION}"]
+    assert lines[-1].endswith("roamcast explain run 0.1.7")
+
+
+@pytest.mark.parametrize(
+    ("event", "advice"), [("0.1.99", "has 20 events, numbered from 0.1.1"), ("x", "such as 0.1.1")]
+)
+def test_an_unknown_event_is_refused(folder, event, advice):
+    done = here("explain", "run", event, cwd=folder)
+    assert done.returncode == 2
+    assert done.stderr.startswith(f"roamcast: {event}: no such event was published in ")
+    assert done.stderr.endswith(f"{advice}\n")
