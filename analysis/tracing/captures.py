@@ -92,7 +92,7 @@ def _logged_attempts(sent: Iterable[_Frame], log: AnyPath) -> Iterator[Transmiss
                 current[sender] = next((one for one in by_sender[sender] if abs(one.t - t) < TIME_TOLERANCE), None)
             if found := current.get(sender):
                 recipients, attempt = (found.recipients, None) if row["to"] is None else ([row["to"]], row["try"])
-                yield radio_transmission(t, t, sender, recipients, attempt, found.message, *_logged_outcomes(row))
+                yield radio_transmission(found.message, t, t, sender, recipients, attempt, *_logged_outcomes(row))
 
 
 def _logged_outcomes(row: dict[str, Any]) -> tuple[list[int], list[int], list[int], list[int]]:

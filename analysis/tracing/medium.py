@@ -11,17 +11,19 @@ import pyarrow as pa
 from roamcast.analysis.tracing.transmission import Transmission, radio_transmission
 
 KIND = "radio_transmissions"
-FIELDS = ["frames"]
-# The fields of a frame, in the order of the arguments of `radio_transmission`.
-_MEMBERS = "start end sender recipients attempt message received collided interferers faded".split()
+FIELDS = ["message", "frames"]
+# The fields of a frame, in the order in which they follow `message` among the arguments of `radio_transmission`.
+_MEMBERS = ["start", "end", "sender", "recipients", "attempt", "received", "collided", "interferers", "faded"]
 
 
 def transmissions(records: pa.Table) -> Iterator[tuple[str, Transmission]]:
     """Return the event's id and the transmission for each frame of the records, which have `event` and FIELDS."""
     lists = records["frames"].combine_chunks()
     frames = lists.flatten()
-    events = records["event"].take(lists.value_parent_indices()).to_pylist()
-    return zip(events, map(radio_transmission, *(frames.field(name).to_pylist() for name in _MEMBERS)), strict=True)
+    rows = lists.value_parent_indices().to_pylist()
+    events, messages = (map(records[name].to_pylist().__getitem__, rows) for name in ("event", "message"))
+    members = (frames.field(name).to_pylist() for name in _MEMBERS)
+    return zip(events, map(radio_transmission, messages, *members), strict=True)
 
 
 class TransmissionIndex:

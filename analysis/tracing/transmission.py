@@ -63,12 +63,12 @@ class Action(NamedTuple):
 
 
 def radio_transmission(
+    message: str,
     start: float,
     end: float,
     sender: int,
     recipients: list[int] | None,
     attempt: int | None,
-    message: str,
     received: list[int],
     collided: list[int] | None,
     interferers: list[int] | None,

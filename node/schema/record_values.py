@@ -236,7 +236,7 @@ def enumerations() -> dict[str, dict[str, frozenset[str]]]:
         "interface": {"state": _STATE},
         "host_down": {"cause": "stop crash died"},
         "host_interface": {"state": _STATE},
-        "radio_transmissions": {"frames.message": message_families()},
+        "radio_transmissions": {"message": message_families()},
         "radio_dropped": {"reason": "overflow host_down"},
     }
     return {

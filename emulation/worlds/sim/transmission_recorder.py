@@ -72,11 +72,13 @@ class TransmissionRecorder:
 
     def tried(self, transmission: Transmission, arrived: Sequence[int]) -> None:
         frame = transmission.frame
-        if len(arrived) == (len(transmission.receivers) if frame.destination is None else 1):
-            self._attempts.append((transmission, frame.tries, self._now(), arrived, None))
-        else:  # the links can change before the flush, and a unicast's collisions while it waits for its ACK
-            losses = dict(transmission.collided or ()), self._medium().neighborhood.linked[frame.sender]
-            self._attempts.append((transmission, frame.tries, self._now(), arrived, losses))
+        losses: Losses | None = None
+        if frame.destination is None:
+            if len(arrived) < len(transmission.receivers):
+                losses = transmission.collided or {}, self._medium().neighborhood.linked[frame.sender]
+        elif not arrived:  # more collisions can be marked during the wait for the ACK
+            losses = dict(transmission.collided or {}), self._medium().neighborhood.linked[frame.sender]
+        self._attempts.append((transmission, frame.tries, self._now(), arrived, losses))
         if len(self._attempts) >= BATCH_ATTEMPTS:
             self.flush()
 
@@ -93,7 +95,7 @@ class TransmissionRecorder:
 
     def flush(self) -> None:
         """Record the attempts since the previous call."""
-        by_event: defaultdict[str, list[dict[str, object]]] = defaultdict(list)
+        groups: defaultdict[tuple[str, str], list[dict[str, object]]] = defaultdict(list)
         for transmission, tries, end, arrived, losses in self._attempts:
             frame = transmission.frame
             for event, message, recipients in self._carried(frame):
@@ -101,7 +103,6 @@ class TransmissionRecorder:
                     "start": round(transmission.start * 1e6) / 1e6,  # twice as fast as rounding to six digits
                     "end": round(end * 1e6) / 1e6,
                     "sender": frame.sender,
-                    "message": message,
                     "received": arrived,
                 }
                 if recipients is not None:
@@ -110,10 +111,10 @@ class TransmissionRecorder:
                     item["attempt"] = tries
                 if losses is not None:
                     _add_losses(item, transmission, arrived, losses)
-                by_event[event].append(item)
+                groups[event, message].append(item)
         self._attempts.clear()
-        for event, frames in by_event.items():
-            self._record("radio_transmissions", event=event, frames=frames)
+        for (event, message), frames in groups.items():
+            self._record("radio_transmissions", event=event, message=message, frames=frames)
 
     def _carried(self, frame: Frame) -> list[Carried]:
         """Return the events in a frame, or parts of them."""
