@@ -25,7 +25,6 @@ from typing import Any, NamedTuple, TypeVar
 from pyspark import SparkFiles, cloudpickle
 from pyspark.sql import SparkSession
 
-import roamcast
 from roamcast.analysis.errors import AnalysisError, file_errors
 from roamcast.analysis.spark import session
 from roamcast.node.schema import plugins
@@ -65,16 +64,17 @@ def ship(
     pickled_shipment = pickle.dumps(shipment)
 
     def call(argument: Argument) -> Value:
+        package = sys.modules["roamcast"]
         try:
             from roamcast.analysis.spark import shipping
 
             worker_version = shipping.version()
         except (ImportError, AttributeError):
-            worker_version = f"{roamcast.__version__} (other sources)"
+            worker_version = f"{package.__version__} (other sources)"
         if worker_version != driver_version:
             raise AnalysisError(
                 f"the Spark worker {socket.gethostname()} has Roamcast {worker_version} in "
-                f"{os.path.dirname(roamcast.__file__)}, but this machine has {driver_version}; install the same version"
+                f"{package.__path__[0]}, but this machine has {driver_version}; install the same version"
             )
         value: Value = shipping._call(pickled, argument, pickle.loads(pickled_shipment))
         return value
@@ -84,7 +84,7 @@ def ship(
 
 def version() -> str:
     """Return the release and the digest of the sources, in which the driver and its workers must agree."""
-    return f"{roamcast.__version__} (sources {source_digest()})"
+    return f"{sys.modules['roamcast'].__version__} (sources {source_digest()})"
 
 
 def _upload(spark: SparkSession, kinds: Iterable[plugins.PluginKind], files: Iterable[Path]) -> _Shipment | None:
