@@ -103,7 +103,7 @@ def read_traces(
     tables: RunTables, events: Sequence[str], captured: Mapping[str, list[Transmission]] = {}
 ) -> dict[str, Trace]:
     """Return the traces of the published events among `events`. `captured` replaces their hops. Raises OSError."""
-    has_medium = bool(tables.files(medium.KIND))
+    has_medium = bool(tables.sources(medium.KIND))
     fields = _ACTION_FIELDS | ({} if has_medium else node_records.FIELDS)
     records: dict[str, defaultdict[str, list[tuple[Any, ...]]]] = {event: defaultdict(list) for event in events}
     for kind, columns in fields.items():

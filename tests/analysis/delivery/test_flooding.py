@@ -54,7 +54,7 @@ def test_a_delivery_beyond_the_bound_gets_a_warning(flooded):
 
 
 def test_loss_causes(outcomes):
-    lost = {key: reason for key, reason in outcomes["reason"].items() if reason}
+    lost = outcomes["reason"].dropna().to_dict()
     assert lost == {
         ("0.1.1", 3): "partitioned",
         ("0.1.2", 2): "radio",
