@@ -14,7 +14,7 @@ from roamcast.node import overlay, wire
 from roamcast.node.auth.keys import Keyring
 from roamcast.node.auth.signatures import Signatures
 from roamcast.node.auth.signing import SigningKeys
-from roamcast.node.component import Component
+from roamcast.node.component import Component, HopHandlers
 from roamcast.node.config import NodeConfig, implementations
 from roamcast.node.core import OPTIMIZERS, RoutingCore
 from roamcast.node.database import Database
@@ -28,13 +28,7 @@ from roamcast.node.exchange.make_before_break import MakeBeforeBreak
 from roamcast.node.exchange.spare_search import SpareSearch
 from roamcast.node.faults import Injection, Injector
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import (
-    Digest,
-    HopHandlers,
-    SessionRouter,
-    TreeListener,
-    TreeStatus,
-)
+from roamcast.node.interfaces import Digest, SessionRouter, TreeListener, TreeStatus
 from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.endpoint import Decode
 from roamcast.node.link.fallback import GRAY_ZONE_BEACONS

@@ -2,9 +2,17 @@
 
 from __future__ import annotations
 
-from roamcast.node.interfaces import HopHandlers, LinkHandlers, RoutedHandlers
+from collections.abc import Callable
+from typing import Any
+
+from roamcast.node import wire
 from roamcast.node.mypyc import mypyc_attr
-from roamcast.node.types import LinkId, Peer
+from roamcast.node.types import LinkId, Peer, Route
+
+# A component's message handlers, by message type. The second argument is the message.
+HopHandlers = dict[type[wire.Message], Callable[[Peer, Any], None]]  # from a radio neighbor
+LinkHandlers = dict[type[wire.Message], Callable[[LinkId, Any], None]]  # from a link's channel
+RoutedHandlers = dict[type[wire.Message], Callable[[Route, Any], None]]  # source-routed to this node
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)

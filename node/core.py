@@ -11,20 +11,11 @@ from functools import partial
 from typing import TYPE_CHECKING, cast
 
 from roamcast.node import exchange, optimize, reconcile, wire
-from roamcast.node.component import Component
+from roamcast.node.component import Component, LinkHandlers, RoutedHandlers
 from roamcast.node.config import implementations
 from roamcast.node.exchange.coordinator import Exchange
 from roamcast.node.exchange.interceptor import Interceptor
-from roamcast.node.interfaces import (
-    Broadcaster,
-    Delivery,
-    LinkHandlers,
-    ManagedChannels,
-    Neighborhood,
-    RoutedHandlers,
-    SourceRouting,
-    TreeListener,
-)
+from roamcast.node.interfaces import Broadcaster, Delivery, ManagedChannels, Neighborhood, SourceRouting, TreeListener
 from roamcast.node.link.one_hop import OneHopTransport
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.optimize.optimizer import Optimizer

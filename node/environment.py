@@ -7,10 +7,11 @@ and the daemon with trio and UDP.
 
 from __future__ import annotations
 
-import random
 from collections.abc import Callable
+from random import Random
 from typing import Protocol
 
+from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.storage import Storage
 from roamcast.node.types import Address, NodeId
 
@@ -20,35 +21,77 @@ class Timer(Protocol):
         """Cancel the action; harmless if it has already run or been cancelled."""
 
 
-class Runtime(Protocol):
-    """Time, random numbers and records: the world's services to every component."""
+@mypyc_attr(allow_interpreted_subclasses=True)
+class Runtime:
+    """Time, random numbers and records: the world's services to every component.
 
-    @property
-    def random(self) -> random.Random:
-        """Seeded by the world from (seed, "node", node id, epoch); on a real host, by the system."""
+    Attributes:
+        random: Seeded by the world from (seed, "node", node id, epoch); on a real host, by the system.
+    """
+
+    def __init__(self, random: Random) -> None:
+        self.random = random
 
     def now(self) -> float:
         """Return the seconds since the run started; constant while one input is handled."""
+        raise NotImplementedError
 
     def call_later(self, delay: float, action: Callable[[], None]) -> Timer:
         """Run `action` once, `delay` seconds from now (0 <= delay)."""
+        raise NotImplementedError
 
     def record(self, kind: str, **fields: object) -> None:
         """Append one record (kinds and fields: schema/records.toml); adds t and node."""
+        raise NotImplementedError
 
 
-class Environment(Runtime, Protocol):
-    """A Runtime plus the radio, which only `Endpoint` uses, and the storage, which only `Database` uses."""
+@mypyc_attr(allow_interpreted_subclasses=True)
+class Environment(Runtime):
+    """A Runtime plus the radio, which only `Endpoint` uses, and the storage, which only `Database` uses.
 
-    @property
-    def storage(self) -> Storage:
-        """The host's storage, whose content survives a restart."""
+    Attributes:
+        storage: The host's storage, whose content survives a restart.
+    """
+
+    def __init__(self, random: Random, storage: Storage) -> None:
+        super().__init__(random)
+        self.storage = storage
 
     def broadcast(self, datagram: bytes) -> None:
         """Send a datagram to all hosts in range, unreliably."""
+        raise NotImplementedError
 
     def unicast(self, destination: NodeId | Address, datagram: bytes) -> None:
         """Send a datagram to one host in range or, with `tree = "fixed"`, to an address as from `source`."""
+        raise NotImplementedError
 
     def source(self) -> bytes:
         """Return the source address and ports that receivers see. The MAC covers them."""
+        raise NotImplementedError
+
+
+@mypyc_attr(allow_interpreted_subclasses=True)
+class EnvironmentWrapper(Environment):
+    """Passes each call on to another environment. A subclass overrides the calls that it changes."""
+
+    def __init__(self, env: Environment) -> None:
+        super().__init__(env.random, env.storage)
+        self._env = env
+
+    def now(self) -> float:
+        return self._env.now()
+
+    def call_later(self, delay: float, action: Callable[[], None]) -> Timer:
+        return self._env.call_later(delay, action)
+
+    def record(self, kind: str, **fields: object) -> None:
+        self._env.record(kind, **fields)
+
+    def broadcast(self, datagram: bytes) -> None:
+        self._env.broadcast(datagram)
+
+    def unicast(self, destination: NodeId | Address, datagram: bytes) -> None:
+        self._env.unicast(destination, datagram)
+
+    def source(self) -> bytes:
+        return self._env.source()

@@ -13,9 +13,9 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from roamcast.node import wire
-from roamcast.node.component import Component
+from roamcast.node.component import Component, LinkHandlers
 from roamcast.node.filters import Filter, parse
-from roamcast.node.interfaces import LinkHandlers, LocalNode
+from roamcast.node.interfaces import LocalNode
 from roamcast.node.local_clients import LocalAdvertisements
 from roamcast.node.roaming.sessions import Sessions
 from roamcast.node.routing.damage import Damage, Entries

@@ -1,30 +1,30 @@
 """The interfaces that the protocols need from each other and from the link layer.
 
 The protocols run in `Broker`, and also on the ideal links of the papers' evaluations (emulation/reproduction). They
-therefore receive their collaborators as these Protocols. A lower layer notifies a higher one through a listener.
+therefore receive their collaborators as these types. A lower layer notifies a higher one through a listener.
+
+The interfaces that serve each received datagram are base classes, because compiled code calls only those directly.
 """
 
 from __future__ import annotations
 
+import math
 import random
-from collections.abc import Callable, Collection, Mapping, Sequence
-from typing import Any, NamedTuple, Protocol
+from collections.abc import Callable, Collection, Sequence
+from typing import NamedTuple, Protocol
 
 from roamcast.node import wire
+from roamcast.node.component import Component
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Runtime
 from roamcast.node.filters import Filter
+from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.types import EventId, LinkId, NodeId, Peer, Route
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
 from roamcast.node.wire.events import AnyEvent
 
 Digest = tuple[NodeId, int, int, bytes]  # neighbor, link token, channel position, digest of the announced filters
-
-# A component's message handlers, by message type. The second argument is the message.
-HopHandlers = dict[type[wire.Message], Callable[[Peer, Any], None]]  # from a radio neighbor
-LinkHandlers = dict[type[wire.Message], Callable[[LinkId, Any], None]]  # from a link's channel
-RoutedHandlers = dict[type[wire.Message], Callable[[Route, Any], None]]  # source-routed to this node
 
 
 class TreeStatus(NamedTuple):
@@ -37,66 +37,84 @@ class TreeStatus(NamedTuple):
 
 
 # ---- services of the node (link/endpoint.py) -----------------------------------------------------------------------
-class LocalNode(Protocol):
+@mypyc_attr(allow_interpreted_subclasses=True)
+class LocalNode:
     """The identity, settings and shared services of the node that a component belongs to."""
 
-    @property
-    def local(self) -> Peer: ...
-    @property
-    def config(self) -> NodeConfig: ...
-    @property
-    def env(self) -> Runtime: ...
-    @property
-    def limiter(self) -> RateLimiter: ...
-    @property
-    def work(self) -> WorkQueue: ...
+    def __init__(self, local: Peer, config: NodeConfig, env: Runtime) -> None:
+        self.local = local
+        self.config = config
+        self.env = env
+        self.limiter = RateLimiter(env)
+        self.work = WorkQueue(env, self.limiter)
+
     def dropped(self, reason: str) -> None:
         """Count a received datagram or message that was rejected."""
+        raise NotImplementedError
 
 
-class Broadcaster(LocalNode, Protocol):
+@mypyc_attr(allow_interpreted_subclasses=True)
+class Broadcaster(LocalNode):
     def broadcast(self, *messages: wire.Message) -> None:
         """Send these messages in one datagram to all hosts in range."""
+        raise NotImplementedError
 
 
-class Radio(Broadcaster, Protocol):
-    """The sending side of `Endpoint`."""
+@mypyc_attr(allow_interpreted_subclasses=True)
+class Radio(Broadcaster):
+    """The sending side of `Endpoint`.
 
-    @property
-    def counter(self) -> int:
-        """The number of datagrams sent in this incarnation."""
+    Attributes:
+        counter: The number of datagrams sent in this incarnation.
+        keyed: Whether the node has a group key. Epochs are then random, and challenges identify the incarnation.
+    """
 
-    @property
-    def keyed(self) -> bool:
-        """Whether the node has a group key. Epochs are then random, and challenges identify the current incarnation."""
+    def __init__(self, local: Peer, config: NodeConfig, env: Runtime, keyed: bool = False) -> None:
+        super().__init__(local, config, env)
+        self.counter = 0
+        self.keyed = keyed
 
     def unicast(self, destination: NodeId, *messages: wire.Message) -> None:
         """Send these messages in one datagram to one radio neighbor."""
+        raise NotImplementedError
 
     def reply(self, destination: NodeId, message: wire.Message) -> bool:
         """Unicast a reply, rate-limited unless the recipient is an established peer. Return whether it was sent."""
+        raise NotImplementedError
 
 
 # ---- link layer ----------------------------------------------------------------------------------------------------
-class Neighborhood(Protocol):
-    @property
-    def two_way(self) -> Mapping[NodeId, Peer]:
-        """The two-way radio neighbors: a live view."""
+@mypyc_attr(allow_interpreted_subclasses=True)
+class Neighborhood(Component):
+    """A neighbor table. This base class remains empty, as for a device, which sends no beacons.
+
+    Attributes:
+        two_way: The two-way radio neighbors, which only the table itself modifies.
+    """
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.two_way: dict[NodeId, Peer] = {}
 
     def heard_at(self, node: NodeId) -> float:
         """Return the arrival time (s) of the node's latest datagram, or minus infinity."""
+        return -math.inf
 
     def hears_us(self, node: NodeId) -> bool:
         """Return whether a node's beacons arrive and have not shown the link to be one-way. The link may be new."""
+        return False
 
     def heard_within(self, intervals: float) -> list[NodeId]:
         """Return the nodes of `hears_us` whose silence is shorter than this many of their beacon intervals."""
+        return []
 
     def etx(self, node: NodeId) -> float:
         """Return the expected number of transmissions per datagram to the node, at least 1."""
+        return 1.0
 
     def is_fading(self, node: NodeId) -> bool:
         """Return whether many of the node's latest beacons are missing. The ETX can take longer to show this."""
+        return False
 
 
 class HopRelay(Protocol):

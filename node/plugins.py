@@ -12,7 +12,7 @@ from typing import Any
 from roamcast.node.auth import signing
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig, implementations
-from roamcast.node.environment import Timer
+from roamcast.node.environment import Environment, Timer
 from roamcast.node.reconcile import Reconciler
 from roamcast.node.routing.strategy import Strategy
 from roamcast.node.routing.subscription import SubscriptionForwarding
@@ -92,12 +92,11 @@ def _parameters(method: Callable[..., Any]) -> str:
     return ", ".join(name for name in inspect.signature(method).parameters if name != "self")
 
 
-class _NullEnvironment:
+class _NullEnvironment(Environment):
     """An Environment that discards all output. It also serves as its own timers, which never fire."""
 
     def __init__(self) -> None:
-        self.random = random.Random(0)
-        self.storage = MemoryStorage(Disk(), self.now, self.call_later)
+        super().__init__(random.Random(0), MemoryStorage(Disk(), self.now, self.call_later))
 
     def now(self) -> float:
         return 0.0

@@ -13,9 +13,9 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from roamcast.node import schema, wire
-from roamcast.node.component import Component
+from roamcast.node.component import Component, HopHandlers, LinkHandlers
 from roamcast.node.config import NodeConfig
-from roamcast.node.interfaces import Channels, HopHandlers, LinkHandlers, LocalNode, TreeView
+from roamcast.node.interfaces import Channels, LocalNode, TreeView
 from roamcast.node.schema.config import as_text, defaults
 from roamcast.node.types import LinkId, NodeId, Peer
 from roamcast.node.util.containers import SeenSet

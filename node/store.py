@@ -56,7 +56,7 @@ class EventStore:
 
     def __init__(self, node: LocalNode) -> None:
         self._node = node
-        self._now = node.env.now
+        self._env = node.env
         config = node.config
         self.max_bytes = config.cache_bytes
         self.bytes = 0
@@ -90,7 +90,7 @@ class EventStore:
         `published_at` defaults to now. An event without a lifetime stays until `keep` seconds after its publication,
         by default `carry_lifetime`. Adding a stored event again can only prolong its stay and raise its class.
         """
-        now = self._now()
+        now = self._env.now()
         key = (event.source, event.epoch, event.sequence)
         entry = self._find(key)
         if entry is not None and (entry.event.published != event.published or entry.expires_at < now):
@@ -123,7 +123,7 @@ class EventStore:
 
     def holds(self, entry: StoredEvent) -> bool:
         """Return whether an entry is still stored and has not expired."""
-        return entry.pool is not None and entry.expires_at >= self._now()
+        return entry.pool is not None and entry.expires_at >= self._env.now()
 
     def lifetime(self, event: AnyEvent) -> float | None:
         """Return the lifetime that the publisher gave the event, by this node's clock."""
@@ -132,7 +132,7 @@ class EventStore:
 
     def added_since(self, since: float) -> list[StoredEvent]:
         """Return the unexpired entries that were added at or after `since`, oldest first."""
-        now = self._now()
+        now = self._env.now()
         recent: list[StoredEvent] = []
         for pool in self._pools:
             for entry in reversed(pool.entries.values()):
@@ -149,8 +149,8 @@ class EventStore:
 
     def release(self, entry: StoredEvent, keep: float) -> None:
         """Turn a retained entry into an ordinary one, which stays for at most `keep` more seconds."""
-        entry.expires_at = min(entry.expires_at, self._now() + keep)
-        self._append(entry, self._transit, self._now())
+        entry.expires_at = min(entry.expires_at, self._env.now() + keep)
+        self._append(entry, self._transit, self._env.now())
 
     def remove(self, event_id: Key) -> None:
         """Remove an event, if it is stored."""

@@ -55,7 +55,7 @@ class ConditionEstimator:
         self, node: LocalNode, neighbors: Neighborhood, offered_load: OfferedLoad, is_busy: Callable[[], bool]
     ) -> None:
         self._is_busy = is_busy
-        self._now = node.env.now
+        self._env = node.env
         self._base_rate = node.config.base_rate
         self._neighbors = neighbors
         self._offered_load = offered_load
@@ -66,15 +66,15 @@ class ConditionEstimator:
         self.estimate = self.levels = Conditions(0.0, 0.0, 0.0)
 
     def start(self) -> None:
-        self._started_at = self.updated_at = self._now()
+        self._started_at = self.updated_at = self._env.now()
 
     def count_break(self) -> None:
         self._breaks += 1
 
     def update(self, reported: Collection[Conditions]) -> None:
         """Add a sample, given the neighbors' estimates."""
-        elapsed = self._now() - self.updated_at
-        self.updated_at = self._now()
+        elapsed = self._env.now() - self.updated_at
+        self.updated_at = self._env.now()
         gain = 1 - math.exp(-elapsed / min(self.updated_at - self._started_at, TIME_CONSTANT))
 
         silent = max(len(self._neighbors.two_way) - len(reported), 0)
@@ -95,8 +95,10 @@ class ConditionEstimator:
         loss = sum([1 - 1 / math.sqrt(self._neighbors.etx(neighbor)) for neighbor in present]) / max(len(present), 1)
         load = 8 * (self._offered_load.published_bytes - self._counted_bytes) / self._base_rate / elapsed
         if self._is_busy():
-            self._busy_at = self._now()
-        if self._now() - self._busy_at < BUSY_MEMORY:  # collisions hide the quality of the links, so the estimate stays
+            self._busy_at = self._env.now()
+        if (
+            self._env.now() - self._busy_at < BUSY_MEMORY
+        ):  # collisions hide the quality of the links, so the estimate stays
             loss = self.estimate.losses * LOSS_LIMIT
         self._breaks = 0
         self._counted_bytes = self._offered_load.published_bytes

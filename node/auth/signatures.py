@@ -8,14 +8,16 @@ from __future__ import annotations
 
 import math
 from hashlib import blake2s
-from typing import Protocol
 
 from roamcast.node import schema, wire
 from roamcast.node.auth import signing
 from roamcast.node.auth.keys import Key, Keyring
 from roamcast.node.auth.signing import SigningKeys
-from roamcast.node.interfaces import LocalNode
-from roamcast.node.types import NodeId
+from roamcast.node.config import NodeConfig
+from roamcast.node.environment import Runtime
+from roamcast.node.interfaces import Radio
+from roamcast.node.mypyc import mypyc_attr
+from roamcast.node.types import NodeId, Peer
 from roamcast.node.util.containers import SeenSet
 from roamcast.node.wire.events import AnyEvent, record_fields, untagged
 from roamcast.node.wire.messages import CLASSES
@@ -33,8 +35,13 @@ _INNER_FIELD: dict[type[wire.Message], int] = {
 }
 
 
-class KeyedNode(LocalNode, Protocol):
-    keys: Keyring | None
+@mypyc_attr(allow_interpreted_subclasses=True)
+class KeyedNode(Radio):
+    """A node with its current group keys, if any."""
+
+    def __init__(self, local: Peer, config: NodeConfig, env: Runtime, keys: Keyring | None) -> None:
+        super().__init__(local, config, env, keyed=keys is not None)
+        self.keys = keys
 
 
 class Signatures:

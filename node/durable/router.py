@@ -11,10 +11,10 @@ from collections.abc import Callable
 from functools import partial
 
 from roamcast.node import capacity, schema, wire
-from roamcast.node.component import Component
+from roamcast.node.component import Component, LinkHandlers
 from roamcast.node.durable.heartbeat_flood import HeartbeatFlood
 from roamcast.node.durable.participant import Message
-from roamcast.node.interfaces import LinkHandlers, ManagedChannels, Neighborhood, PacedSourceRouting, Radio
+from roamcast.node.interfaces import ManagedChannels, Neighborhood, PacedSourceRouting, Radio
 from roamcast.node.link.airtime import AirtimeBudget
 from roamcast.node.types import LinkId, NodeId, Peer, Route, is_valid_route_record
 from roamcast.node.util.containers import BoundedDict, SeenSet

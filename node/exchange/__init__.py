@@ -18,9 +18,10 @@ from dataclasses import dataclass
 from typing import Protocol
 
 from roamcast.node import wire
+from roamcast.node.component import LinkHandlers
 from roamcast.node.exchange.interceptor import Interceptor
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import ExchangeListener, LinkHandlers, LocalNode, ManagedChannels
+from roamcast.node.interfaces import ExchangeListener, LocalNode, ManagedChannels
 from roamcast.node.overlay import ExchangeableTree
 from roamcast.node.routing.table import FilterHash, SubscriptionTable
 from roamcast.node.types import LinkId

@@ -11,6 +11,7 @@ from typing import Any
 
 import trio
 
+from roamcast.node.environment import Environment
 from roamcast.node.host import print_status
 from roamcast.node.host.boot import uptime
 from roamcast.node.host.control.status import Totals
@@ -20,9 +21,8 @@ from roamcast.node.host.network.udp import Receiver, UdpTransport
 from roamcast.node.host.reactor import Callback, CallbackGroup
 from roamcast.node.host.settings import Settings
 from roamcast.node.link.endpoint import COUNTER_LIMIT
-from roamcast.node.storage import Storage
 from roamcast.node.storage.memory import Disk, MemoryStorage
-from roamcast.node.types import Epoch
+from roamcast.node.types import Address, Epoch, NodeId
 from roamcast.node.util.ratelimit import Rate, RateLimiter, TokenBucket
 
 SYNC_INTERVAL = 0.5  # s
@@ -60,7 +60,7 @@ def machine_clock() -> str | None:
         return None
 
 
-class HostEnvironment:
+class HostEnvironment(Environment):
     """Passes timers and datagrams to a broker or device, one input at a time. Create it inside `trio.run`.
 
     now() counts from `origin` on the monotonic clock, or else from `settings.began`, or else from this moment.
@@ -74,15 +74,14 @@ class HostEnvironment:
         records: RecordLog | None = None,
         origin: float | None = None,
     ) -> None:
+        super().__init__(
+            random.Random(f"{settings.node}/{epoch}/{random.SystemRandom().getrandbits(128)}"),
+            MemoryStorage(Disk(), uptime, self.call_later),  # a host with a state file replaces it
+        )
         self.epoch = epoch
         self.transport = transport
-        self.random = random.Random(f"{settings.node}/{epoch}/{random.SystemRandom().getrandbits(128)}")
         self.records = records or RecordLog(settings.records, settings.node)
-        self.broadcast = transport.broadcast
-        self.unicast = transport.unicast
-        self.source = transport.source
         self.callbacks = CallbackGroup(self._before_timer)
-        self.storage: Storage = MemoryStorage(Disk(), uptime, self.call_later)  # a host with a state file replaces it
         if origin is None:
             ahead = max(time.time() - time.monotonic() for _ in range(5))  # the reading that was delayed least
             origin = time.monotonic() if settings.began is None else settings.began - ahead
@@ -112,6 +111,15 @@ class HostEnvironment:
 
     def now(self) -> float:
         return self._now
+
+    def broadcast(self, datagram: bytes) -> None:
+        self.transport.broadcast(datagram)
+
+    def unicast(self, destination: NodeId | Address, datagram: bytes) -> None:
+        self.transport.unicast(destination, datagram)
+
+    def source(self) -> bytes:
+        return self.transport.source()
 
     def record(self, kind: str, **fields: Any) -> None:
         self.records.append(self._now, kind, fields)

@@ -35,7 +35,7 @@ from roamcast.node.auth.signing import SigningKeys, as_json
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.durable.subscriber import OnUpdate
-from roamcast.node.environment import Environment, Timer
+from roamcast.node.environment import Environment, EnvironmentWrapper, Timer
 from roamcast.node.faults import Injection
 from roamcast.node.filters import Filter
 from roamcast.node.host.control.protocol import encode_attributes, encode_bytes
@@ -55,22 +55,14 @@ from roamcast.node.wire.options import NO_OPTIONS, EventOptions
 FORMAT = 1
 
 
-class _NumberedTimers:
+class _NumberedTimers(EnvironmentWrapper):
     """Wraps an Environment to number its timers and report when one fires."""
 
     def __init__(self, env: Environment, fired: Callable[[int], None], storage: Storage) -> None:
+        super().__init__(env)
         self.storage = storage
-        self._env = env
         self._fired = fired
         self._timers = 0
-        self.random = env.random
-        self.now = env.now
-        self.broadcast = env.broadcast
-        self.unicast = env.unicast
-        self.record = env.record
-
-    def source(self) -> bytes:
-        return self._env.source()
 
     def call_later(self, delay: float, action: Callable[[], None]) -> Timer:
         number = self._timers

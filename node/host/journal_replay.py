@@ -18,7 +18,7 @@ from roamcast.node.auth.keys import Keyring
 from roamcast.node.auth.signing import from_json
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
-from roamcast.node.environment import Timer
+from roamcast.node.environment import Environment, Timer
 from roamcast.node.faults import Injection
 from roamcast.node.filters import FilterError
 from roamcast.node.host.control.protocol import decode_bytes
@@ -96,15 +96,16 @@ def read_lines(path: str | Path, expected: str, warn: Warn = lambda _: None) -> 
             yield f"{path}:{number}", line
 
 
-class ReplayEnvironment:
+class ReplayEnvironment(Environment):
     """An Environment whose clock and timers follow the journal, and which discards outgoing datagrams."""
 
+    storage: ReplayStorage
+
     def __init__(self, node: NodeId, random_state: list[Any], time: float) -> None:
-        self.random = random.Random()
+        super().__init__(random.Random(), ReplayStorage())
         self.random.setstate((random_state[0], tuple(random_state[1]), random_state[2]))
         self.time = time
         self.address = b""
-        self.storage = ReplayStorage()
         self.records: list[Record] = []
         self.timers: dict[int, Callable[[], None]] = {}
         self._node = node

@@ -52,10 +52,10 @@ class AirtimeBudget:
     """A token bucket of airtime. Overheard messages count too, so the share holds for any number of neighbors."""
 
     def __init__(self, node: LocalNode, share: float) -> None:
-        self._now = node.env.now
+        self._env = node.env
         self._rate = node.config.base_rate
         self._data_rate = node.config.data_rate
-        self._bucket = TokenBucket(Rate(burst=share * BURST_TIME, per_second=share), self._now())
+        self._bucket = TokenBucket(Rate(burst=share * BURST_TIME, per_second=share), self._env.now())
 
     def sent(self, size: int) -> None:
         """Charge a message of `size` bytes: a broadcast, or unicast fragments if the message exceeds a datagram."""
@@ -64,7 +64,7 @@ class AirtimeBudget:
 
     def charge(self, airtime: float) -> None:
         """Charge `airtime` seconds."""
-        self._bucket.consume(airtime, self._now())
+        self._bucket.consume(airtime, self._env.now())
 
     def overheard(self, size: int) -> None:
         """Charge a neighbor's message. The debt is limited, so a neighbor cannot silence this node for long."""
@@ -73,4 +73,4 @@ class AirtimeBudget:
 
     def delay(self) -> float:
         """Return the seconds until the next message may be sent."""
-        return self._bucket.delay(0.0, self._now())
+        return self._bucket.delay(0.0, self._env.now())

@@ -8,6 +8,7 @@ from typing import Final
 from roamcast.node import __version__, wire
 from roamcast.node.auth.challenge import Challenges
 from roamcast.node.auth.keys import Keyring
+from roamcast.node.auth.signatures import KeyedNode
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Environment
 from roamcast.node.link.fallback import RateFallback
@@ -17,8 +18,6 @@ from roamcast.node.link.traffic import Traffic
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.schema.encryption import SALT_BYTES
 from roamcast.node.types import Epoch, NodeId, Peer
-from roamcast.node.util.ratelimit import RateLimiter
-from roamcast.node.util.workqueue import WorkQueue
 
 COUNTER_LIMIT: Final = "datagram_counter"  # name of the limit in `limit_reached`
 MAX_DATAGRAMS: Final = 2**32 - 1  # per incarnation: the packet counter lasts 500 days at 100 datagrams per second
@@ -31,7 +30,7 @@ AcceptSender = Callable[[Peer, int, bytes], bool]  # (sender, packet counter, so
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
-class Endpoint:
+class Endpoint(KeyedNode):
     """Sends and receives the datagrams of one incarnation of a node, between `start` and `stop`."""
 
     def __init__(
@@ -50,19 +49,13 @@ class Endpoint:
         """
         if config.time_scale != 1:
             config, env = scaled_config(config), ScaledEnvironment(env, config.time_scale)
-        self.local = Peer(node, epoch)
-        self.config = config
-        self.env = env
-        self.limiter = RateLimiter(env)
-        self.work = WorkQueue(env, self.limiter)
+        super().__init__(Peer(node, epoch), config, env, keys or Keyring.from_passphrase(config.secret))
+        self._env = env
         self.traffic = Traffic(config, env)
         self.fallback = RateFallback(config, env)
-        self.counter = 0  # datagrams sent by this incarnation
         self.running = False
         self._decode = decode
         self._cache = decode if isinstance(decode, wire.DecodeCache) else None  # in the simulator
-        self.keys = keys or Keyring.from_passphrase(config.secret)
-        self.keyed = self.keys is not None
         self._challenges = None if self.keys is None else Challenges(self, self.keys.sending_key, HandshakeBudget(self))
         self._is_established = is_established
         if config.encryption and self.keys is None:
@@ -146,7 +139,7 @@ class Endpoint:
         if self.running and self._challenges is not None:
             messages += self._challenges.piggyback(messages)
         if datagram := self._encode(messages, None):
-            self.env.broadcast(datagram)
+            self._env.broadcast(datagram)
 
     def unicast(self, destination: NodeId, *messages: wire.Message) -> None:
         """Send these messages in one datagram to one radio neighbor."""
@@ -154,10 +147,10 @@ class Endpoint:
         if marker is not None:
             if datagram := self._encode((*messages, marker), None):
                 self.traffic.sent.count((*messages, marker), len(datagram))
-                self.env.broadcast(datagram)
-                self.env.unicast(destination, datagram)  # the replay window discards the second copy
+                self._env.broadcast(datagram)
+                self._env.unicast(destination, datagram)  # the replay window discards the second copy
         elif datagram := self._encode(messages, destination):
-            self.env.unicast(destination, datagram)
+            self._env.unicast(destination, datagram)
 
     def reply(self, destination: NodeId, message: wire.Message) -> bool:
         """Unicast a reply, rate-limited unless the recipient is an established peer. Return whether it was sent."""
@@ -173,7 +166,7 @@ class Endpoint:
         if self.counter >= MAX_DATAGRAMS:
             self.limiter.limit_reached(COUNTER_LIMIT, MAX_DATAGRAMS)
             return None
-        mac = None if self.keys is None else wire.MacContext(self.keys.sending_key, self.env.source(), destination)
+        mac = None if self.keys is None else wire.MacContext(self.keys.sending_key, self._env.source(), destination)
         try:
             datagram = wire.encode(self.local, self.counter + 1, messages, mac, self._salt)
         except wire.TooLong:  # a neighbor's message can grow when it is forwarded

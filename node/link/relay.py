@@ -11,9 +11,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from roamcast.node import wire
-from roamcast.node.component import Component
+from roamcast.node.component import Component, HopHandlers
 from roamcast.node.environment import Timer
-from roamcast.node.interfaces import HopHandlers, Neighborhood, Radio
+from roamcast.node.interfaces import Neighborhood, Radio
 from roamcast.node.link.congestion import MAX_SLOWDOWN, CongestionMonitor
 from roamcast.node.types import Epoch, NodeId, Peer
 from roamcast.node.util.containers import BoundedDict, ExpiringSet

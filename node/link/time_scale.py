@@ -10,8 +10,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from roamcast.node.config import NodeConfig
-from roamcast.node.environment import Environment, Timer
-from roamcast.node.types import Address, NodeId
+from roamcast.node.environment import Environment, EnvironmentWrapper, Timer
 
 DURATION_FIELDS = ("seconds", "queued_seconds", "detached_seconds", "mean_delay", "max_delay")  # of records
 
@@ -32,14 +31,12 @@ def scaled_config(config: NodeConfig) -> NodeConfig:
     )
 
 
-class ScaledEnvironment:
+class ScaledEnvironment(EnvironmentWrapper):
     """An `Environment` in which a second lasts `scale` real seconds."""
 
     def __init__(self, env: Environment, scale: float) -> None:
-        self._env = env
+        super().__init__(env)
         self._scale = scale
-        self.random = env.random
-        self.storage = env.storage
 
     def now(self) -> float:
         return self._env.now() / self._scale
@@ -52,12 +49,3 @@ class ScaledEnvironment:
             if isinstance(duration := fields.get(name), float):
                 fields[name] = round(duration * self._scale, 6)
         self._env.record(kind, **fields)
-
-    def broadcast(self, datagram: bytes) -> None:
-        self._env.broadcast(datagram)
-
-    def unicast(self, destination: NodeId | Address, datagram: bytes) -> None:
-        self._env.unicast(destination, datagram)
-
-    def source(self) -> bytes:
-        return self._env.source()

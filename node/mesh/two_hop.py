@@ -33,7 +33,7 @@ class TwoHopNeighbors:
     """
 
     def __init__(self, node: LocalNode, neighbors: Neighborhood, signal: Callable[[NodeId], float | None]) -> None:
-        self._now = node.env.now
+        self._env = node.env
         self._neighbors = neighbors
         self._signal = signal
         self._min_signal = node.config.weak_signal - SIGNAL_MARGIN
@@ -46,8 +46,8 @@ class TwoHopNeighbors:
 
     def dependents(self) -> frozenset[NodeId]:
         """Return the neighbors that may need this node's copy: the good ones, and weak ones that none of those has."""
-        if self._now() - self._computed_at > CACHE_TIME:
-            self._computed_at = self._now()
+        if self._env.now() - self._computed_at > CACHE_TIME:
+            self._computed_at = self._env.now()
             present = self._present()
             good = self._strong(present)
             self._dependents = good | present.difference(*self._lists_of(good))

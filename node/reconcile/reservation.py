@@ -11,8 +11,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from roamcast.node import wire
+from roamcast.node.component import LinkHandlers
 from roamcast.node.environment import Timer
-from roamcast.node.interfaces import LinkHandlers
 from roamcast.node.reconcile import Context, Path, Routing, head_end_index
 from roamcast.node.reconcile.activation import NewEnd
 from roamcast.node.types import LinkId, route_index

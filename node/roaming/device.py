@@ -5,7 +5,6 @@ Like `Broker`, a `Device` does no I/O and has the same inputs, so it runs in eve
 
 from __future__ import annotations
 
-import math
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from enum import auto
@@ -15,13 +14,14 @@ from roamcast.node import wire
 from roamcast.node.auth.keys import Keyring
 from roamcast.node.auth.signatures import Signatures
 from roamcast.node.auth.signing import SigningKeys
+from roamcast.node.component import HopHandlers
 from roamcast.node.config import NodeConfig
 from roamcast.node.database import Database
 from roamcast.node.durable.participant import DurableParticipant, Message
 from roamcast.node.durable.subscriber import OnUpdate
 from roamcast.node.environment import Environment
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import HopHandlers
+from roamcast.node.interfaces import Neighborhood
 from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.endpoint import Decode, Endpoint
 from roamcast.node.link.reliable.channels import ChannelManager
@@ -91,27 +91,6 @@ class Attachment:
         return self.phase in (Phase.ATTACHED, Phase.SERVED)
 
 
-class NoNeighbors:
-    """A device's neighbor table, which is empty because it sends no beacons."""
-
-    two_way: Mapping[NodeId, Peer] = {}
-
-    def heard_at(self, node: NodeId) -> float:
-        return -math.inf
-
-    def hears_us(self, node: NodeId) -> bool:
-        return False
-
-    def heard_within(self, intervals: float) -> list[NodeId]:
-        return []
-
-    def is_fading(self, node: NodeId) -> bool:
-        return False
-
-    def etx(self, node: NodeId) -> float:
-        return 1.0
-
-
 class Device:
     """One incarnation of a device. It has the inputs of `Broker`, plus `move_out` and `move_in`."""
 
@@ -137,7 +116,7 @@ class Device:
         self._token = token
         self._suspended = False  # from `move_out` until `move_in`
         monitor = CongestionMonitor(self.endpoint.config.data_rate)
-        self.links = ChannelManager(self.endpoint, NoNeighbors(), self, monitor)
+        self.links = ChannelManager(self.endpoint, Neighborhood(), self, monitor)
         self.uplink = Uplink(self.endpoint, self.links, self)
         self.signatures = Signatures(self.endpoint, signing) if config.signatures else None
         self.clients = LocalClients(self.endpoint, self.uplink, signer=self.signatures)

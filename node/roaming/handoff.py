@@ -23,7 +23,8 @@ from typing import Protocol
 
 from roamcast.node import schema, wire
 from roamcast.node.auth.signatures import Signatures
-from roamcast.node.interfaces import HopHandlers, LinkHandlers, Radio, RoutedHandlers, SessionRouter
+from roamcast.node.component import HopHandlers, LinkHandlers, RoutedHandlers
+from roamcast.node.interfaces import Radio, SessionRouter
 from roamcast.node.link.reliable.channels import ChannelManager
 from roamcast.node.overlay.tree import Tree
 from roamcast.node.roaming.buffer import Entry, record_dropped

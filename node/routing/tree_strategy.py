@@ -135,13 +135,12 @@ class TreeStrategy(Strategy):
     ) -> None:
         if withholds(self._endpoint, event):
             return
-        record = self._env.record
         if event.hop_count >= self._hop_limit:
             for link in links:
-                record("event_dropped", **record_fields(event), link=str(link), reason="hops")
+                self._env.record("event_dropped", **record_fields(event), link=str(link), reason="hops")
             return
         if self._record_events:
-            record(
+            self._env.record(
                 "forwarded",
                 **{
                     "event": id_text(event),

@@ -21,6 +21,7 @@ from roamcast.emulation.reproduction.overlay.scripted_tree import StaticTree
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.core import RoutingCore
+from roamcast.node.environment import Runtime
 from roamcast.node.link.reliable.segment import DROPPABLE
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.routing.subscription import SubscriptionForwarding
@@ -28,13 +29,13 @@ from roamcast.node.types import LinkId, NodeId, Route
 from roamcast.node.wire.events import AnyEvent
 
 
-class Env:
+class Env(Runtime):
     """The node's environment: time, timers and records. Records are only counted."""
 
     def __init__(self, network: Network, records: dict[str, int], rng: random.Random) -> None:
+        super().__init__(rng)
         self._network = network
         self._records = records
-        self.random = rng
 
     def now(self) -> float:
         return self._network.time

@@ -7,28 +7,20 @@ import math
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Runtime
+from roamcast.node.interfaces import Radio
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.types import LinkId, NodeId, Peer, Route
-from roamcast.node.util.ratelimit import RateLimiter
-from roamcast.node.util.workqueue import WorkQueue
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
-class OverlayEndpoint:
-    """The parts of `Broadcaster` and `ManagedChannels` (node/interfaces.py) that all simulators share."""
+class OverlayEndpoint(Radio):
+    """A node that cannot send datagrams, with the parts of `ManagedChannels` that all simulators share."""
 
     def __init__(self, node: NodeId, config: NodeConfig, env: Runtime) -> None:
-        self.local = Peer(node, 1)
-        self.config = config
-        self.env = env
-        self.limiter = RateLimiter(env)
-        self.work = WorkQueue(env, self.limiter)
+        super().__init__(Peer(node, 1), config, env)
 
     def dropped(self, reason: str) -> None:
         self.env.record("dropped", reason=reason)
-
-    def broadcast(self, *messages: wire.Message) -> None:
-        raise NotImplementedError("the overlay has no radio")
 
     def open(self, link: LinkId) -> None:
         """Do nothing: by default, the simulator manages the channels."""

@@ -6,19 +6,20 @@ and `hop_delay_max`. As in the thesis, nobody learns that a message went over a 
 
 from __future__ import annotations
 
-import random
 from collections import Counter, defaultdict
 from collections.abc import Callable, Sequence
 from functools import partial
+from typing import Any
 
 from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.reproduction.overlay.endpoint import NoSourceRouting, OverlayEndpoint
-from roamcast.emulation.scheduler import Clock, Timer
+from roamcast.emulation.reproduction.thesis.runtime import ClockRuntime
+from roamcast.emulation.scheduler import Clock
 from roamcast.node import overlay, wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.core import RoutingCore
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import COLORS, TreeListener
+from roamcast.node.interfaces import COLORS, LocalNode, Neighborhood, TreeListener
 from roamcast.node.overlay.colored.tree import ColoredTree
 from roamcast.node.routing.table import FilterHash, Hop
 from roamcast.node.stabilizing.colored import ColoredRouting
@@ -31,18 +32,13 @@ OLD, CURRENT, NEW = range(COLORS)
 
 
 class Broker(OverlayEndpoint):
-    """A routing core on the colored tree, with its environment, endpoint, channels and client."""
-
-    keyed = False
-
-    alive = True
-    counter = 0
+    """A routing core on the colored tree, with its endpoint, channels and client."""
 
     def __init__(self, node: NodeId, world: Overlay, brokers: int) -> None:
-        super().__init__(node, world.config, self)
+        env = ClockRuntime(world.clock, keyed_random.stream(world.seed, "colors", node), self._record)
+        super().__init__(node, world.config, env)
         self._world = world
-        self.random: random.Random = keyed_random.stream(world.seed, "colors", node)
-        self.two_way = {other: Peer(other, 1) for other in range(brokers) if other != node}
+        self.neighbors = _CompleteGraph(self, brokers)
         self.subscriptions: dict[Filter, float] = {}  # -> since when (s)
         self.core = RoutingCore(
             endpoint=self,
@@ -57,20 +53,20 @@ class Broker(OverlayEndpoint):
 
     def _create_tree(self, listener: TreeListener) -> ColoredTree:
         relay = _Direct(self.local.node, self._world)
-        ctx = overlay.Context(endpoint=self, neighbors=self, relay=relay, channels=self, listener=listener)
+        ctx = overlay.Context(endpoint=self, neighbors=self.neighbors, relay=relay, channels=self, listener=listener)
         self.tree = ColoredTree(ctx)
         self.tree.proposals.allowed = True
         return self.tree
 
     def start(self) -> None:
         self.core.start()
-        PeriodicTimer(self, self.config.refresh, self._refresh).set(self.random.random())
+        PeriodicTimer(self.env, self.config.refresh, self._refresh).set(self.env.random.random())
 
     def _refresh(self) -> None:
         self.routing.refresh([(CLIENT, subscription) for subscription in self.subscriptions])
 
     def subscribe(self, subscription: Filter) -> None:
-        self.subscriptions[subscription] = self.now()
+        self.subscriptions[subscription] = self.env.now()
         self.routing.subscribe(CLIENT, subscription)
 
     def unsubscribe(self, subscription: Filter) -> None:
@@ -80,22 +76,6 @@ class Broker(OverlayEndpoint):
     def deliver(self, client: str, event: AnyEvent, published_at: float | None = None) -> bool:
         self._world.delivered(self.local.node, event)
         return True
-
-    # ---- neighborhood: every broker is always reachable ---------------------------------------------
-    def heard_at(self, node: NodeId) -> float:
-        return self.now()
-
-    def hears_us(self, node: NodeId) -> bool:
-        return node in self.two_way
-
-    def heard_within(self, intervals: float) -> list[NodeId]:
-        return list(self.two_way)
-
-    def is_fading(self, node: NodeId) -> bool:
-        return False
-
-    def etx(self, node: NodeId) -> float:
-        return 1.0
 
     # ---- channels ---------------------------------------------------------------------------------
     def send(self, links: Sequence[LinkId], message: wire.Message) -> None:
@@ -113,14 +93,8 @@ class Broker(OverlayEndpoint):
     def serves_tree(self, link: LinkId) -> bool:
         return link in self.routing.links
 
-    # ---- runtime and endpoint -------------------------------------------------------------------------
-    def now(self) -> float:
-        return self._world.clock.time
-
-    def call_later(self, delay: float, action: Callable[[], None]) -> Timer:
-        return self._world.clock.timer(self, delay, action)
-
-    def record(self, kind: str, **fields: object) -> None:
+    # ---- statistics -------------------------------------------------------------------------------
+    def _record(self, kind: str, fields: dict[str, Any]) -> None:
         self._world.records[kind] += 1
         if kind == "link_lost":
             self._world.lost[str(fields["reason"])] += 1
@@ -128,11 +102,23 @@ class Broker(OverlayEndpoint):
     def dropped(self, reason: str) -> None:
         self._world.dropped[reason] += 1
 
-    def unicast(self, to: NodeId, *messages: wire.Message) -> None:
-        raise NotImplementedError("the overlay has no radio")
 
-    def reply(self, to: NodeId, message: wire.Message) -> bool:
-        raise NotImplementedError("the overlay has no radio")
+class _CompleteGraph(Neighborhood):
+    """Every other broker is always reachable."""
+
+    def __init__(self, local: LocalNode, brokers: int) -> None:
+        super().__init__()
+        self._env = local.env
+        self.two_way = {other: Peer(other, 1) for other in range(brokers) if other != local.local.node}
+
+    def heard_at(self, node: NodeId) -> float:
+        return self._env.now()
+
+    def hears_us(self, node: NodeId) -> bool:
+        return node in self.two_way
+
+    def heard_within(self, intervals: float) -> list[NodeId]:
+        return list(self.two_way)
 
 
 class _Direct:

@@ -7,7 +7,6 @@ one of the patterns of overlay/events.py.
 
 from __future__ import annotations
 
-import random
 from collections import Counter
 from collections.abc import Callable, Sequence
 from functools import cache, partial
@@ -17,7 +16,8 @@ from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.reproduction.overlay.endpoint import NoSourceRouting, OverlayEndpoint
 from roamcast.emulation.reproduction.overlay.events import PatternTable, Text, pattern
 from roamcast.emulation.reproduction.overlay.scripted_tree import StaticTree
-from roamcast.emulation.scheduler import Clock, Timer
+from roamcast.emulation.reproduction.thesis.runtime import ClockRuntime
+from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.studies.markov import CompleteTree
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
@@ -62,13 +62,11 @@ def _client(number: int) -> str:
 
 
 class Broker(OverlayEndpoint):
-    """A routing core with its environment, endpoint, channels and clients."""
-
-    alive = True
+    """A routing core with its endpoint, channels and clients."""
 
     def __init__(self, node: int, given: Parameters, clock: Clock, counts: Counter[str]) -> None:
-        super().__init__(node, config(given.refresh), self)
-        self.random: random.Random = keyed_random.stream(given.seed, f"clocks/{given}", node)
+        env = ClockRuntime(clock, keyed_random.stream(given.seed, f"clocks/{given}", node))
+        super().__init__(node, config(given.refresh), env)
         self.neighbors: dict[LinkId, RoutingCore] = {}
         self.subscribers: Counter[Filter] = Counter()
         self._clock = clock
@@ -85,7 +83,7 @@ class Broker(OverlayEndpoint):
         )
         self.routing = self.core.routing
         self.core.start()
-        PeriodicTimer(self, given.refresh, self._refresh).set(self.random.random())  # as in node/broker.py
+        PeriodicTimer(env, given.refresh, self._refresh).set(env.random.random())  # as in node/broker.py
 
     def join(self, parent: Broker) -> LinkId:
         self.tree.parent = parent.local.node
@@ -128,16 +126,6 @@ class Broker(OverlayEndpoint):
             counts["events"] += len(links)
         for link in links:
             self.neighbors[link].link_message(link, message)
-
-    # ---- runtime ----------------------------------------------------------------------------
-    def now(self) -> float:
-        return self._clock.time
-
-    def call_later(self, delay: float, action: Callable[[], None]) -> Timer:
-        return self._clock.timer(self, delay, action)
-
-    def record(self, kind: str, **fields: object) -> None:
-        """Records are not kept."""
 
     def dropped(self, reason: str) -> None:
         raise RuntimeError(f"broker {self.local.node} dropped a message: {reason}")

@@ -85,9 +85,9 @@ def corrupt(world: Overlay, kinds: Collection[str], share: float) -> None:
 def _rewire(world: Overlay, share: float) -> None:
     """Give brokers random parents that agree, which makes cycles and partitions that no broker can see."""
     for broker in world.brokers:
-        if broker.two_way and world.draw.random() < share:
+        if broker.neighbors.two_way and world.draw.random() < share:
             node = broker.local.node
-            parent = world.draw.choice(sorted(broker.two_way))
+            parent = world.draw.choice(sorted(broker.neighbors.two_way))
             link = LinkId.between(node, parent, 1 + node)
             for own, above in zip(broker.tree.layers, world.brokers[parent].tree.layers):
                 own.parent = link
@@ -178,7 +178,7 @@ class Load:
         world.run((periods + 3) * world.config.lease)
 
     def publish(self, broker: Broker, answerable: bool = False) -> None:
-        now = broker.now()
+        now = broker.env.now()
         x = self._draw.randrange(len(FILTERS))
         self._published += 1
         event = wire.Event(broker.local.node, 1, self._published, now, 0, {"x": x}, b"?" * answerable)
@@ -192,12 +192,12 @@ class Load:
     def _delivered(self, node: NodeId, event: AnyEvent) -> None:
         broker = self._world.brokers[node]
         name = str(id_of(event))
-        self.steps.append(order.Step(broker.now(), (node, 1, CLIENT), name, False))
+        self.steps.append(order.Step(broker.env.now(), (node, 1, CLIENT), name, False))
         self._got[node, name] += 1
-        self._delays.append(broker.now() - event.published)
+        self._delays.append(broker.env.now() - event.published)
         self._unwanted += not any(wanted.matches(event.attributes) for wanted in broker.subscriptions)
         if event.payload and self._draw.random() < 1 / len(self._world.brokers):  # makes chains of causes
-            broker.call_later(0.0, partial(self.publish, broker))
+            broker.env.call_later(0.0, partial(self.publish, broker))
 
     def _toggle(self) -> None:
         broker = self._draw.choice(self._world.brokers)
@@ -206,7 +206,7 @@ class Load:
             broker.subscribe(FILTERS[x])
             return
         broker.unsubscribe(FILTERS[x])
-        since = broker.now() - 4 * self._crossing  # what was published since then may still be on its way
+        since = broker.env.now() - 4 * self._crossing  # what was published since then may still be on its way
         for key in [key for key, due in self._due.items() if key[0] == broker.local.node and due[0] == x]:
             if self._due[key][1] >= since and key not in self._got:
                 del self._due[key]

@@ -15,8 +15,9 @@ from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.reproduction.overlay.endpoint import NoSourceRouting, OverlayEndpoint
 from roamcast.emulation.reproduction.overlay.events import PatternTable
 from roamcast.emulation.reproduction.overlay.scripted_tree import Edge, Script, Scripted
+from roamcast.emulation.reproduction.thesis.runtime import ClockRuntime
 from roamcast.emulation.reproduction.thesis.underlay import Floats
-from roamcast.emulation.scheduler import Clock, Timer
+from roamcast.emulation.scheduler import Clock
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.core import RoutingCore
@@ -79,14 +80,11 @@ class NoDuplicateFilter(SeenEvents):
 
 
 class Broker(OverlayEndpoint):
-    """A routing core with its environment, endpoint, channels and clients."""
-
-    alive = True
+    """A routing core with its endpoint, channels and clients."""
 
     def __init__(self, node: NodeId, config: NodeConfig, world: World, seed: int, table: SubscriptionTable) -> None:
-        super().__init__(node, config, self)
+        super().__init__(node, config, ClockRuntime(world.clock, keyed_random.stream(seed, "node", node), self._record))
         self.table = table
-        self.random = keyed_random.stream(seed, "node", node)
         self._world = world
         self._clock = world.clock
         self._channels: dict[LinkId, tuple[Broker, float]] = {}  # the open ones -> far end, delay
@@ -130,14 +128,8 @@ class Broker(OverlayEndpoint):
         if link in self._channels:
             self.core.link_message(link, message)
 
-    # ---- runtime and clients ----------------------------------------------------------------
-    def now(self) -> float:
-        return self._clock.time
-
-    def call_later(self, delay: float, action: Callable[[], None]) -> Timer:
-        return self._clock.timer(self, delay, action)
-
-    def record(self, kind: str, **fields: object) -> None:
+    # ---- records and clients ------------------------------------------------------------------------
+    def _record(self, kind: str, fields: dict[str, Any]) -> None:
         self._world.on_record(self.local.node, kind, fields)
 
     def deliver(self, client: str, event: AnyEvent, published_at: float | None = None) -> bool:

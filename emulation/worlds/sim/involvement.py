@@ -13,7 +13,7 @@ from roamcast.node import wire
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.core import RoutingCore
-from roamcast.node.environment import Environment, Timer
+from roamcast.node.environment import Environment, EnvironmentWrapper, Timer
 from roamcast.node.link.endpoint import Decode
 from roamcast.node.link.reliable.channels import ChannelManager
 from roamcast.node.types import LinkId, NodeId
@@ -88,26 +88,19 @@ class Involvement:
         return self._queued.pop((link, sender, position), None)
 
 
-class _TrackedEnvironment:
+class _TrackedEnvironment(EnvironmentWrapper):
     """An environment whose timers inherit the current cause."""
 
     def __init__(self, tracker: Involvement, env: Environment) -> None:
-        self.random = env.random
-        self.storage = env.storage
-        self.now = env.now
-        self.record = env.record
-        self.broadcast = env.broadcast
-        self.unicast = env.unicast
-        self.source = env.source
+        super().__init__(env)
         self._tracker = tracker
-        self._call_later = env.call_later
 
     def call_later(self, delay: float, action: Callable[[], None]) -> Timer:
         tracker = self._tracker
         cause = self._tracker.cause
         if cause is None:
-            return self._call_later(delay, action)
-        return self._call_later(delay, lambda: tracker.run_with_cause(cause, action))
+            return self._env.call_later(delay, action)
+        return self._env.call_later(delay, lambda: tracker.run_with_cause(cause, action))
 
 
 class _TrackedLinks(ChannelManager):

@@ -19,40 +19,46 @@ from roamcast.mobility import Movement
 from roamcast.node import wire
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
+from roamcast.node.environment import Environment
 from roamcast.node.roaming.device import Device
 from roamcast.node.storage.memory import Disk, MemoryStorage
 from roamcast.topologies.schema.radio import LogDistanceRadio, UnitDiskRadio
 
 
-class SimEnvironment:
-    """The node.environment.Environment of one incarnation of a node."""
+class SimEnvironment(Environment):
+    """The environment of one incarnation of a node."""
 
     def __init__(self, simulation: Simulation, host: int, epoch: int) -> None:
-        self.random = keyed_random.stream(simulation.seed, "node", host, epoch)
+        storage = MemoryStorage(simulation.disks[host], simulation.clock.now, self.call_later)
+        super().__init__(keyed_random.stream(simulation.seed, "node", host, epoch), storage)
         self.host = host
         self.alive = True
-        self.now = simulation.clock.now
-        self._timer = simulation.clock.timer
-        self.record = simulation.recorders[host]
-        self._transmit = simulation.medium.transmit
+        self._clock = simulation.clock
+        self._record = simulation.recorders[host]
+        self._medium = simulation.medium
         self._underlay = simulation.underlay
         self._source = simulation.sources[host]
-        self.storage = MemoryStorage(simulation.disks[host], self.now, self.call_later)
+
+    def now(self) -> float:
+        return self._clock.time
+
+    def record(self, kind: str, **fields: object) -> None:
+        self._record(kind, **fields)
 
     def broadcast(self, datagram: bytes) -> None:
-        self._transmit(self.host, None, datagram)
+        self._medium.transmit(self.host, None, datagram)
 
-    def unicast(self, to: int | bytes, datagram: bytes) -> None:
-        if isinstance(to, int):
-            self._transmit(self.host, to, datagram)
+    def unicast(self, destination: int | bytes, datagram: bytes) -> None:
+        if isinstance(destination, int):
+            self._medium.transmit(self.host, destination, datagram)
         elif self._underlay is not None:
-            self._underlay.send(self.host, to, datagram)
+            self._underlay.send(self.host, destination, datagram)
 
     def source(self) -> bytes:
         return self._source
 
     def call_later(self, delay: float, action: Callable[[], None]) -> Timer:
-        return self._timer(self, delay, action)
+        return self._clock.timer(self, delay, action)
 
 
 class Simulation:

@@ -13,9 +13,8 @@ from collections.abc import Callable, Iterable
 from typing import Final
 
 from roamcast.node import wire
-from roamcast.node.component import Component
 from roamcast.node.environment import Timer
-from roamcast.node.interfaces import NeighborListener, Radio
+from roamcast.node.interfaces import Neighborhood, NeighborListener, Radio
 from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.discovery.beacon_backoff import BeaconBackoff
 from roamcast.node.link.discovery.binding import Binding
@@ -63,7 +62,7 @@ def _recent_delivery(history: int) -> float:
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
-class Neighbors(Component):
+class Neighbors(Neighborhood):
     """Sends beacons and maintains the neighbor table."""
 
     def __init__(
@@ -101,7 +100,6 @@ class Neighbors(Component):
         self._early_beacons = 0  # still to be sent
         self._triggers = TokenBucket(TRIGGERED_BEACONS, self._env.now())
         self._window_mask = (1 << min(self._config.hello_window, BEACON_HISTORY)) - 1
-        self.two_way: dict[NodeId, Peer] = {}
         self.beacon_extensions: list[Extension] = []  # return messages for each beacon
         self.periodic_extensions: list[Extension] = []  # likewise every `hello_interval`, even if no beacon is due
         self.is_idle: Callable[[], bool] = lambda: False  # whether no protocol needs to learn quickly of a broken link

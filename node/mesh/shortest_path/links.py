@@ -21,7 +21,7 @@ class LinkCosts:
     """`signal` returns a node's signal strength (dBm), if it is known."""
 
     def __init__(self, node: LocalNode, neighbors: Neighborhood, signal: Callable[[NodeId], float | None]) -> None:
-        self._now = node.env.now
+        self._env = node.env
         self._base_rate = node.config.base_rate
         self._data_rate = node.config.data_rate
         self._weak_signal = node.config.weak_signal
@@ -53,4 +53,4 @@ class LinkCosts:
 
     def failed(self, neighbor: NodeId) -> None:
         """Exclude a neighbor that has not acknowledged a unicast, until it is heard again."""
-        self._failed_at.put(neighbor, self._now())
+        self._failed_at.put(neighbor, self._env.now())

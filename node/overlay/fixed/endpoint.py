@@ -65,6 +65,7 @@ class RoutedEndpoint(Endpoint):
     def __init__(self, node: NodeId, epoch: Epoch, config: NodeConfig, *arguments: Any) -> None:
         super().__init__(node, epoch, replace(config, multicast=False), *arguments)
         self.cache = PeerCache(self)
+        self.address = self._env.source()
         self.neighbors: Collection[NodeId] = ()
         self._unverified: BrokerAddress | None = None  # the sender being checked, who may get a challenge
 
@@ -86,9 +87,9 @@ class RoutedEndpoint(Endpoint):
         sender = self._unverified
         address = sender[1] if sender and sender[0] == destination else self.cache.address(destination)
         if address is not None and (datagram := self._encode(messages, destination)):
-            self.env.unicast(address, datagram)
+            self._env.unicast(address, datagram)
 
     def send_to(self, address: Address, message: wire.Message) -> None:
         """Send a message to whichever broker has this address."""
         if datagram := self._encode((message,), None):
-            self.env.unicast(address, datagram)
+            self._env.unicast(address, datagram)

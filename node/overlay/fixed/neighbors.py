@@ -41,7 +41,7 @@ class RoutedNeighbors(Neighbors):
         super().__init__(endpoint, *arguments)
         endpoint.neighbors = self.two_way
         self.cache = endpoint.cache
-        self.address = endpoint.env.source()
+        self.address = endpoint.address
         self._send_to = endpoint.send_to
         self._used_at: dict[NodeId, float] = {}
         self._request = self._env.random.getrandbits(16)  # so that replies to an earlier incarnation do not match

@@ -24,8 +24,8 @@ from functools import partial
 from typing import NamedTuple
 
 from roamcast.node import wire
+from roamcast.node.component import HopHandlers
 from roamcast.node.environment import Timer
-from roamcast.node.interfaces import HopHandlers
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.overlay import Context, can_add_link
 from roamcast.node.overlay.maodv.state import MAX_PATH, TreeNode, TreeState

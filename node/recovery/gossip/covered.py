@@ -17,10 +17,10 @@ from itertools import islice
 from typing import NamedTuple, cast
 
 from roamcast.node import wire
+from roamcast.node.component import LinkHandlers
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Attributes, Filter, Index, covers
 from roamcast.node.filters.cover_index import CoverIndex
-from roamcast.node.interfaces import LinkHandlers
 from roamcast.node.recovery.gossip import Context
 from roamcast.node.routing.table import FilterHash, batches, digest_of
 from roamcast.node.types import LinkId
