@@ -11,9 +11,8 @@ from __future__ import annotations
 import math
 from bisect import bisect_right
 from collections.abc import Sequence
-from dataclasses import dataclass
 from itertools import chain
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
@@ -24,24 +23,28 @@ from roamcast.topologies.schema.radio import TAIL, LogDistanceRadio
 if TYPE_CHECKING:
     from roamcast.mobility.obstacles.attenuation import WallIndex
 
-TRUTH_INTERVAL = 0.5  # s between two samples of links whose quality varies
-POWER_STEPS = 8  # in a TRUTH_INTERVAL; computing them together costs little more than computing one
-POWER_INTERVAL = TRUTH_INTERVAL / POWER_STEPS  # s for which `LogDistance.powers` stays constant
-NEGLIGIBLE = 7.0  # dB below the noise, as ns-3's RxSensitivity
-GROUND_SLOPE = 40.0  # dB of two-ray path loss for ten times the distance
-RESIDUAL_LOSS = 1e-4  # share of frames that fading may take from a link with a delivery ratio of its own
-NOMINAL = -50.0  # dBm: the signal that mac80211_hwsim reports for any frame
+TRUTH_INTERVAL: Final = 0.5  # s between two samples of links whose quality varies
+POWER_STEPS: Final = 8  # in a TRUTH_INTERVAL; computing them together costs little more than computing one
+POWER_INTERVAL: Final = TRUTH_INTERVAL / POWER_STEPS  # s for which `LogDistance.powers` stays constant
+NEGLIGIBLE: Final = 7.0  # dB below the noise, as ns-3's RxSensitivity
+GROUND_SLOPE: Final = 40.0  # dB of two-ray path loss for ten times the distance
+RESIDUAL_LOSS: Final = 1e-4  # share of frames that fading may take from a link with a delivery ratio of its own
+NOMINAL: Final = -50.0  # dBm: the signal that mac80211_hwsim reports for any frame
+
+Point = tuple[float, float, float]  # m
 
 
 class Locator:
     """Fast position lookups for mostly increasing times, with a cursor per host."""
 
     def __init__(self, trajectories: Sequence[Trajectory]) -> None:
-        self._times = [trajectory.times.tolist() for trajectory in trajectories]
-        self._points = [[(*point, 0.0)[:3] for point in trajectory.points.tolist()] for trajectory in trajectories]
+        self._times: list[list[float]] = [trajectory.times.tolist() for trajectory in trajectories]
+        self._points: list[list[Point]] = [
+            [(*point, 0.0)[:3] for point in trajectory.points.tolist()] for trajectory in trajectories
+        ]
         self._cursor = [0] * len(self._times)
 
-    def position(self, host: int, time: float) -> tuple[float, ...]:
+    def position(self, host: int, time: float) -> Point:
         """Return (x, y, z) in m. A host stands still before its first waypoint and after its last."""
         times = self._times[host]
         points = self._points[host]
@@ -127,13 +130,14 @@ class UnitDisk:
         return NOMINAL
 
 
-@dataclass(slots=True)
 class _Row:
     """The cached powers of one sender during one TRUTH_INTERVAL."""
 
-    receivers: tuple[int, ...]
-    indices: np.ndarray  # the receivers
-    powers: np.ndarray  # (POWER_STEPS, receivers), in mW
+    def __init__(self, receivers: tuple[int, ...], indices: np.ndarray, powers: np.ndarray) -> None:
+        self.receivers = receivers
+        self.indices = indices  # the receivers
+        self.powers = powers  # (POWER_STEPS, receivers), in mW
+        self.reach_mask: int | None = None  # computed on first use
 
 
 class LogDistance:
@@ -218,9 +222,10 @@ class LogDistance:
 
     def _draw(self, a: int, b: int, knot: int) -> float:
         pair = (a, b) if a < b else (b, a)
-        if pair not in self._draws:
-            self._draws[pair] = keyed_random.key(self._seed, "shadowing", *pair), {}
-        key, draws = self._draws[pair]
+        entry = self._draws.get(pair)
+        if entry is None:
+            entry = self._draws[pair] = keyed_random.key(self._seed, "shadowing", *pair), {}
+        key, draws = entry
         if knot not in draws:
             if len(draws) > 2:
                 del draws[min(draws)]
@@ -244,15 +249,20 @@ class LogDistance:
         limits = self._limits.get((sender, receiver))
         return power if limits is None else min(max(power, limits[0]), limits[1])
 
-    def powers(self, sender: int, receivers: tuple[int, ...], time: float) -> np.ndarray:
-        """Return `power` in mW for all hosts, with 0 outside `receivers`."""
+    def powers(self, sender: int, receivers: tuple[int, ...], time: float) -> list[float]:
+        """Return `power` in mW for each of `receivers`."""
         step = self._advance(time)
-        if sender not in self._rows or self._rows[sender].receivers is not receivers:
-            self._compute_rows({sender: receivers})
-        row = self._rows[sender]
-        powers = np.zeros(len(self.reach))
-        powers[row.indices] = row.powers[step]
+        powers: list[float] = self._row(sender, receivers).powers[step].tolist()
         return powers
+
+    def reach_mask(self, sender: int, receivers: tuple[int, ...], time: float) -> int:
+        """Return a bitmap of those `receivers` that get any power."""
+        self._advance(time)
+        row = self._row(sender, receivers)
+        if row.reach_mask is None:
+            powers: list[float] = row.powers[0].tolist()
+            row.reach_mask = sum([1 << host for host, power in zip(receivers, powers) if power > 0.0])
+        return row.reach_mask
 
     def linked(self, receivers: Sequence[tuple[int, ...]], time: float, minimum: float) -> list[set[int]]:
         """Return for each sender those of its `receivers` whose `probability` is at least `minimum`."""
@@ -261,6 +271,11 @@ class LogDistance:
         self._compute_rows(dict(enumerate(receivers)))
         rows = [self._rows[sender] for sender in range(len(receivers))]
         return [set(row.indices[row.powers[step] >= threshold].tolist()) for row in rows]
+
+    def _row(self, sender: int, receivers: tuple[int, ...]) -> _Row:
+        if sender not in self._rows or self._rows[sender].receivers is not receivers:
+            self._compute_rows({sender: receivers})
+        return self._rows[sender]
 
     def _advance(self, time: float) -> int:
         """Move to the TRUTH_INTERVAL that contains `time` (s), and return the step within that interval."""

@@ -3,16 +3,15 @@
 The rules follow ns-3's YansWifiPhy (Lacage and Henderson, "Yet another network simulator", 2006), with a threshold per
 rate in place of its error curves. Powers are in mW.
 
-A frame's powers are computed and added as arrays, with one entry per host. The remaining work covers only the hosts in
-reach whose channel is busy, and only the other frames that reach some of the same hosts.
+A frame's powers are a list with one entry per host. The work per frame covers only the hosts in reach,
+and only the other frames that reach some of the same hosts.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from operator import attrgetter
-
-import numpy as np
+from typing import Final
 
 from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.radio.backoff import ROUNDING, Backoff
@@ -23,30 +22,24 @@ from roamcast.emulation.radio.neighborhood import Neighborhood
 from roamcast.emulation.radio.propagation import LogDistance
 from roamcast.topologies.schema.radio import LogDistanceRadio
 
-PREAMBLE_SINR = 10**0.4  # 4 dB, needed to synchronize to a frame
-DETECTION_TIME = 4e-6  # s; frames that start closer together compete for a receiver
-RATE_MARGIN = 1.5  # standard deviations of fading by which a link must exceed a rate's sensitivity
-TRIES_PER_RATE = 2  # before a unicast falls back to the next slower rate
-FADING_SAMPLES = 8192
+PREAMBLE_SINR: Final = 10**0.4  # 4 dB, needed to synchronize to a frame
+DETECTION_TIME: Final = 4e-6  # s; frames that start closer together compete for a receiver
+RATE_MARGIN: Final = 1.5  # standard deviations of fading by which a link must exceed a rate's sensitivity
+TRIES_PER_RATE: Final = 2  # before a unicast falls back to the next slower rate
+FADING_SAMPLES: Final = 8192
 
 
 class _Signal:
     """A frame or an acknowledgement on the air. Times are in s."""
 
-    __slots__ = (
-        "audible", "end", "overlaps", "peaks", "power", "power_array", "reach_mask", "reserved_until", "sender", "start"
-    )  # fmt: skip
-
-    def __init__(
-        self, sender: int, start: float, end: float, reserved_until: float, power: np.ndarray, reach_mask: int
-    ) -> None:
+    def __init__(self, sender: int, start: float, end: float, reserved_until: float, hosts: int) -> None:
         self.sender = sender
         self.start = start
         self.end = end
         self.reserved_until = reserved_until  # including the acknowledgement
-        self.power_array = power
-        self.power: list[float] = power.tolist()  # faster for single hosts
-        self.reach_mask = reach_mask  # a bitmap of the hosts that get any power
+        self.power = [0.0] * hosts
+        self.reached: list[int] = []  # the hosts that get any power
+        self.reach_mask = 0  # the same hosts, as a bitmap
         self.audible: list[int] = []  # the hosts that would sense this signal alone
         self.peaks: dict[int, float] = {}  # the highest total power so far, at the hosts synchronized to this signal
         self.overlaps: list[tuple[int, list[float]]] = []  # the `sender` and `power` of the signals that interfere
@@ -81,7 +74,7 @@ class SinrChannel(Channel):
         self._gains = _fading_gains(propagation.fading.quantile, seed, count)
         self._signals: list[_Signal] = []  # on the air
         self._latest: dict[int, _Signal] = {}  # each sender's latest data frame
-        self._silence = _Signal(-1, -1.0, -1.0, -1.0, np.zeros(count), 0)
+        self._silence = _Signal(-1, -1.0, -1.0, -1.0, count)
         self._locked = [self._silence] * count  # the signal to which each host last synchronized
         self._busy_since = [-1.0] * count
         self._busy_until = [-1.0] * count
@@ -96,8 +89,10 @@ class SinrChannel(Channel):
         return self._busy_until[host]
 
     def unicast_rate(self, sender: int, receiver: int, failures: int, now: float) -> float:
-        snr = float(self._mean_power(sender, now)[receiver]) / (self._noise * self._margin)
-        fastest = max((k for k, rate in enumerate(self._rates) if self._unicast_sinr[rate] <= snr), default=0)
+        receivers = self._neighborhood.of[sender]
+        powers = self._propagation.powers(sender, receivers, now)
+        snr = powers[receivers.index(receiver)] / (self._noise * self._margin) if receiver in receivers else 0.0
+        fastest = max([k for k, rate in enumerate(self._rates) if self._unicast_sinr[rate] <= snr], default=0)
         return self._rates[max(0, fastest - failures // TRIES_PER_RATE)]
 
     def start(self, transmission: Transmission, airtime: float) -> None:
@@ -129,9 +124,6 @@ class SinrChannel(Channel):
         self._occupancy = [0.0] * self._count
         return occupancy
 
-    def _mean_power(self, sender: int, now: float) -> np.ndarray:
-        return self._propagation.powers(sender, self._neighborhood.of[sender], now)
-
     def _receives(self, host: int, signal: _Signal, sinr: float) -> bool:
         """Return whether the host is synchronized to the signal, with an SINR of at least `sinr` (a ratio) so far."""
         return host in signal.peaks and signal.power[host] * (1 + 1 / sinr) >= signal.peaks[host] + self._noise
@@ -150,10 +142,16 @@ class SinrChannel(Channel):
 
     def _emit(self, sender: int, now: float, end: float, reserved_until: float) -> _Signal:
         offset = int(FADING_SAMPLES * keyed_random.uniform(self._keys[sender], int(now * 1e9)))
-        power = self._mean_power(sender, now) * self._gains[offset : offset + self._count]
-        in_reach = power.astype(bool)
-        signal = _Signal(sender, now, end, reserved_until, power, int.from_bytes(in_reach.tobytes()))
-        signal.audible = (power >= self._sensitivity).nonzero()[0].tolist()
+        signal = _Signal(sender, now, end, reserved_until, self._count)
+        receivers = self._neighborhood.of[sender]
+        for host, mean in zip(receivers, self._propagation.powers(sender, receivers, now)):
+            if mean > 0.0:
+                signal.power[host] = power = mean * self._gains[offset + host]
+                signal.reached.append(host)
+                if power >= self._sensitivity:
+                    signal.audible.append(host)
+        signal.audible.sort()
+        signal.reach_mask = self._propagation.reach_mask(sender, receivers, now)
         self._occupancy[sender] += end - now
         self._defer([sender], now, reserved_until)
         if not self._carrier_sense:
@@ -167,18 +165,18 @@ class SinrChannel(Channel):
         others = [other for other in self._signals if other.reach_mask & signal.reach_mask]
         self._signals.append(signal)
         self._defer(signal.audible, now, reserved_until)
-        self._synchronize(signal, self._superpose(signal, others, in_reach) if others else signal.power)
+        self._synchronize(signal, self._superpose(signal, others) if others else signal.power)
         return signal
 
-    def _superpose(self, signal: _Signal, others: list[_Signal], in_reach: np.ndarray) -> list[float]:
+    def _superpose(self, signal: _Signal, others: list[_Signal]) -> list[float]:
         """Let a new signal interfere with the others. Return the total power, which is valid for the hosts in reach."""
         now = signal.start
-        array = signal.power_array
+        total = signal.power.copy()
         for other in others:
-            array = array + other.power_array
+            for host in other.reached:
+                total[host] += other.power[host]
             signal.overlaps.append((other.sender, other.power))
             other.overlaps.append((signal.sender, signal.power))
-        total: list[float] = array.tolist()
         for other in others:
             peaks = other.peaks
             for host, peak in peaks.items():
@@ -188,7 +186,8 @@ class SinrChannel(Channel):
                 for host in list(peaks):
                     if not self._receives(host, other, PREAMBLE_SINR):
                         self._unlock(host)
-        self._sense_sum(((array >= self._sensitivity) & in_reach).nonzero()[0].tolist(), [signal, *others], now)
+        sensing = sorted([host for host in signal.reached if total[host] >= self._sensitivity])
+        self._sense_sum(sensing, [signal, *others], now)
         return total
 
     def _sense_sum(self, hosts: list[int], signals: list[_Signal], now: float) -> None:
@@ -243,8 +242,8 @@ def _linear(decibels: float) -> float:
     return float(10.0 ** (decibels / 10))
 
 
-def _fading_gains(quantile: Callable[[float], float], seed: int, hosts: int) -> np.ndarray:
+def _fading_gains(quantile: Callable[[float], float], seed: int, hosts: int) -> list[float]:
     """Return shuffled quantiles as ratios. A slice at a random offset is much cheaper than a draw per receiver."""
     gains = [_linear(quantile((k + 0.5) / FADING_SAMPLES)) for k in range(FADING_SAMPLES)]
     keyed_random.stream(seed, "fading").shuffle(gains)
-    return np.resize(gains, FADING_SAMPLES + hosts)
+    return [gains[k % FADING_SAMPLES] for k in range(FADING_SAMPLES + hosts)]

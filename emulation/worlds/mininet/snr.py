@@ -120,7 +120,9 @@ class LinkSnrs:
                 signals[sender, list(receivers)] = [self._by_loss[loss] for loss in losses]
             return signals
         assert isinstance(self._propagation, LogDistance)
-        powers = np.array([self._propagation.powers(sender, others, time) for sender, others in enumerate(reached)])
+        powers = np.zeros_like(signals)
+        for sender, receivers in enumerate(reached):
+            powers[sender, list(receivers)] = self._propagation.powers(sender, receivers, time)
         weakest = radio.broadcast_sensitivity - self._propagation.fading.quantile(1 - MIN_RECEPTION)
         audible = powers >= 10 ** (weakest / 10)
         signals[audible] = 10 * np.log10(powers[audible]) + signal_offset(radio)

@@ -29,7 +29,7 @@ def test_two_ray_power_follows_friis_and_then_the_fourth_power(height, distance)
     radio = chain({"radio": NS2 | {"antenna_height": height}}).radio
     model = propagation_of(radio, standing((0, 0), (distance, 0)), seed=1)
     assert model.power(0, 1, 0.0) == pytest.approx(10 * math.log10(expected))
-    assert model.powers(0, (1,), 0.0)[1] == pytest.approx(expected)
+    assert model.powers(0, (1,), 0.0)[0] == pytest.approx(expected)
     assert half_range(radio, 10 * math.log10(expected)) == pytest.approx(distance)
 
 

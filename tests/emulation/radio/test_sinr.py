@@ -103,7 +103,7 @@ def test_cached_powers_follow_movement_and_shadowing():
     model = propagation_of(LogDistanceRadio(coherence=3), movement, 1)
     receivers = (4, 0, 1)
     for time in np.arange(0, 20, 0.75):
-        expected = [10 ** (model.power(2, host, time) / 10) * (host in receivers) for host in range(5)]
+        expected = [10 ** (model.power(2, host, time) / 10) for host in receivers]
         assert model.powers(2, receivers, time) == pytest.approx(expected, rel=1e-9, abs=0)
 
 
