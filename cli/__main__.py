@@ -5,9 +5,11 @@ A library that is interrupted while it loads may raise any exception. This modul
 
 from __future__ import annotations
 
+import os
 import sys
 
 from roamcast.cli import signals
+from roamcast.cli.errors import Restart
 
 
 def main() -> int:
@@ -22,6 +24,8 @@ def main() -> int:
             from roamcast.cli import main as command
 
             return command.main()
+    except Restart:
+        os.execv(sys.executable, sys.orig_argv)
     except SystemExit:
         raise
     except BaseException as error:

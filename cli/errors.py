@@ -18,6 +18,10 @@ class UserError(RoamcastError):
     """A command's own arguments or input are invalid."""
 
 
+class Restart(BaseException):
+    """Asks the entry point to run the same command in a new interpreter, which will load a new compiled build."""
+
+
 def with_flags(message: str) -> str:
     """Rewrite the Python arguments in a message as flags: `keep="records"` becomes --keep records."""
 

@@ -121,7 +121,7 @@ def _dispatch(arguments: list[str]) -> int:
         options = (option for subparser in walk(parser) for option in subparser._option_string_actions)
         parser.error(f"unrecognized arguments: {' '.join(unknown)}{suggest(unknown[0], options)}")
     with console.verbosity(getattr(args, "quiet", False), getattr(args, "verbose", False)):
-        if name in ("run", "sweep", "reproduce", "node") and compiled.is_stale():
+        if name == "node" and compiled.is_stale():
             console.info("the compiled build is out of date, so this is plain Python; run `roamcast compile`")
         return command.run(args)
 

@@ -74,7 +74,7 @@ def _runs_bar(stream: TextIO) -> Iterator[RunCounter]:
     from tqdm import tqdm
 
     layout = "{percentage:3.0f}% |{bar}| {n} of {total} runs{postfix}, {remaining} left"
-    with tqdm(total=1, file=stream, bar_format=layout, leave=False, dynamic_ncols=True) as bar:
+    with tqdm(total=1, file=stream, bar_format=layout, leave=False, dynamic_ncols=True, delay=0.01) as bar:
 
         def report(done: int, total: int, failed: int) -> None:
             if done < bar.n or total != bar.total:  # a stopping rule asked for more runs

@@ -22,10 +22,20 @@ def check(args: argparse.Namespace) -> None:
     """Raise RoamcastError unless the deployment is reachable. Install Spark Connect's client if it is needed."""
     from roamcast.analysis.spark import requirements
 
-    remote = args.remote or (None if args.master else os.environ.get("SPARK_REMOTE"))
+    remote = _remote(args)
     requirements.check(args.master, remote)
     if remote:
         extras.require("connect")
+
+
+def is_local(args: argparse.Namespace) -> bool:
+    """Return whether Spark's workers will start on this machine, with this installation."""
+    return not _remote(args) and (args.master or "local").startswith("local")
+
+
+def _remote(args: argparse.Namespace) -> str | None:
+    remote: str | None = args.remote or (None if args.master else os.environ.get("SPARK_REMOTE"))
+    return remote
 
 
 def lazy_session(args: argparse.Namespace, message: str) -> Callable[[], object]:

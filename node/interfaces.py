@@ -124,7 +124,7 @@ class HopRelay(Protocol):
         message: wire.Message,
         failed: Callable[[], None] | None = None,
         force: bool = False,
-        tries: int = ...,
+        tries: int | None = None,
     ) -> None:
         """Send a message to a radio neighbor outside the channels, retrying until acknowledged (link/relay.py)."""
 

@@ -11,7 +11,6 @@ from roamcast.cli.errors import UserError
 
 # By extra of pyproject.toml, the modules that show it to be installed.
 MODULES = {
-    "compile": ("hatch_mypyc", "hatchling", "mypyc", "setuptools"),
     "connect": ("grpc", "grpc_status", "zstandard"),
     "notebook": ("jupyterlab", "ipykernel"),
     "mqtt": ("paho",),
@@ -21,7 +20,6 @@ MODULES = {
         "jupyterlab",
         "nbclient",
         "moto",
-        "hatch_mypyc",
         "flask_cors",
         "paho",
         "zenoh",

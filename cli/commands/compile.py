@@ -6,7 +6,6 @@ import argparse
 import shutil
 
 from roamcast import compiled
-from roamcast.cli.bootstrap import extras
 from roamcast.cli.compiler import build
 from roamcast.cli.console import info, print_error
 from roamcast.cli.errors import FAILED, UserError
@@ -20,7 +19,9 @@ class Arguments(argparse.Namespace):
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--remove", action="store_true", help="delete the compiled build")
-    parser.epilog = f"The build is ignored once the sources change, and while {compiled.PURE_PYTHON}=1 is set."
+    parser.epilog = (
+        f"Long runs and sweeps do this by themselves. {compiled.PURE_PYTHON}=1 prevents that, and ignores the build."
+    )
 
 
 def run(args: Arguments) -> int:
@@ -32,11 +33,10 @@ def run(args: Arguments) -> int:
     if not compiled.current_modules():
         if problems := build.missing_tools():
             raise UserError("\n".join(problems))
-        extras.require("compile")
         info("compiling; this takes several minutes")
         try:
-            build.build(compiled.BUILD)
-        except build.BuildError as error:
+            build.build(on_wait=lambda: info("waiting for the build of another command"))
+        except (build.BuildError, OSError) as error:
             for line in str(error).splitlines():
                 print_error(line)
             print_error("roamcast: the build failed; Roamcast still runs as plain Python")

@@ -120,15 +120,17 @@ def run(args: Arguments) -> int:
 
 
 def _run_evaluation(args: Arguments) -> int:
+    from roamcast.cli.compiler import automatic
     from roamcast.emulation.reproduction import papers
-    from roamcast.emulation.reproduction.runner import reproduce
+    from roamcast.emulation.reproduction.runner import mean_run_time, reproduce
 
     evaluation = papers.load(args.what)
     options = {key: value for key in OPTIONS if (value := getattr(args, key, None))}
     out = args.out or Path("reproduction") / args.what
     start = time.monotonic()
     with for_runs(raw(sys.stderr)) as progress:
-        outcome = reproduce(evaluation, out, args.figure, args.seeds, options, progress, args.reuse_old)
+        report = automatic.building_first(progress, mean_run_time(evaluation, args.figure))
+        outcome = reproduce(evaluation, out, args.figure, args.seeds, options, report, args.reuse_old)
     _print_outcome(outcome, evaluation, time.monotonic() - start)
     if args.seeds == 1:
         print("warning: one seed gives no intervals, so a verdict on measured numbers may be chance")

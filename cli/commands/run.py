@@ -23,7 +23,7 @@ from roamcast.cli import progress, scenarios, spark_options
 from roamcast.cli.arguments import add_verbosity, integer
 from roamcast.cli.commands.analyse import add_full, print_results, print_summary
 from roamcast.cli.console import info, is_quiet, print_error, raw, warn
-from roamcast.cli.errors import FAILED, INTERRUPTED, INVALID, UserError, with_flags
+from roamcast.cli.errors import FAILED, INTERRUPTED, INVALID, Restart, UserError, with_flags
 
 if TYPE_CHECKING:
     from roamcast.emulation.worlds.base import Progress, Report
@@ -158,6 +158,7 @@ def _refuse_with(mode: str, args: Arguments, *names: str) -> None:
 
 def _load(args: Arguments, seed: int | None) -> Scenario:
     """Load the scenario with the options applied, and print its trace's summary and its warnings."""
+    from roamcast.cli.compiler import automatic
     from roamcast.emulation import runner
     from roamcast.topologies.summary import churn_trace_summary, overridden_defaults, traffic_file_summary
 
@@ -176,6 +177,8 @@ def _load(args: Arguments, seed: int | None) -> Scenario:
     elif args.measure:
         raise UserError(f"--measure: found together with world {scenario.run.world}; use --world sim, or leave it out")
     scenarios.prepare(args.scenario, [scenario], args.allow_commands)
+    if args.seeds is None and automatic.build_if_worthwhile(automatic.run_time([scenario])):
+        raise Restart
     if not is_quiet():
         summary = [] if (trace := scenario.trace()) is None else [f"Trace: {trace.summary()}"]
         for line in (
@@ -223,6 +226,7 @@ def _measure(args: Arguments) -> int:
 def _run_seeds(args: Arguments, text: str) -> int:
     """Sweep the seeds, and print their means."""
     from roamcast import api
+    from roamcast.cli.compiler import automatic
     from roamcast.emulation import rundir
     from roamcast.topologies.study import parse_seeds
 
@@ -235,13 +239,14 @@ def _run_seeds(args: Arguments, text: str) -> int:
         raise UserError(f"--seeds: {error}") from None
     scenario = _load(args, seeds[0])
     out = args.out or rundir.default_path(scenario.run.name)
+    seconds = automatic.run_time([scenario]) if spark_options.is_local(args) else 0
     with progress.for_runs(raw(sys.stderr)) as report:
         results = api.run(
             scenario,
             out,
             seeds=seeds,
             jobs=args.jobs,
-            progress=report,
+            progress=automatic.building_first(report, seconds, args.jobs),
             allow_commands=args.allow_commands,
             virtual_time=args.virtual_time,
             master=args.master,

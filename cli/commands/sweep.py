@@ -74,18 +74,20 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: Arguments) -> int:
     """Return 0, or 1 if some runs failed or violated safety. Raises RoamcastError if nothing could be started."""
     from roamcast import api
+    from roamcast.cli.compiler import automatic
 
     study = _load(args.study, args.keep)
     scenarios.prepare(args.study, [setting.scenario for setting in study.settings], args.allow_commands)
     spark_options.check(args)
     info(f"{study.name}: {_describe_size(study)} ...")
+    seconds = automatic.run_time(setting.scenario for setting in study.settings) if spark_options.is_local(args) else 0
     with for_runs(raw(sys.stderr)) as progress:
         results = api.sweep(
             study,
             args.out,
             keep=args.keep,
             jobs=args.jobs,
-            progress=progress,
+            progress=automatic.building_first(progress, seconds, args.jobs),
             allow_commands=args.allow_commands,
             virtual_time=args.virtual_time,
             master=args.master,

@@ -1,97 +1,153 @@
-"""Runs mypyc's build hook, hatch-mypyc, on a copy of the sources.
+"""Compiles a copy of the sources with mypyc, and installs the result once a short run has matched plain Python.
 
-The hook derives module names from paths, so it cannot work on a checkout's top-level folders. It also leaves its output
-beside the sources, where an extension module would hide later edits.
+mypyc derives module names from paths, so it cannot work on a checkout's top-level folders.
 """
 
 from __future__ import annotations
 
+import fcntl
+import importlib.util
+import json
 import os
-import re
 import shlex
 import shutil
 import subprocess
 import sys
 import sysconfig
-import tempfile
+import tomllib
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 from roamcast import compiled
+from roamcast.cli.compiler.dependencies import import_closure
 
-# Compiled code depends on the types and constants of all that it imports, so any edit here makes a build stale.
-PACKAGES = ("emulation", "mobility", "node", "topologies")
-CONFIG = "cli/compiler/mypyc.toml"
-C_FLAGS = (
-    "-ffp-contract=off",  # a fused multiply-add rounds differently from Python
-    "-fno-plt",  # shortens each call into the interpreter
-    "-fvisibility=hidden",  # allows direct calls and inlining within the library
-    "-Wno-all",  # even when silenced, these checks take minutes on so long a file
-    "-w",  # mypyc would treat a new compiler's warnings as errors
-)
+MODULE_LIST = "cli/compiler/modules.toml"
+SETUP_SCRIPT = "cli/compiler/mypyc_setup.py"
 
 
 class BuildError(Exception):
-    """mypyc or the C compiler failed. The message is their output."""
+    """mypyc or the C compiler failed, or the build did not behave like plain Python. The message has the details."""
 
 
 def missing_tools() -> list[str]:
-    """Return a sentence for each prerequisite that pip cannot install and this machine lacks."""
+    """Return a sentence for each prerequisite that this machine lacks."""
     problems = []
     compiler = shlex.split(os.environ.get("CC") or sysconfig.get_config_var("CC") or "cc")[0]
     if shutil.which(compiler) is None:
-        problems.append(f"found no C compiler ({compiler}); on Debian, as root: apt install gcc libc6-dev")
+        problems.append(f"found no C compiler ({compiler}); on Debian, as root: apt install gcc libc6-dev python3-dev")
     header = Path(sysconfig.get_path("include"), "Python.h")
     if not header.is_file():
         problems.append(f"found no Python headers ({header}); on Debian, as root: apt install python3-dev")
+    if not all(map(importlib.util.find_spec, ("mypyc", "setuptools"))):
+        problems.append("found no mypyc or no setuptools; in the checkout, run pip install '.[lab]'")
     return problems
 
 
-def build(destination: Path) -> None:
-    """Compile the sources and replace the folder `destination` with the result. Raises BuildError and OSError."""
-    destination.parent.mkdir(parents=True, exist_ok=True)
-    with (
-        tempfile.TemporaryDirectory() as project,
-        tempfile.TemporaryDirectory(dir=destination.parent) as scratch,
-    ):
-        sources = copy_sources(Path(project))
-        _run_hook(project)
-        result = Path(scratch, "build")
-        for path in Path(project).rglob(f"*{compiled.SUFFIX}"):
-            _copy(path, result / path.relative_to(project))
-        compiled.write_index(result, Path(project, "roamcast"), sources)
-        if destination.exists():
-            destination.rename(Path(scratch, "old"))
-        result.rename(destination)
+def build(on_wait: Callable[[], object] = lambda: None) -> None:
+    """Bring `compiled.BUILD` up to date. Raises BuildError and OSError.
+
+    One process builds at a time. The others call `on_wait`, and then use its result.
+    """
+    with _lock(on_wait):
+        if compiled.current_modules():
+            return
+        for leftover in compiled.BUILD.parent.glob(f"{_beside_build('partial').name}*"):  # of a killed build
+            shutil.rmtree(leftover, ignore_errors=True)
+        scratch = _beside_build(f"partial-{os.getpid()}")  # a killed build's compiler may still be writing
+        try:
+            result = _compile(scratch)
+            _verify(result)
+            if compiled.BUILD.exists():
+                compiled.BUILD.rename(scratch / "old")
+            result.rename(compiled.BUILD)
+            _beside_build("failed").unlink(missing_ok=True)
+        except BuildError:
+            _beside_build("failed").write_text(_fingerprint())
+            raise
+        finally:
+            shutil.rmtree(scratch, ignore_errors=True)
 
 
-def copy_sources(project: Path) -> list[Path]:
-    """Fill the folder `project` with a pyproject.toml and the package. Return the package's files."""
-    config = compiled.SOURCES / CONFIG
-    paths = [path for name in PACKAGES for path in (compiled.SOURCES / name).rglob("*.py*")]
-    paths = [path for path in paths if path.suffix in (".py", ".pyi") and path.stem.isidentifier()]
-    copies = [_copy(path, project / "roamcast" / path.relative_to(compiled.SOURCES)) for path in (config, *paths)]
-    (project / "roamcast/__init__.py").touch()
-    settings = config.read_text()
-    if level := os.environ.get("MYPYC_OPT_LEVEL"):  # as for mypyc's own command
-        settings = re.sub(r'opt_level = "\w"', f'opt_level = "{level}"', settings)
-    (project / "pyproject.toml").write_text(settings)
-    return copies
+def has_failed() -> bool:
+    """Return whether the latest build failed, with the present sources and Python."""
+    marker = _beside_build("failed")
+    return marker.is_file() and marker.read_text() == _fingerprint()
 
 
-def _run_hook(project: str) -> None:
-    result = subprocess.run(
-        [sys.executable, "-P", "-m", "hatchling", "build", "--target=wheel", "--hooks-only"],
-        cwd=project,
-        env=os.environ | {"CPPFLAGS": " ".join([*C_FLAGS, os.environ.get("CPPFLAGS", "")])},
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-    )
-    if result.returncode:
-        raise BuildError(result.stdout.rpartition("Error while invoking Mypyc:")[2].strip())
+def compiled_files() -> list[Path]:
+    """Return the source files of the modules to compile."""
+    listed = tomllib.loads((compiled.SOURCES / MODULE_LIST).read_text())
+
+    def expand(names: list[str]) -> set[Path]:
+        paths = [compiled.SOURCES / name for name in names]
+        return {file for path in paths for file in (path.rglob("*.py") if path.is_dir() else [path])}
+
+    files = expand(listed["include"]) - expand(listed["exclude"])
+    return sorted(file for file in files if file.stem.isidentifier() and file.stem != "__init__")
 
 
-def _copy(source: Path, destination: Path) -> Path:
-    destination.parent.mkdir(parents=True, exist_ok=True)
-    shutil.copy(source, destination)
-    return destination
+def source_files() -> list[Path]:
+    """Return all files that a build depends on. Raises BuildError if one has a syntax error."""
+    try:
+        imported = import_closure(compiled.SOURCES, compiled_files())
+    except SyntaxError as error:
+        raise BuildError(f"{error.filename}:{error.lineno}: {error.msg}") from None
+    return [compiled.SOURCES / MODULE_LIST, compiled.SOURCES / SETUP_SCRIPT, *imported]
+
+
+def _beside_build(suffix: str) -> Path:
+    return compiled.BUILD.with_suffix(f".{suffix}")
+
+
+def _fingerprint() -> str:
+    return json.dumps(compiled.describe(compiled.SOURCES, source_files()))
+
+
+@contextmanager
+def _lock(on_wait: Callable[[], object]) -> Iterator[None]:
+    compiled.BUILD.parent.mkdir(parents=True, exist_ok=True)
+    with _beside_build("lock").open("w") as file:
+        try:
+            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            on_wait()
+            fcntl.flock(file, fcntl.LOCK_EX)
+        yield
+
+
+def _compile(scratch: Path) -> Path:
+    """Return a new folder in `scratch` with the extension modules and their index."""
+    package = scratch / "roamcast"
+    copies = []
+    for source in source_files():
+        copy = package / source.relative_to(compiled.SOURCES)
+        copy.parent.mkdir(parents=True, exist_ok=True)
+        copies.append(Path(shutil.copy(source, copy)))
+    for folder in (package, *package.rglob("*/")):
+        (folder / "__init__.py").touch()
+    result = scratch / "result"
+    modules = [f"roamcast/{file.relative_to(compiled.SOURCES)}" for file in compiled_files()]
+    _python(package / SETUP_SCRIPT, result, *modules, cwd=scratch)
+    compiled.write_index(result, package, copies)
+    return result
+
+
+def _verify(result: Path) -> None:
+    program = ("-m", "roamcast.cli.compiler.verification")
+    variables = {compiled.FOLDER: str(result), "PYTHONPATH": os.pathsep.join(map(os.path.abspath, sys.path))}
+    plain = _python(*program, variables=variables | {compiled.PURE_PYTHON: "1"})
+    native = _python(*program, variables=variables | {compiled.PURE_PYTHON: "0"})
+    if native.startswith("plain"):
+        raise BuildError("the sources have changed during the build")
+    if native.split()[1:] != plain.split()[1:]:
+        raise BuildError("a short run gave other records than with plain Python")
+
+
+def _python(*arguments: object, cwd: Path | None = None, variables: dict[str, str] | None = None) -> str:
+    """Run Python and return its standard output. Raises BuildError if it fails."""
+    command = [sys.executable, "-P", *map(str, arguments)]
+    done = subprocess.run(command, cwd=cwd, env=os.environ | (variables or {}), capture_output=True, text=True)
+    if done.returncode:
+        raise BuildError((done.stdout + done.stderr).strip() or f"the compiler ended with status {done.returncode}")
+    return done.stdout

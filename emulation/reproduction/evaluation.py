@@ -120,7 +120,7 @@ class Evaluation:
     quantities: Quantities
     claims: tuple[Claim, ...]
     styles: dict[str, Style]
-    priority: Callable[[Params], float]  # higher values start first; usually the estimated run time in s
+    run_time: Callable[[Params], float]  # estimates the CPU seconds of a run
     baseline: Callable[[Params], Params] = _identity  # returns the run to compare with
     normalize: Callable[[Params], Params] = _identity  # drops parameters without effect, so that runs are shared
     # Defaults for the choices that the paper leaves open, passed to every run.

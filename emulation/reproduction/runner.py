@@ -62,6 +62,12 @@ def reproduce(
         ) from None
 
 
+def mean_run_time(evaluation: Evaluation, figures: Iterable[Figure] = ()) -> float:
+    """Estimate the CPU seconds per run of the figures (by default all). Raises AnalysisError for an unknown figure."""
+    runs = required_runs(evaluation, evaluation.panels_of(_select_figures(evaluation, figures)), 1, evaluation.options)
+    return sum(map(evaluation.run_time, runs)) / max(len(runs), 1)
+
+
 def _reproduce(
     evaluation: Evaluation,
     out: Path,
@@ -129,7 +135,7 @@ def execute(
 
     progress(0, len(runs), 0)
     # The longest start first, so that no worker is left alone with one at the end.
-    engine.run_all(simulators.execute, sorted(runs, key=evaluation.priority, reverse=True), save)
+    engine.run_all(simulators.execute, sorted(runs, key=evaluation.run_time, reverse=True), save)
     return failed
 
 

@@ -92,8 +92,11 @@ class QualityEstimator:
         if signal not in VALID_SIGNALS:
             self._endpoint.dropped("bad_signal")
             return
-        trend = self._signals.get(node) or Trend(SIGNAL_TIME_CONSTANT)
-        self._signals.put(node, trend)
+        trend = self._signals.get(node)
+        if trend is None:
+            trend = Trend(SIGNAL_TIME_CONSTANT)
+            self._signals.put(node, trend)
+        self._signals.move_to_end(node)
         trend.add(self._env.now(), signal)
 
     def signal(self, node: NodeId) -> float | None:

@@ -73,7 +73,7 @@ class Relay(Component):
         message: wire.Message,
         failed: Callable[[], None] | None = None,
         force: bool = False,
-        tries: int = len(ACK_TIMEOUTS),
+        tries: int | None = None,
         may_broadcast: bool = False,
     ) -> None:
         """Send a message to a two-way neighbor or, with `force`, to any node that may still hear us.

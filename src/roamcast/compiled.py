@@ -16,13 +16,14 @@ from importlib.util import spec_from_file_location
 from pathlib import Path
 
 PURE_PYTHON = "ROAMCAST_PURE_PYTHON"  # the environment variable that turns the build off
+FOLDER = "ROAMCAST_BUILD_FOLDER"  # the environment variable that selects another folder, such as a build under test
 INDEX = "index.json"
 SUFFIX = EXTENSION_SUFFIXES[0]  # names the Python version and the platform
 
 PACKAGE = Path(__file__).absolute().parent
 IN_CHECKOUT = (PACKAGE.parent.parent / "node/broker.py").is_file()
 SOURCES = PACKAGE.parent.parent if IN_CHECKOUT else PACKAGE  # the parent of node/ and emulation/
-BUILD = SOURCES / ("build/compiled" if IN_CHECKOUT else "_compiled")
+BUILD = Path(os.environ.get(FOLDER) or SOURCES / ("build/compiled" if IN_CHECKOUT else "_compiled"))
 
 
 class _Finder:
@@ -39,7 +40,7 @@ class _Finder:
 
 def activate() -> None:
     """Use the build if it is current and not turned off. This must precede the import of any compiled module."""
-    if not _is_turned_off() and (modules := current_modules()):
+    if not is_turned_off() and (modules := current_modules()):
         sys.meta_path.insert(0, _Finder(modules))
 
 
@@ -50,7 +51,7 @@ def is_active() -> bool:
 
 def is_stale() -> bool:
     """Return whether this process ignores a build of other sources or for another Python."""
-    return not is_active() and not _is_turned_off() and os.path.exists(BUILD)
+    return not is_active() and not is_turned_off() and os.path.exists(BUILD)
 
 
 def current_modules() -> list[str]:
@@ -66,8 +67,13 @@ def current_modules() -> list[str]:
 def write_index(build: Path, root: Path, sources: Iterable[Path]) -> None:
     """Record the modules in the folder `build`, and the files below `root` that they depend on."""
     modules = [".".join(path.relative_to(build).parts).removesuffix(SUFFIX) for path in build.rglob(f"*{SUFFIX}")]
-    checksums = _checksums(root, sorted(path.relative_to(root).as_posix() for path in sources))
-    (build / INDEX).write_text(json.dumps({"suffix": SUFFIX, "modules": sorted(modules), "sources": checksums}))
+    (build / INDEX).write_text(json.dumps({"modules": sorted(modules)} | describe(root, sources)))
+
+
+def describe(root: Path, sources: Iterable[Path]) -> dict[str, object]:
+    """Return the inputs of a build: this Python's `suffix`, and the checksums of its `sources` below `root`."""
+    names = sorted(path.relative_to(root).as_posix() for path in sources)
+    return {"suffix": SUFFIX, "sources": _checksums(root, names)}
 
 
 def _checksums(root: Path, names: Iterable[str]) -> dict[str, int]:
@@ -78,5 +84,6 @@ def _checksums(root: Path, names: Iterable[str]) -> dict[str, int]:
     return checksums
 
 
-def _is_turned_off() -> bool:
+def is_turned_off() -> bool:
+    """Return whether the user has asked for plain Python."""
     return os.environ.get(PURE_PYTHON, "") not in ("", "0")

@@ -137,7 +137,7 @@ LOCATION = Evaluation(
         FLOODED.name: Style("#6b7280", "x", "Subscriptions go everywhere"),
         TABLES.name: Style("#1d4ed8", "o", "Location tables"),
     },
-    priority=lambda params: 3.0,
+    run_time=lambda params: 3.0,
     baseline=lambda params: params | {"node.location_tables": False},
     normalize=normalize,
 )

@@ -152,6 +152,6 @@ MESH = Evaluation(
         "semi_probabilistic": Style.of_protocol("semi_probabilistic", "Semi-probabilistic"),
         "deterministic": Style("#047857", "^", "Purely deterministic"),
     },
-    priority=mobile.priority,
+    run_time=mobile.run_time,
     normalize=normalize,
 )

@@ -134,7 +134,7 @@ class _Direct:
         message: wire.Message,
         failed: Callable[[], None] | None = None,
         force: bool = False,
-        tries: int = 1,
+        tries: int | None = None,
     ) -> None:
         self._world.send_directly(self._node, to, message)
 

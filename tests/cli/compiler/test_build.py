@@ -17,11 +17,11 @@ import pytest
 
 from roamcast import compiled
 from roamcast.cli.compiler.build import missing_tools
-from tests.support.checkout import ROOT, copy_checkout
+from tests.cli.compiler.commands import PLAIN, environment, is_compiled, python, roamcast
+from tests.support.checkout import copy_checkout
 
 pytestmark = pytest.mark.extended
 
-PLAIN = {compiled.PURE_PYTHON: "1"}
 # mypyc refuses an undeclared subclass only when it is instantiated.
 INSTANTIATE_SUBCLASSES = """
 import gc, importlib, pkgutil, typing
@@ -37,33 +37,9 @@ for cls in [one for one in gc.get_objects() if issubclass(type(one), type) and o
 """
 
 
-def environment(checkout: Path) -> dict[str, str]:
-    return os.environ | {"PYTHONPATH": f"{checkout / 'src'}:{ROOT}", compiled.PURE_PYTHON: "0", "MYPYC_OPT_LEVEL": "0"}
-
-
-def python(checkout: Path, *arguments: object, status: int = 0, **variables: str) -> str:
-    """Run Python on a checkout, and return all its output."""
-    command = [sys.executable, "-P", *map(str, arguments)]
-    done = subprocess.run(command, cwd=checkout, env=environment(checkout) | variables, capture_output=True, text=True)
-    assert done.returncode == status, done.stdout + done.stderr
-    return done.stdout + done.stderr
-
-
-def roamcast(checkout: Path, *arguments: object, **options) -> str:
-    return python(checkout, "-m", "roamcast.cli", *arguments, **options)
-
-
-def is_compiled(checkout: Path, **variables: str) -> bool:
-    program = "from roamcast.node.broker import Broker; print(type(Broker.start).__name__)"
-    native = python(checkout, "-c", program, **variables) == "method_descriptor\n"
-    assert ("(compiled)" in roamcast(checkout, "--version", **variables)) == native
-    return native
-
-
 @pytest.fixture(scope="module")
 def built(tmp_path_factory) -> Path:
     """A compiled checkout, which all of pytest's workers share."""
-    pytest.importorskip("hatch_mypyc")
     if problems := missing_tools():
         pytest.skip(problems[0])
     base = tmp_path_factory.getbasetemp()
@@ -108,7 +84,7 @@ def test_an_edit_takes_effect_at_once(copy):
     original = source.read_text()
     source.write_text(original + "EDITED: int = 'yes'\n")
     assert python(copy, "-c", "from roamcast.node import broker; print(broker.EDITED)") == "yes\n"
-    assert roamcast(copy, "run", "topologies/chain-5.toml", "--no-analysis").count("out of date") == 1
+    assert not is_compiled(copy)
     assert "node/broker.py:" in roamcast(copy, "compile", status=1)
     source.write_text(original)
     assert is_compiled(copy)

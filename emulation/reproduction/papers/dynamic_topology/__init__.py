@@ -38,7 +38,7 @@ def normalize(given: Params) -> Params:
     return given
 
 
-def priority(given: Params) -> float:
+def run_time(given: Params) -> float:
     """The estimated run time in seconds, used to balance batches."""
     count: float = given.get("dispatchers", 100) / 100
     events: float = given.get("publish", 0) * count * (0.6 if given.get("strategy") == "event" else 0.08)
@@ -67,7 +67,7 @@ DYNAMIC_TOPOLOGY = Evaluation(
     quantities=QUANTITIES,
     claims=CLAIMS,
     styles=STYLES,
-    priority=priority,
+    run_time=run_time,
     baseline=strawman,
     normalize=normalize,
     shared={"2": frozenset((24,))},

@@ -20,7 +20,7 @@ def normalize(given: Params) -> Params:
     return {name: value for name, value in given.items() if name not in TUNED}
 
 
-def priority(given: Params) -> float:
+def run_time(given: Params) -> float:
     if "run.seed" in given:
         return 5.0 if given["node.recovery"] == "none" else 9.0
     if given["recovery"] == "none":
@@ -50,6 +50,6 @@ EPIDEMIC = Evaluation(
     quantities=QUANTITIES,
     claims=CLAIMS,
     styles=STYLES,
-    priority=priority,
+    run_time=run_time,
     normalize=normalize,
 )

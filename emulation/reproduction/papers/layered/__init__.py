@@ -21,6 +21,6 @@ LAYERED = Evaluation(
         **dict.fromkeys(("the tree", "fifo"), Style("#2563eb", "s")),
         **dict.fromkeys(("the tables", "none"), Style("#059669", "^")),
     },
-    priority=lambda given: 1.0,  # all runs are short
+    run_time=lambda given: 0.3,
     rule=RULE,
 )

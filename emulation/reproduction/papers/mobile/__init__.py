@@ -55,7 +55,7 @@ def baseline(given: Params) -> Params:
     return {key: value for key, value in given.items() if not key.startswith("node.")} | _as_published("strawman")
 
 
-def priority(given: Params) -> float:
+def run_time(given: Params) -> float:
     """The estimated run time in seconds; equal for all protocols with one seed, so that they stay together."""
     hosts: int = given["hosts.count"]
     interval: float = given["workload.publish_interval"]
@@ -76,7 +76,7 @@ MOBILE = Evaluation(
     quantities=QUANTITIES,
     claims=CLAIMS,
     styles=STYLES,
-    priority=priority,
+    run_time=run_time,
     baseline=baseline,
     normalize=normalize,
 )

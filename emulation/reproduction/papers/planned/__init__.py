@@ -17,7 +17,7 @@ PLANNED = Evaluation(
     quantities=QUANTITIES,
     claims=CLAIMS,
     styles=STYLES,
-    priority=lambda given: -given["exchanges.seed"],  # seed by seed: they share an underlay, and the time left is right
+    run_time=lambda given: 3.0,
     options={"events": "sample"},
     rule=RULE,
 )

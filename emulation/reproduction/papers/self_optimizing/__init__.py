@@ -18,7 +18,7 @@ SELF_OPTIMIZING = Evaluation(
     quantities=QUANTITIES,
     claims=CLAIMS,
     styles=STYLES,
-    priority=lambda given: 1.0,  # in the order of the figures, runs that take alike come together
+    run_time=lambda given: 50.0,
     baseline=next_cache,
     normalize=normalize,
 )

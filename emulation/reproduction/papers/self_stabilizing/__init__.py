@@ -17,6 +17,6 @@ SELF_STABILIZING = Evaluation(
     quantities=Quantities(scalar, ("leasing", "toggling", "control")),
     claims=CLAIMS,
     styles={},
-    priority=lambda given: 1.0,  # all runs are short; leaving them in seed order keeps the time left accurate
+    run_time=lambda given: 0.2,
     rule=RULE,
 )
