@@ -74,8 +74,8 @@ class Trace(NamedTuple):
                 "sender": sent.sender,
                 "attempt": sent.attempt,
             }
-            is_broadcast = sent.recipients is None or (self.basis == "medium" and sent.attempt is None)
-            shared |= {"broadcast": is_broadcast, "message": sent.message}
+            is_known = self.basis == "medium" or sent.recipients is None or sent.attempt is not None
+            shared |= {"broadcast": sent.attempt is None if is_known else None, "message": sent.message}
             receptions = [
                 {"host": host, "outcome": outcome, "interferer": sent.interferers.get(host)}
                 for outcome, hosts in sent.in_order()

@@ -37,7 +37,7 @@ _LISTS: Final = {
 }
 # The start of an encoded event (RFC 8949): the array's head, the code, the id's three integers, and a float's head.
 _UNSIGNED = rb"([\x00-\x17]|\x18.|\x19..|\x1a....)"
-_CODES = b"|".join(re.escape(cbor2.dumps(code)) for code in (wire.Event.code, wire.TaggedEvent.code))
+_CODES = b"|".join([re.escape(cbor2.dumps(code)) for code in (wire.Event.code, wire.TaggedEvent.code)])
 _EVENT_START: Final = re.compile(rb"[\x88-\x8f](?:%b)%b[\xf9-\xfb]" % (_CODES, 3 * _UNSIGNED), re.DOTALL)
 
 Carried = tuple[str, str, list[int] | None]  # the event's id, the type of its message, and the recipients
