@@ -9,7 +9,6 @@ extra_css: [style.css]
 exclude_docs: |
   _hooks/
   examples/
-hooks: [docs/_hooks/reference.py]
 validation:
   omitted_files: warn
   unrecognized_links: warn
@@ -17,16 +16,8 @@ validation:
 markdown_extensions:
   - admonition
   - pymdownx.highlight: {noclasses: true}
-  - pymdownx.snippets: {base_path: !relative $docs_dir, check_paths: true}
   - pymdownx.superfences
   - toc: {permalink: true}
-plugins:
-  - search
-  - mkdocstrings:
-      handlers:
-        python:
-          paths: [src]
-          options: {show_root_heading: true, show_source: false, heading_level: 3, merge_init_into_class: true}
 nav:
   - Start:
       - Overview: index.md

@@ -1,13 +1,18 @@
 """Builds the reference from the code.
 
-As a script, this rewrites the tables between `<!-- generated: NAME -->` and `<!-- end -->`, which are checked in. As a
-MkDocs hook, it adds the commands' help, whose layout depends on the version of Python.
+This script rewrites the text between `<!-- generated: NAME -->` and `<!-- end -->`. The result is checked in, so that
+the pages can be read without building the site, and must not depend on the machine or the version of Python.
 """
 
 from __future__ import annotations
 
+import argparse
+import ast
+import copy
 import json
+import pkgutil
 import re
+import textwrap
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
@@ -23,6 +28,7 @@ from roamcast.cli import arguments, main
 from roamcast.emulation.middleware import mqtt, zenoh
 from roamcast.mobility.models import MODELS
 from roamcast.node import schema
+from roamcast.node.client.core import BaseClient
 from roamcast.node.host.settings import RADIO_KEYS, TOP_LEVEL_KEYS
 from roamcast.node.schema import config, record_values
 from roamcast.node.schema.key import Key
@@ -60,17 +66,17 @@ SCENARIO_TABLES: dict[str, type[BaseModel]] = {
     "[netns]": worlds.Netns,
     "[mininet]": worlds.Mininet,
 }
+INHERITED = {"Client": [BaseClient]}  # base classes that have no entry of their own
+# Users get instances of these classes from Roamcast.
+NOT_CONSTRUCTED = {"Results", "BaseStrategy", "MeshStrategy", "SubscriptionStrategy", "Subscribers", "Adapter"}
+WITHOUT_MEMBERS = {"AsyncClient", "NodeConfig", "ScenarioError"}  # theirs repeat those of Client, or are internal
+PROPHET = "roamcast_prophet.py"
 _BOUNDS = {"minimum": "≥", "exclusiveMinimum": ">", "maximum": "≤", "exclusiveMaximum": "<"}
 _TYPES = {"array": "list", "object": "table", "null": ""}
 
 
-def on_page_markdown(markdown: str, **_: object) -> str:
-    """Return the page with the commands' help in place of its marker."""
-    return re.sub("<!-- commands -->", lambda _: "\n\n".join(_commands()), markdown)
-
-
 def outdated_pages() -> dict[Path, str]:
-    """Return the new text of each page whose tables differ from the code. Raises KeyError for an unknown name."""
+    """Return the new text of each page that differs from the code. Raises KeyError for an unknown name."""
 
     def block(match: re.Match[str]) -> str:
         return "\n\n".join([f"<!-- generated: {match[1]} -->", *GENERATORS[match[1]](), "<!-- end -->"])
@@ -146,11 +152,160 @@ def _node_choices() -> Iterator[str]:
 
 
 def _commands() -> Iterator[str]:
+    described: dict[tuple[str, str], str] = {}  # by option and help: the first command that has it
     for title, names in main.GROUPS.items():
         yield f"## {title}"
         for parser in (parser for name in names for parser in arguments.walk(main.build_parser(name))):
-            parser.formatter_class = lambda prog, base=parser.formatter_class: base(prog, width=100)
-            yield f"### {parser.prog}\n\n```text\n{parser.format_help()}```"
+            yield from _command(parser, described)
+
+
+def _command(parser: argparse.ArgumentParser, described: dict[tuple[str, str], str]) -> Iterator[str]:
+    """Describe one command. An option that is already `described` is only named."""
+    rows = []
+    shared: dict[str, list[str]] = {}
+    for action in parser._actions:
+        if isinstance(action, argparse._HelpAction | argparse._SubParsersAction) or action.help == argparse.SUPPRESS:
+            continue
+        required = "required: " if action.required and action.option_strings else ""
+        fields = vars(action) | {"choices": ", ".join(map(str, action.choices or ()))}
+        row = _argument(action), required + _prose((action.help or "") % fields)
+        if action.option_strings and (first := described.setdefault(row, parser.prog)) != parser.prog:
+            shared.setdefault(first, []).append(f"`{action.option_strings[-1]}`")
+        else:
+            rows.append(row)
+    yield f"### {parser.prog}"
+    yield from _help_text(parser.description)
+    if rows:
+        yield _table("Argument | Meaning", rows)
+    if shared:
+        yield " ".join(
+            f"As for [`{first.removeprefix('roamcast ')}`](#{first.replace(' ', '-')}): {', '.join(options)}."
+            for first, options in shared.items()
+        )
+    if parser.epilog and described.setdefault(("", parser.epilog), parser.prog) == parser.prog:
+        yield from _help_text(parser.epilog)
+
+
+def _argument(action: argparse.Action) -> str:
+    choices = action.choices and "{" + ",".join(map(str, action.choices)) + "}"
+    value = action.metavar or choices or action.dest.upper()
+    forms = {"?": "[{}]", "*": "[{} ...]", "+": "{} ...", argparse.REMAINDER: "{} ...", 0: ""}
+    values = forms.get(action.nargs, "{}").format(" ".join(value) if isinstance(value, tuple) else value)
+    values = re.sub(r" ?\| ?", " or ", values)  # a bar would end the table's cell
+    return f"{', '.join(action.option_strings)} {values}".strip()
+
+
+def _help_text(text: str | None) -> Iterator[str]:
+    for paragraph in filter(None, (text or "").split("\n\n")):
+        is_laid_out = "  " in paragraph
+        yield f"```text\n{paragraph.rstrip()}\n```" if is_laid_out else _prose(_sentence(paragraph))
+
+
+def _prose(text: str) -> str:
+    """Return text on one line, with `<` escaped outside of code."""
+    parts = " ".join(text.split()).split("`")
+    parts[::2] = [part.replace("<", "&lt;") for part in parts[::2]]
+    return "`".join(parts)
+
+
+def _api(module: str, *names: str) -> Iterator[str]:
+    """Describe functions and classes by their source, since a compiled module has no docstrings."""
+    for name in names:
+        target = pkgutil.resolve_name(f"{module}.{name}")
+        definition = _definition(target)
+        yield f"### {module}.{name}"
+        if isinstance(definition, ast.FunctionDef):
+            yield _call(name, definition)
+            yield from _docstring(definition)
+        elif name in WITHOUT_MEMBERS:
+            yield from _docstring(definition)
+        else:
+            yield from _class(target, definition)
+
+
+def _definition(target: Any) -> ast.FunctionDef | ast.ClassDef:
+    return [node for node in ast.parse(_source(target)).body if getattr(node, "name", "") == target.__name__][-1]
+
+
+def _source(target: Any) -> str:
+    path = DOCS.parent.joinpath("src", *target.__module__.split("."))
+    return (path / "__init__.py" if path.is_dir() else path.with_suffix(".py")).read_text(encoding="utf-8")
+
+
+def _class(target: type, definition: ast.ClassDef) -> Iterator[str]:
+    name = target.__name__
+    body = [node for one in (*map(_definition, INHERITED.get(name, ())), definition) for node in one.body]
+    methods = {node.name: node for node in body if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)}
+    constructor = None if name in NOT_CONSTRUCTED else methods.get("__init__")
+    if constructor:
+        yield _call(name, constructor)
+    yield from _docstring(definition)
+    if constructor:
+        yield from _docstring(constructor)
+    if any(ast.unparse(base) == "NamedTuple" for base in definition.bases):
+        lines = _source(target).splitlines()
+        fields = (lines[node.lineno - 1].strip() for node in body if isinstance(node, ast.AnnAssign))
+        yield "\n".join(["```python", *fields, "```"])
+    public = (node for node in methods.values() if not node.name.startswith("_") and ast.get_docstring(node))
+    if items := [_member(node) for node in public]:
+        yield from ("Methods and properties:", "\n".join(items))
+
+
+def _member(method: ast.FunctionDef | ast.AsyncFunctionDef) -> str:
+    """Return a list item. A docstring's own lists are nested in it."""
+    is_property = any("property" in ast.unparse(decorator) for decorator in method.decorator_list)
+    prefix = "async " if isinstance(method, ast.AsyncFunctionDef) else ""
+    item = f"- `{prefix}{method.name}{'' if is_property else _parameters(method)}{_returns(method)}`:"
+    for block in _docstring(method):
+        if block.startswith("- "):
+            item += "\n" + textwrap.indent(block, "    ")
+        elif block.startswith("```"):
+            item += "".join(f" `{line.strip()}`" for line in block.splitlines()[1:-1])
+        else:
+            item += ("\n    - " if "\n" in item else " ") + block
+    return item
+
+
+def _call(name: str, function: ast.FunctionDef) -> str:
+    lines = re.findall(r"\S.{0,99}(?:,(?= )|$)", f"{name}{_parameters(function)}{_returns(function)}")  # end at commas
+    return "```text\n" + "\n    ".join(lines) + "\n```"
+
+
+def _parameters(function: ast.FunctionDef | ast.AsyncFunctionDef) -> str:
+    """Return the names and defaults of the parameters, in parentheses."""
+    bare = copy.deepcopy(function.args)
+    for group in (bare.posonlyargs, bare.args):
+        group[:] = [one for one in group if one.arg not in ("self", "cls")]
+    for node in ast.walk(bare):
+        if isinstance(node, ast.arg):
+            node.annotation = None
+    return f"({ast.unparse(bare)})"
+
+
+def _returns(function: ast.FunctionDef | ast.AsyncFunctionDef) -> str:
+    kind = ast.unparse(function.returns) if function.returns else "None"
+    return "" if kind == "None" else f" -> {kind}"
+
+
+def _docstring(definition: ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef) -> Iterator[str]:
+    """Yield the Markdown blocks of a docstring in Google's style. Arguments and attributes become lists."""
+    for paragraph in filter(None, (ast.get_docstring(definition) or "").split("\n\n")):
+        heading, _, rest = paragraph.partition("\n")
+        if heading in ("Args:", "Attributes:", "Raises:"):
+            entries = (entry.partition(": ") for entry in re.split(r"\n(?=\S)", textwrap.dedent(rest)))
+            items = [f"`{name}`: {_prose(text)}" for name, _, text in entries]
+            yield "Raises " + " ".join(items) if heading == "Raises:" else "- " + "\n- ".join(items)
+        elif paragraph.startswith(" "):
+            yield f"```python\n{textwrap.dedent(paragraph)}\n```"
+        else:
+            yield _prose(paragraph)
+
+
+def _excerpt(file: str, start: str = "", end: str = "") -> list[str]:
+    """Return a file of the PRoPHET example, from the text `start` up to `end`. Raises ValueError without them."""
+    text = (DOCS / "examples/prophet" / file).read_text(encoding="utf-8")
+    code = text[text.index(start) : text.index(end) if end else None].rstrip()
+    return [f"```{'python' if file.endswith('.py') else 'toml'}\n{code}\n```"]
 
 
 def _node_rules() -> Iterator[str]:
@@ -205,6 +360,32 @@ def _formats() -> Iterator[str]:
 
 
 GENERATORS = {
+    "commands": _commands,
+    "api-experiments": lambda: [
+        *_api("roamcast", "Scenario", "run", "record", "sweep", "analyse", "load", "Results"),
+        *_api("roamcast.analysis.report.comparison", "ComparisonReport"),
+        *_api("roamcast", "RoamcastError", "ScenarioError", "AnalysisError"),
+    ],
+    "api-clients": lambda: _api(
+        "roamcast", "Client", "AsyncClient", "Gap", "Received", "ClientError", "RoamingClient", "NodeConfig"
+    ),
+    "api-mininet": lambda: _api("roamcast.mininet", "attach", "import_mininet_wifi"),
+    "api-middleware": lambda: _api("roamcast.emulation.middleware", "Adapter", "Host", "Settings", "start_babel"),
+    "api-mobility": lambda: [
+        *_api("roamcast.mobility", "read", "write", "Movement", "Trajectory"),
+        *_api("roamcast.topologies", "load"),
+    ],
+    "strategy-classes": lambda: _api(
+        "roamcast.node.strategy",
+        *("BaseStrategy", "MeshStrategy", "SubscriptionStrategy", "Event", "Subscribers", "BoundedDict"),
+    ),
+    "prophet-messages": lambda: _excerpt(PROPHET, "class Destination", "    def on_start"),
+    "prophet-contacts": lambda: _excerpt(PROPHET, "    def on_start", "    def rib"),
+    "prophet-forwarding": lambda: _excerpt(PROPHET, "    def on_event", "    def encounter"),
+    "prophet-equations": lambda: _excerpt(PROPHET, "    def encounter", "    def update"),
+    "prophet-declaration": lambda: _excerpt(PROPHET, "PARAMETERS = "),
+    "prophet-pyproject": lambda: _excerpt("pyproject.toml"),
+    "prophet-study": lambda: _excerpt("study.toml"),
     "scenario": _scenario,
     "mqtt-settings": lambda: [_keys(mqtt.MqttSettings)],
     "zenoh-settings": lambda: [_keys(zenoh.ZenohSettings)],

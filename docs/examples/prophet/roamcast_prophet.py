@@ -12,7 +12,6 @@ MAX_DESTINATIONS = 256
 MAX_OFFERED = 32  # events in one message
 
 
-# --8<-- [start:messages]
 class Destination(NamedTuple):
     predictability: float
     filters: list[Filter]
@@ -36,9 +35,7 @@ class Response(NamedTuple):
 
 class Prophet(MeshStrategy):
     messages = (Rib, Offer, Response)
-    # --8<-- [end:messages]
 
-    # --8<-- [start:contacts]
     def on_start(self):
         self.predictability = {}  # P(self, destination)
         self.met_at = {}  # by destination
@@ -60,7 +57,6 @@ class Prophet(MeshStrategy):
         """Repeat the exchange during long contacts. This also makes up for lost messages."""
         for neighbor in self.neighbors:
             self.send(neighbor, self.rib(wants_reply=False))
-        # --8<-- [end:contacts]
 
     def rib(self, wants_reply):
         self.age()
@@ -71,7 +67,6 @@ class Prophet(MeshStrategy):
         }
         return Rib(destinations | {self.node: Destination(1.0, self.subscriptions, 0.0)}, wants_reply)
 
-    # --8<-- [start:forwarding]
     def on_event(self, event, sender, header):
         if self.store_event(event, self.parameters.lifetime):
             self.age()
@@ -104,9 +99,7 @@ class Prophet(MeshStrategy):
         self.random.shuffle(ids)  # a short contact should not always favor the oldest events
         for start in range(0, len(ids), MAX_OFFERED):
             self.send(neighbor, Offer(ids[start : start + MAX_OFFERED]))
-        # --8<-- [end:forwarding]
 
-    # --8<-- [start:equations]
     def encounter(self, neighbor):
         """Equation 1. Encounters in quick succession count for less."""
         settings = self.parameters
@@ -130,7 +123,6 @@ class Prophet(MeshStrategy):
         for node, value in self.peers[neighbor].items():
             indirect = self.predictability[neighbor] * value * self.parameters.beta
             self.predictability[node] = max(self.predictability.get(node, 0.0), indirect)
-        # --8<-- [end:equations]
 
     def update(self, neighbor, destinations):
         """Process a neighbor's RIB. Its types are checked already, but its values and its length are not."""
@@ -155,7 +147,6 @@ class Prophet(MeshStrategy):
                     table.pop(node, None)
 
 
-# --8<-- [start:declaration]
 PARAMETERS = {
     "p_encounter_max": {"default": 0.7, "range": [0, 1], "doc": "weight of an encounter"},
     "p_encounter_first": {"default": 0.5, "range": [0, 0.99], "doc": "predictability after the first encounter"},
@@ -169,4 +160,3 @@ PARAMETERS = {
     "lifetime": {"default": 300.0, "range": [0.1, 1e6], "unit": "s", "doc": "of an event that has none"},
 }
 PARTS = {"strategy": {"prophet": {"part": Prophet, "doc": "PRoPHET (RFC 6693)", "parameters": PARAMETERS}}}
-# --8<-- [end:declaration]
