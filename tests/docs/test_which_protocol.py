@@ -4,7 +4,7 @@ import pytest
 
 import roamcast
 from roamcast.analysis.metrics.registry import BY_KEY
-from tests.bench.which_protocol import design, measure, page
+from tests.bench.which_protocol import design, losses, measure, page
 
 
 def samples(ratios, airtime):
@@ -12,16 +12,23 @@ def samples(ratios, airtime):
     return [measure.Sample("walking", seed, numbers | {"ratio": ratio}, "") for seed, ratio in enumerate(ratios, 1)]
 
 
-def test_winners_are_computed_from_valid_runs_only():
-    data = {
+def test_losses_are_computed_from_valid_runs_only(tmp_path):
+    data = {part: [] for part in design.LABELS} | {
         "roamcast": samples([0.8, 0.9, 0.7], 0.1),
         "mqtt": samples([0.89, 1.0, 0.81], 0.095),
-        "zenoh": samples([0.5, 0.6, 0.4], 0.05),
     }
-    assert list(page.winners(data, "roamcast", "walking", "ratio")) == ["**MQTT 90.0 %**"]
-    assert list(page.winners(data, "roamcast", "walking", "airtime_share")) == ["**Zenoh 5.0 %** †"]
     data["mqtt"][1:] = [sample._replace(invalid="late") for sample in data["mqtt"][1:]]
-    assert list(page.winners(data, "roamcast", "walking", "ratio")) == ["MQTT 89.0 %"]
+    expected = "loses on **delivery** in 1 of 3 conditions (walking: 80.0 % against 89.0 % for MQTT)."
+    assert expected in page.render(data, tmp_path)
+
+
+@pytest.mark.parametrize(("ratio", "airtime", "wins"), [(0.9, 0.05, True), (0.9, 0.095, False), (0.8, 0.05, False)])
+def test_a_saving_counts_only_if_it_is_large_and_delivery_is_as_good(ratio, airtime, wins):
+    means = {
+        ("roamcast", "walking"): {"ratio": 0.9, "airtime_share": 0.1},
+        ("zenoh", "walking"): {"ratio": ratio, "airtime_share": airtime},
+    }
+    assert [loss.winner for loss in losses.losses(means, "roamcast", "airtime_share")] == ["zenoh"] * wins
 
 
 def test_only_missing_and_invalid_runs_are_executed(tmp_path, monkeypatch):

@@ -10,20 +10,19 @@ import matplotlib
 import numpy as np
 from matplotlib.figure import Figure
 
-from roamcast.analysis.metrics.registry import BY_KEY, HIGHER
+from roamcast.analysis.metrics.registry import BY_KEY
 from roamcast.analysis.report.figures import STYLE
 from roamcast.analysis.report.line_styles import protocol_style
 from roamcast.analysis.report.text import SAFETY, format_estimate, format_value
-from roamcast.analysis.stats.confidence import Estimate, difference, estimate
+from roamcast.analysis.stats.confidence import Estimate, estimate
 from tests.bench import measured
 from tests.bench.which_protocol.design import AXES, CONDITIONS, LABELS, METRICS, PROTOCOLS, SCENARIOS, SYSTEMS
+from tests.bench.which_protocol.losses import Means, where_we_lose
 from tests.bench.which_protocol.measure import Sample
 
 STYLE_NAMES = {"tree": "timed", "flooding": "counter_flood", "roamcast": "adaptive"}
 FIGURES = "figures/which-protocol"
 VALUES = "data/which-protocol.csv"
-MIN_DELIVERY_GAP = 0.005  # smaller differences are ties
-MIN_SAVING = 0.1
 Data = Mapping[str, list[Sample]]  # by protocol or system
 
 
@@ -38,26 +37,15 @@ def render(data: Data, folder: Path) -> str:
         blocks.append(f"**Not measured yet:** {', '.join(missing)}.")
     protocols, systems = ({part: data[part] for part in parts if data[part]} for parts in (PROTOCOLS, SYSTEMS))
 
-    if "roamcast" in systems or "adaptive" in protocols:
-        blocks += [
-            "## Where we lose",
-            f"A cell names each alternative whose mean is better than ours, by {100 * MIN_DELIVERY_GAP:g} points of "
-            f"delivery or by {100 * MIN_SAVING:g} % otherwise. It is **bold** if the 95 % interval of the paired "
-            "difference excludes zero, without correction for the many comparisons. † marks one that delivers less, "
-            "which can itself lower latency and airtime.",
-        ]
-    if "roamcast" in systems:
-        blocks += _losses(systems, "roamcast", SCENARIOS, "Against MQTT and Zenoh, Roamcast")
-    if "adaptive" in protocols:
-        blocks += _losses(protocols, "adaptive", CONDITIONS, "Against our other protocols, the default")
+    blocks += where_we_lose(_means(protocols, CONDITIONS), _means(systems, SCENARIOS))
     if protocols:
-        blocks.append("## Speed, density, load and churn")
+        blocks.append("### Speed, density, load and churn")
         for axis in AXES:
             points = {value: axis.condition(value) for value in axis.points}
             blocks.append(_figure(protocols, points, axis.unit, folder, axis.title.lower(), lines=True))
     if systems:
         points = {scenario: scenario for scenario in SCENARIOS}
-        blocks += ["## Beside MQTT and Zenoh", _figure(systems, points, "scenario", folder, "system", lines=False)]
+        blocks += ["### Beside MQTT and Zenoh", _figure(systems, points, "scenario", folder, "system", lines=False)]
     heading = ["condition", "bound", "protocol", *METRICS.values(), "seeds"]
     measured.write_csv(folder / VALUES, heading, [*_results(protocols, CONDITIONS), *_results(systems, SCENARIOS)])
     return "\n\n".join([*blocks, f"The figures' values are in [a table]({VALUES}).", *_validity(data)]) + "\n"
@@ -72,39 +60,20 @@ def _estimate(samples: list[Sample], condition: str, metric: str) -> Estimate:
     return estimate(_by_seed(samples, condition, metric).values())
 
 
+def _means(data: Data, conditions: Iterable[str]) -> Means:
+    return {
+        (part, condition): {metric: _estimate(samples, condition, metric).mean for metric in METRICS}
+        for condition in conditions
+        for part, samples in data.items()
+    }
+
+
 def _results(data: Data, conditions: Iterable[str]) -> Iterator[list[object]]:
     for condition in conditions:
         for part, samples in data.items():
             bound = format_value(_estimate(samples, condition, "bound").mean, "share")
             cells = [format_estimate(_estimate(samples, condition, key), BY_KEY[key].form) for key in METRICS]
             yield [condition, bound, LABELS[part], *cells, _estimate(samples, condition, "ratio").runs]
-
-
-def winners(data: Data, ours: str, condition: str, metric: str) -> Iterator[str]:
-    """Yield a description of each part that beats `ours` on their common seeds."""
-
-    def compare(samples: list[Sample], key: str):
-        return difference(_by_seed(data[ours], condition, key), _by_seed(samples, condition, key), paired=True)
-
-    own = _estimate(data[ours], condition, metric).mean
-    for part, samples in data.items():
-        gap = compare(samples, metric)
-        if gap.mean >= MIN_DELIVERY_GAP if BY_KEY[metric].better == HIGHER else -gap.mean > MIN_SAVING * own:
-            text = f"{LABELS[part]} {format_value(_estimate(samples, condition, metric).mean, BY_KEY[metric].form)}"
-            dagger = " †" if compare(samples, "ratio").mean <= -MIN_DELIVERY_GAP else ""
-            yield (f"**{text}**" if gap.low * gap.high > 0 else text) + dagger
-
-
-def _losses(data: Data, ours: str, conditions: Iterable[str], subject: str) -> list[str]:
-    def cell(condition: str, metric: str) -> str:
-        own = _estimate(data[ours], condition, metric).mean
-        better = list(winners(data, ours, condition, metric))
-        return "<br>".join([*better, f"*{LABELS[ours]} {format_value(own, BY_KEY[metric].form)}*"]) if better else ""
-
-    rows = [[condition, *(cell(condition, metric) for metric in METRICS)] for condition in conditions]
-    counts = [f"on {name} in {sum(bool(row[k]) for row in rows)}" for k, name in enumerate(METRICS.values(), 1)]
-    summary = f"{subject} loses {', '.join(counts[:-1])} and {counts[-1]} of {len(rows)} conditions."
-    return [summary, measured.table(["", *METRICS.values()], rows).rstrip()]
 
 
 def _validity(data: Data) -> Iterator[str]:
