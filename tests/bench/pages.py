@@ -25,7 +25,7 @@ from tests.support.command import ROOT, here
 PICTURE = pages.DOCS / "report.webp"
 WINDOW, WIDTH = (1180, 1490), 860  # pixels: of the browser, and of the picture
 MAP = pages.DOCS / "map.webp"
-MAP_SIZE = (400, 450)  # pixels, at most
+MAP_WINDOW = (1280, 1300)  # pixels; the player draws its largest map in a window of this height
 MAP_TIMES = range(7000, 13000, 125)  # in the player's unit of 0.01 s
 FRAME_DURATION = 125  # ms, which gives the player's default speed
 
@@ -61,6 +61,7 @@ def animation(report: Path, folder: Path) -> None:
     from tests.analysis.support.browser import chromium
 
     with chromium(folder / "profile", folder) as browser:
+        browser.set_window_size(*MAP_WINDOW)
         browser.get(report.as_uri())
         script = "player.seek(arguments[0]); return document.getElementById('map').toDataURL()"
         urls = [browser.execute_script(script, time) for time in MAP_TIMES]
@@ -69,8 +70,6 @@ def animation(report: Path, folder: Path) -> None:
     box = (min(left), min(top), max(right), max(bottom))
     background = Image.new("RGBA", layers[0].size, "white")
     first, *others = (Image.alpha_composite(background, layer).crop(box).convert("RGB") for layer in layers)
-    for frame in (first, *others):
-        frame.thumbnail(MAP_SIZE)
     first.save(MAP, save_all=True, append_images=others, duration=FRAME_DURATION, loop=0, quality=45)
 
 

@@ -1,5 +1,7 @@
 """Writes a figure and a table of docs/results/studies.md, with the two commands that the page shows.
 
+The README shows the same figure, and gets its caption.
+
     python -m tests.bench.protocols.bench_studies {filters | pause-time} [--study DIR]
 
 Without --study, this first sweeps the shipped study into studies/NAME, or resumes that sweep.
@@ -8,9 +10,10 @@ Without --study, this first sweeps the shipped study into studies/NAME, or resum
 from __future__ import annotations
 
 import argparse
+import re
 import shlex
 import shutil
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 import roamcast
@@ -46,6 +49,20 @@ STUDIES = {
 }
 
 
+def write_caption(name: str, description: str, seeds: int, keys: Mapping[str, object]) -> None:
+    """Replace the README's image of a study, and the line below it. `keys` are those of one of its runs."""
+    figure = f"docs/results/figures/studies/{name}.svg"
+    caption = (
+        f"Each point is the mean of {seeds} runs with {keys['hosts.count']} hosts. A run lasts "
+        f"{keys['run.duration']:g} s, including {keys['run.warm_up']:g} s of warm-up."
+    )
+    readme = ROOT / "README.md"
+    pattern = rf"!\[.*\]\({re.escape(figure)}\)\n\nEach point .*"
+    text, count = re.subn(pattern, f"![{description}]({figure})\n\n{caption}", readme.read_text(encoding="utf-8"))
+    assert count == 1, f"README.md has no caption below {figure}"
+    readme.write_text(text, encoding="utf-8")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("name", choices=STUDIES)
@@ -68,6 +85,7 @@ def main() -> None:
     stamp += f"The runs were recorded by version {results.runs[0].version}, with {seeds} seeds per point.\n"
     text = f"{stamp}\n![{description}]({figure})\n\n{table}"
     measured.write(pages.DOCS / PAGE, f"tests/bench/protocols/bench_studies.py {args.name}", text)
+    write_caption(args.name, description, seeds, results.runs[0].keys)
 
 
 if __name__ == "__main__":
