@@ -10,42 +10,48 @@ import os
 import shutil
 import subprocess
 import sys
+import tomllib
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from statistics import median
 from typing import TypeVar
 
 from tests.bench import measured
-from tests.bench.performance import bench_sim, bench_two_nodes, builds
+from tests.bench.performance import bench_sim, bench_two_nodes, builds, scenarios
 from tests.bench.performance.builds import Build
-from tests.bench.performance.scenarios import park
 from tests.bench.worlds import bench_netns
 
 PAGE = measured.ROOT / "docs/results/performance.md"
-DURATION = 60  # s, of the scenarios with 100 hosts or more
+HOSTS = (100, 300, 1000)
+DURATION = 30  # s, of the runs with that many hosts
 HOURS = 6
 
 T = TypeVar("T")
 Table = Iterator[Sequence[object]]  # the header, then the rows
 
 
-def park_30(compared: list[Build], rounds: int) -> Table:
-    return _simulations(compared, rounds, {"park-30": (measured.ROOT / "topologies/park-30.toml").read_text()})
-
-
-def large(compared: list[Build], rounds: int) -> Table:
-    return _simulations(compared, rounds, {f"{hosts} hosts": park(hosts, DURATION) for hosts in (100, 300)})
+def typical(compared: list[Build], rounds: int) -> Table:
+    yield "scenario", "hosts", "duration, s", "build", f"CPU, s: median of {rounds} (range)", "speed-up", "receptions"
+    start_ups = [_start_up(build) for build in compared]
+    for name, scenario in scenarios.TYPICAL.items():
+        tables = tomllib.loads(scenario)
+        size = tables["hosts"]["count"], tables["run"]["duration"]
+        results = _interleaved([partial(bench_sim.run, build, scenario) for build in compared], rounds)
+        times = [[run.cpu - start_up for run in runs] for runs, start_up in zip(results, start_ups, strict=True)]
+        for build, runs, cpu in zip(compared, results, times, strict=True):
+            seconds = f"{median(cpu):.1f} ({min(cpu):.1f} to {max(cpu):.1f})"
+            yield name, *size, build.name, seconds, f"{median(times[0]) / median(cpu):.1f}", f"{runs[0].receptions:,}"
 
 
 def scaling(compared: list[Build], rounds: int) -> Table:
-    yield "hosts, plain", "CPU, s", "peak memory, MB", "receptions", "CPU per reception, µs", "relative"
-    start_up = bench_sim.run(builds.plain(), park(2, 30)).cpu  # would flatter the ratio, so it is subtracted
-    costs = []
-    for hosts in (100, 1000):
-        run = bench_sim.run(builds.plain(), park(hosts, DURATION))
-        costs.append(1e6 * (run.cpu - start_up) / run.receptions)
-        ratio = f"{costs[-1] / costs[0]:.2f}"
-        yield f"{hosts:,}", f"{run.cpu:.1f}", f"{run.memory:.0f}", f"{run.receptions:,}", f"{costs[-1]:.1f}", ratio
+    yield "hosts", "build", "CPU, s", "peak memory, MB", "receptions", "CPU per reception, µs"
+    start_ups = [_start_up(build) for build in compared]
+    for hosts in HOSTS:
+        for build, start_up in zip(compared, start_ups, strict=True):
+            run = bench_sim.run(build, scenarios.park(hosts, DURATION))
+            cpu = run.cpu - start_up
+            cost = f"{1e6 * cpu / run.receptions:.0f}"
+            yield f"{hosts:,}", build.name, f"{cpu:.1f}", f"{run.memory:.0f}", f"{run.receptions:,}", cost
 
 
 def memory(compared: list[Build], rounds: int) -> Table:
@@ -74,19 +80,21 @@ def nodes(compared: list[Build], rounds: int) -> Table:
             yield load, name, f"{1e3 * cost:.2f}"
 
 
-BENCHMARKS = {"park-30": park_30, "large": large, "scaling": scaling, "memory": memory, "netns": netns, "nodes": nodes}
+BENCHMARKS = {"typical": typical, "scaling": scaling, "memory": memory, "netns": netns, "nodes": nodes}
+PARK = (
+    f"the density and movement of `park-30`, with {scenarios.EVENTS_PER_SECOND} events of {scenarios.PAYLOAD} bytes a "
+    f"second and about {scenarios.SUBSCRIBERS_PER_EVENT} subscribers for each"
+)
+CAPTIONS = {
+    "typical": "This is the default node. The times exclude Python's start-up.",
+    "scaling": f"The default node runs for {DURATION} s at {PARK}. The times exclude Python's start-up.",
+    "netns": f"The default node runs for {bench_netns.DURATION} s at {PARK}.",
+}
 
 
-def _simulations(compared: list[Build], rounds: int, scenarios: dict[str, str]) -> Table:
-    yield "scenario", "build", f"CPU, s: median of {rounds} (range)", "receptions", "deliveries"
-    for build in compared:
-        bench_sim.run(build, park(2, 30))  # writes the bytecode caches
-    for name, scenario in scenarios.items():
-        results = _interleaved([partial(bench_sim.run, build, scenario) for build in compared], rounds)
-        for build, runs in zip(compared, results, strict=True):
-            cpu = [run.cpu for run in runs]
-            seconds = f"{median(cpu):.1f} ({min(cpu):.1f} to {max(cpu):.1f})"
-            yield name, build.name, seconds, f"{runs[0].receptions:,}", f"{runs[0].delivered:,}"
+def _start_up(build: Build) -> float:
+    """Return the CPU time (s) of a run with next to no work. The first of two writes the bytecode caches."""
+    return min(bench_sim.run(build, scenarios.park(2, 30)).cpu for _ in range(2))
 
 
 def _interleaved(measurements: list[Callable[[], T]], rounds: int) -> list[tuple[T, ...]]:
@@ -94,8 +102,10 @@ def _interleaved(measurements: list[Callable[[], T]], rounds: int) -> list[tuple
     return list(zip(*([measure() for measure in measurements] for _ in range(rounds)), strict=True))
 
 
-def _markdown(table: Table) -> Iterator[str]:
+def _markdown(table: Table, caption: str | None) -> Iterator[str]:
     yield measured.stamp() + "\n"
+    if caption:
+        yield caption + "\n\n"
     for index, row in enumerate(table):
         yield f"| {' | '.join(map(str, row))} |\n"
         if index == 0:
@@ -124,7 +134,7 @@ def main() -> None:
     for name in args.only:
         print(f"\n{name}")
         text = ""
-        for line in _markdown(BENCHMARKS[name](compared, args.rounds)):
+        for line in _markdown(BENCHMARKS[name](compared, args.rounds), CAPTIONS.get(name)):
             print(line, end="", flush=True)
             text += line
         if args.write:

@@ -16,7 +16,6 @@ class Run(NamedTuple):
     cpu: float  # s
     memory: float  # peak resident MB
     receptions: int
-    delivered: int
 
 
 def run(build: Build, scenario: str) -> Run:
@@ -34,4 +33,4 @@ def run(build: Build, scenario: str) -> Run:
         manifest = json.loads((out / "manifest.json").read_text())
     cpu = usage.ru_utime + usage.ru_stime
     memory = usage.ru_maxrss * 1024 / 1e6
-    return Run(cpu, memory, manifest["fidelity"]["receptions"], manifest["workload"]["delivered"])
+    return Run(cpu, memory, manifest["fidelity"]["receptions"])
