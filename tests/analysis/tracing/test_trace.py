@@ -6,6 +6,8 @@ import pytest
 
 import roamcast
 from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.io.compaction import compact
+from roamcast.analysis.io.warehouse import Warehouse
 from tests.analysis.support.simulated import hidden_terminals, simulate
 
 pytestmark = pytest.mark.extended
@@ -47,6 +49,12 @@ def test_a_collision_names_the_other_sender(tmp_path):
         (None, "published", 2, None),
         (2, "collided", 1, 0),
     ]
+
+
+def test_merged_tables_as_in_a_study_give_the_same_trace(tmp_path):
+    expected = trace(path := hidden_terminals(tmp_path), "2.1.9")
+    compact(Warehouse(path / "tables"))
+    assert roamcast.load(path / "tables").trace("2.1.9").equals(expected)
 
 
 def test_a_host_that_keeps_an_event_has_not_forwarded_it(tmp_path):
