@@ -228,7 +228,7 @@ def test_mesh_strategies_and_the_example_use_only_the_public_interface():
 def test_subcommands_import_libraries_lazily():
     wrong = []
     for path in modules("cli"):
-        if path.name == "wheel_hook.py":  # only the build backend loads it
+        if path.name in ("wheel_hook.py", "mypyc_setup.py"):  # only builds load them
             continue
         for item in parsed(path).body:
             for line, name in imports(item) if isinstance(item, ast.Import | ast.ImportFrom) else ():

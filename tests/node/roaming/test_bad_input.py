@@ -152,7 +152,7 @@ def test_served_from_another_node_is_ignored():
     world.sim.medium.neighborhood.restore(DEVICE, 5)
     link_token = world.sim.brokers[DEVICE]._attachment.link_token
     world.sim.medium._lossless = False
-    world.sim.medium._link_loss[DEVICE, 0] = 1.0
+    world.sim.medium.neighborhood._link_loss[DEVICE, 0] = 1.0
     for _ in range(50):
         fake.send(wire.Served(link_token, ()))
     assert last_record(world, "device_detached")["reason"] == "unanswered"

@@ -11,7 +11,7 @@ from tests.node.support.roaming_world import DEVICE, World, broker_of, last_reco
 def test_a_device_moves_to_a_better_broker():
     world = World(4, end=300.0, delay=0.0)
     world.sim.medium._lossless = False
-    world.sim.medium._link_loss[0, DEVICE] = 0.6
+    world.sim.medium.neighborhood._link_loss[0, DEVICE] = 0.6
     world.run(5.0)
     world.hear(DEVICE, [0])
     world.run(15.0)
@@ -27,7 +27,7 @@ def test_no_flapping_between_lossy_brokers():
     world = World(2, end=700.0, delay=0.0)
     world.sim.medium._lossless = False
     for broker in world.brokers:
-        world.sim.medium._link_loss[broker, 2] = world.sim.medium._link_loss[2, broker] = 0.3
+        world.sim.medium.neighborhood._link_loss[broker, 2] = world.sim.medium.neighborhood._link_loss[2, broker] = 0.3
     world.run(5.0)
     world.hear(2, [0, 1])
     world.run(600.0)
@@ -38,7 +38,7 @@ def test_an_unresponsive_broker_is_avoided():
     """The link is one-way: the broker's beacons arrive, but nothing reaches the broker."""
     world = World(2, end=300.0)
     world.sim.medium._lossless = False
-    world.sim.medium._link_loss[2, 0] = 1.0
+    world.sim.medium.neighborhood._link_loss[2, 0] = 1.0
     world.run(5.0)
     world.hear(2, [0])
     world.run(60.0)

@@ -54,7 +54,7 @@ def test_a_device_leaves_a_broker_with_a_one_way_link():
     at = broker_of(world)
     world.run(10.0)
     world.sim.medium._lossless = False
-    world.sim.medium._link_loss[DEVICE, at] = 1.0
+    world.sim.medium.neighborhood._link_loss[DEVICE, at] = 1.0
     cut = world.clock.time
     world.run(2 * ALIVE_BEACONS * 0.5)
     assert broker_of(world) == 1 - at
@@ -73,7 +73,7 @@ def test_retries_are_bounded(monkeypatch):
     monkeypatch.setattr(world.sim.brokers[DEVICE]._selector, "silence_probability", lambda *_: 1.0)
     before = sent_by(world, DEVICE, "ALIVE")
     world.sim.medium._lossless = False
-    world.sim.medium._link_loss[DEVICE, 0] = 1.0
+    world.sim.medium.neighborhood._link_loss[DEVICE, 0] = 1.0
     world.run(8.0)
     assert last_record(world, "device_detached")["reason"] == "unanswered"
     assert sent_by(world, DEVICE, "ALIVE") - before == MAX_TRIES
@@ -84,7 +84,7 @@ def test_a_device_stays_despite_lost_replies(loss):
     """A device spends ten minutes in range of a single broker."""
     world = World(1, end=700.0, delay=0.0)
     world.sim.medium._lossless = False
-    world.sim.medium._link_loss[0, 1] = world.sim.medium._link_loss[1, 0] = loss
+    world.sim.medium.neighborhood._link_loss[0, 1] = world.sim.medium.neighborhood._link_loss[1, 0] = loss
     world.run(2.0)
     world.hear(1, [0])
     world.run(600.0)
