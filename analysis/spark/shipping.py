@@ -76,7 +76,7 @@ def ship(
                 f"the Spark worker {socket.gethostname()} has Roamcast {worker_version} in "
                 f"{package.__path__[0]}, but this machine has {driver_version}; install the same version"
             )
-        value: Value = shipping._call(pickled, argument, pickle.loads(pickled_shipment))
+        value: Value = shipping.call_on_worker(pickled, argument, pickle.loads(pickled_shipment))
         return value
 
     return call
@@ -128,7 +128,7 @@ def _archive_folder() -> tempfile.TemporaryDirectory[str]:
     return tempfile.TemporaryDirectory(prefix="roamcast-inputs-")
 
 
-def _call(pickled: bytes, argument: object, shipment: _Shipment | None) -> Any:
+def call_on_worker(pickled: bytes, argument: object, shipment: _Shipment | None) -> Any:
     """Call the pickled function on a worker."""
     if shipment is None:
         return pickle.loads(pickled)(argument, "")
