@@ -86,10 +86,15 @@ def keys() -> dict[str, Key]:
         found[key] = found[key]._replace(other_choices=PLUGIN_HINT)
     for plugin in plugins.discover(plugins.PARTS):
         for key, name, choice in _plugin_choices(plugin):
-            if taken := [other for other in PLUGIN_KEYS if name in found[other].choices]:
+            if taken := [other for other in PLUGIN_KEYS if _is_taken(found[other], name)]:
                 raise PluginError(f"{plugin.source}: {name}: a node.{taken[0]} has that name already; give it another")
             found[key] = found[key]._replace(choices={**found[key].choices, name: choice})
     return found
+
+
+def _is_taken(key: Key, name: str) -> bool:
+    """A plugin may replace a baseline, because its author is likely to use the protocol's name too."""
+    return name in key.choices and not key.choices[name].part.startswith("node.baselines.")
 
 
 @cache

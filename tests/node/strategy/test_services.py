@@ -109,6 +109,13 @@ def test_a_unicast_fails_after_all_tries_or_if_the_host_was_never_heard(tmp_path
         assert (failures, second.log) == (expected, [(0, 0)])
 
 
+def test_a_plugin_may_replace_a_baseline_of_its_name(tmp_path):
+    (tmp_path / "probe.py").write_text(SOURCE.format(extra="").replace('"probe"', '"odmrp"'))
+    with loaded(tmp_path / "probe.py"):
+        world = BaselineWorld("odmrp", 1)
+    assert type(world.brokers[0].routing).__name__ == "Probe"
+
+
 def test_the_signal_is_that_of_the_latest_frame(tmp_path):
     world, first, second, ping = pair(tmp_path, 'uses = ["signal"]')
     for signal in (None, -50, -80):
