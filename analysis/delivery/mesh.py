@@ -53,10 +53,17 @@ class MeshTrace:
                 None,
             )
         nearest = self._nearest_hop(self._holders, region)
+        failure = self._failure(region, "a host on the way")
+        if failure and (nearest[1] != broker or self._followed_one_route()):
+            return failure
         if nearest[1] == broker:
             return ("not_forwarded", "a host in range had the event, and did not send it to the subscriber"), nearest
-        stopped = ("not_forwarded", "no host sent it towards the subscriber"), nearest
-        return self._failure(region, "a host on the way") or stopped
+        return ("not_forwarded", "no host sent it towards the subscriber"), nearest
+
+    def _followed_one_route(self) -> bool:
+        """Return whether each sender had one recipient. Such a route may pass the subscriber before it turns back."""
+        hops = {(sender, recipient) for _, sender, recipient in self._sent}
+        return len(hops) == len({sender for sender, recipient in hops if recipient is not None})
 
     def _region(self, broker: int) -> list[int]:
         """Return the hosts of the broker's region, the nearest first."""

@@ -8,7 +8,7 @@ from roamcast import topologies
 from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.report.event_traces import trace_events
 from roamcast.emulation import runner
-from tests.analysis.support.simulated import hidden_terminals
+from tests.analysis.support.simulated import hidden_terminals, simulate
 
 pytestmark = pytest.mark.extended
 CHAIN = [[0, 0], [100, 0], [200, 0]]
@@ -42,6 +42,18 @@ def test_loss_causes(tmp_path, positions, node, tables, reason, hops):
         forms = "the frame of host {near} faded before host {far}", "the frame of host {near} collided at host {far} "
         assert all(row["detail"].startswith(tuple(form.format(**row) for form in forms)) for row in lost)
         assert any("faded" in row["detail"] for row in lost)
+
+
+def test_a_route_that_breaks_is_blamed_although_one_of_its_hosts_is_in_range_of_the_subscriber(tmp_path):
+    faults = [
+        {"at": 0, "link": [0, 2], "action": "cut"},  # so that the route takes the detour
+        {"at": 5, "link": [0, 2], "action": "restore"},
+        {"at": 5.9, "link": [0, 1], "action": "cut"},
+    ]
+    workload = {"flows": {"pairs": [[0, 2]], "at": 1, "until": 6.5, "every": 1}}
+    path = simulate(tmp_path, {"strategy": "aodv"}, DETOUR, workload=workload, faults=faults)
+    outcomes = analyse_run(path).tables.read("outcomes").to_pylist()
+    assert [(row["reason"], row["near"], row["far"]) for row in outcomes if row["reason"]] == [("link_broke", 0, 1)]
 
 
 def test_each_loss_at_a_hidden_terminal_names_the_collision_its_place_and_both_senders(tmp_path):
