@@ -13,6 +13,7 @@ import json
 import math
 import tomllib
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -35,6 +36,7 @@ from roamcast.mobility import plugins
 from roamcast.mobility.io.detect import files_of
 from roamcast.node.schema import config
 from roamcast.topologies.errors import ScenarioError, describe_key, one_line, show
+from roamcast.topologies.hosts import HostError
 from roamcast.topologies.keys import split_key
 from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.schema.aliases import PAIRS
@@ -389,10 +391,7 @@ class _Sweep:
         keys = [
             study_table.Column(key, (known := describe_key(key, Scenario))[0], "", known[1]) for key in self._study.keys
         ]
-        values = {
-            setting.label: _values(tables, self._study.keys)
-            for setting, tables in zip(self._study.settings, self._tables, strict=True)
-        }
+        values = {setting.label: _values(setting.scenario, self._study.keys) for setting in self._study.settings}
         rows = []
         for run in planned:
             label = run.setting.label
@@ -466,17 +465,23 @@ def _digest(trace: str, with_sidecars: bool = False) -> str:
         return hashlib.file_digest(file, "sha256").hexdigest()
 
 
-def _values(tables: dict[str, Any], keys: Sequence[str]) -> dict[str, Any]:
+def _values(scenario: Scenario, keys: Sequence[str]) -> dict[str, Any]:
     """Return the values of the study's keys in one setting, including defaults."""
-    hosts = tables["hosts"]
-    tables = tables | {"hosts": {"count": len(hosts.get("names", ()))} | hosts}  # names replace the count
+    tables = _tables(scenario)
+    tables["hosts"].setdefault("count", len(scenario.names))  # names replace the count
+    if scenario.traffic_file is not None:
+        tables["workload"]["flows"] = scenario.traffic_file.name
     mobility = tables["mobility"]
     halves = {name: half for pair, names in PAIRS.items() for name, half in zip(names, mobility.get(pair, ()))}
     tables["mobility"] = halves | mobility  # a study may vary `maxspeed`, which a scenario keeps in `speed`
     values = {}
     for key in keys:
+        parts = list(split_key(key))
+        if parts[0] == "hosts" and len(parts) > 2:  # a scenario keeps [hosts.name] under the host's id
+            with suppress(HostError):  # only another setting adds this host
+                parts[1] = str(scenario.naming.table_host(parts[1]))
         value: Any = tables
-        for name in split_key(key):
+        for name in parts:
             value = value.get(name) if isinstance(value, dict) else None
         values[key] = json.loads(json.dumps(value, default=str))  # a table has no dates
     return values

@@ -56,8 +56,8 @@ def test_a_name_in_quotes_is_one_name(quoted, name):
 def test_the_table_of_a_study_has_the_value_of_each_key(text, value):
     write("x.tcl", LEG.replace("(0)", "(7)"))
     write("x.toml", 'run.duration = 60\nmobility.trace = "x.tcl"\nmobility.unplaced = "origin"')
-    keys, (tables,) = settings(text)
-    assert sweep._values(tables, keys) == {keys[0]: value}
+    given = study.load(write("study.toml", f'base = "x.toml"\nseeds = [1]\n{text}'))
+    assert sweep._values(given.settings[0].scenario, given.keys) == {given.keys[0]: value}
 
 
 def test_the_cache_key_depends_on_the_order_of_random_attributes():

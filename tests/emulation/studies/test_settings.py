@@ -10,6 +10,7 @@ from roamcast.emulation.studies import study as sweep
 from roamcast.emulation.studies.study import _key, _tables, _values
 from roamcast.topologies import study
 from tests.support.scenario_files import load_with_files
+from tests.topologies.test_ns2_traffic import cbr
 
 RUN = "[run]\nduration = 60\n"
 THREE_HOSTS = RUN + "[hosts]\ncount = 3\n[mobility]\narea = [300, 200]\n"
@@ -18,7 +19,19 @@ THREE_HOSTS = RUN + "[hosts]\ncount = 3\n[mobility]\narea = [300, 200]\n"
 def test_the_study_table_has_the_values_of_bonnmotion_style_keys(tmp_path):
     scenario = load_with_files(tmp_path, THREE_HOSTS, {"mobility.maxspeed": 7.0})
     keys = {"mobility.maxspeed": 7, "mobility.minpause": 0, "mobility.y": 200}
-    assert _values(_tables(scenario), list(keys)) == keys
+    assert _values(scenario, list(keys)) == keys
+
+
+def test_the_study_table_has_the_values_of_a_named_host(tmp_path):
+    text = RUN + '[hosts]\nnames = ["ann", "ben"]\n[mobility]\narea = [300, 200]\n'
+    keys = {"hosts.ben.battery": 20, "hosts.ann.node.selfish": True}
+    scenario = load_with_files(tmp_path, text, keys)
+    assert _values(scenario, [*keys, "hosts.gateway.position"]) == keys | {"hosts.gateway.position": None}
+
+
+def test_the_study_table_has_the_name_of_a_traffic_file(tmp_path):
+    scenario = load_with_files(tmp_path, THREE_HOSTS, {"workload.flows": "cbr.tcl"}, cbr_tcl=cbr())
+    assert _values(scenario, ["workload.flows"]) == {"workload.flows": "cbr.tcl"}
 
 
 def test_a_plugin_model_gets_the_same_parameters_in_a_sweep(tmp_path, monkeypatch):
@@ -33,7 +46,7 @@ def test_a_plugin_model_gets_the_same_parameters_in_a_sweep(tmp_path, monkeypatc
     assert _key(_tables(scenario)) != _key(
         _tables(load_with_files(tmp_path, text, {"mobility.parameters.day": ["2026-05-01"]}))
     )
-    assert _values(_tables(scenario), ["mobility.parameters.day"]) == {"mobility.parameters.day": ["2026-05-01"]}
+    assert _values(scenario, ["mobility.parameters.day"]) == {"mobility.parameters.day": ["2026-05-01"]}
 
 
 PARK = "run.duration = 60\nhosts.count = 3\nmobility.area = [300, 200]\n"
