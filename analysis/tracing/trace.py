@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence, Set
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -172,6 +172,9 @@ def _build(
         actions += (action for action in _unsent_copies(records, transmissions) if action.host not in dropped_at)
     active = dropped_at.union(row[1] for kind in ("forwarded", "event_sent") for row in records[kind])
     active.update(sent.sender for sent in transmissions)
+    for sent in transmissions:
+        if sent.is_fragment:
+            _mark_partial_receptions(sent, active.union(holders))
     actions += (Action(t, host, "not_forwarded") for host, t in holders.items() if host not in active)
     actions.sort(key=itemgetter(0))
     return Trace(event, source, published, transmissions, actions, basis)
@@ -194,6 +197,12 @@ def _classify_receptions(sent: Transmission, holders: dict[int, float]) -> None:
             receivers[outcome].append(host)
         else:
             receivers[outcome] = [host]
+
+
+def _mark_partial_receptions(sent: Transmission, holders: Set[int]) -> None:
+    """Set apart the hosts that received a fragment, and that are not among the `holders` of the whole event."""
+    for host in sent.receivers.pop("received", ()):
+        sent.receivers.setdefault("received" if host in holders else "partly_received", []).append(host)
 
 
 def _recorded_actions(records: Records) -> Iterator[Action]:

@@ -7,9 +7,10 @@ from typing import NamedTuple
 
 # What became of a transmission at one receiver.
 RECEPTIONS = {
-    "received": "the host got its first copy, or a fragment",
+    "received": "the host got its first copy, or a fragment of that",
     "duplicate": "the host had the event already",
     "overheard": "the host got a frame that was meant for others",
+    "partly_received": "the host got this fragment, but no record shows that it got the whole event",
     "collided": "the frame overlapped with one of `interferer`, which may be the host's own",
     "faded": "the frame was lost to a weak signal, or to `radio.loss`",
     "out_of_range": "the recipient was out of range",

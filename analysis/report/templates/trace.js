@@ -3,7 +3,7 @@
 "use strict";
 (() => {
   const { data, theme, element, hostName: name } = player;
-  const ARRIVALS = ["received", "duplicate", "overheard"];
+  const ARRIVALS = ["received", "duplicate", "overheard", "partly_received"];
   let highlighted = null; // the index of a transmission of the selected event
 
   // Return an event's transmissions, each with a list of receptions.

@@ -90,3 +90,9 @@ def test_a_host_with_all_fragments_has_the_event(tmp_path):
     node = {"strategy": "probabilistic_flood", "flood_probability": 0.001}
     frame = trace(simulate(tmp_path, node, publish={"payload": 3000}))
     assert rows(frame)[1:] == [*[(0, "received", 1)] * 3, (None, "not_forwarded", 1)]
+
+
+def test_a_host_that_misses_a_fragment_has_received_the_event_in_part(tmp_path):
+    faults = [{"at": 6.0025, "link": [0, 1], "action": "cut"}]  # before the third fragment
+    frame = trace(simulate(tmp_path, FLOOD, publish={"payload": 3000}, faults=faults))
+    assert rows(frame.dropna(subset="host"))[1:] == [(0, "partly_received", 1)] * 2
