@@ -18,6 +18,7 @@ from roamcast.analysis.delivery.reasons import REASONS, WITHOUT_RADIO
 from roamcast.analysis.network import roaming
 from roamcast.analysis.network.forest import Forest
 from roamcast.analysis.tracing.sample import even_order, sample_losses, slowest_deliveries
+from roamcast.analysis.tracing.text import Names, with_names
 from roamcast.analysis.tracing.trace import Trace, read_records, read_traces
 from roamcast.analysis.tracing.transmission import FAILURES, RECEPTIONS, Transmission
 from roamcast.util.garbage_collection import paused_gc
@@ -57,12 +58,13 @@ def trace_events(result: RunResult) -> tuple[dict[str, Any], list[str]]:
     slow = slowest_deliveries(tables, MAX_SLOW)
     selectable = _by_priority(lost, slow)
     event_ids, event_count = _sample_events(tables, selectable)
-    events = _encode_traces(read_traces(tables, event_ids), set(selectable))
+    names = result.run.hosts
+    events = _encode_traces(read_traces(tables, event_ids), set(selectable), names)
     for event, (attributes,) in read_records(tables, "published", ["attributes"], event_ids):
         if (area := destination(attributes)) is not None:
             events[event]["area"] = area
     forest = None if result.run.treeless else Forest(_links(result), result.tree_ends)
-    losses = [_describe_pair(pair, forest) for pair in lost if pair["event"] in events]
+    losses = [_describe_pair(pair, forest, names) for pair in lost if pair["event"] in events]
     meanings = REASONS if result.run.radio_known else REASONS | WITHOUT_RADIO
     counts = result.breakdown.reasons.groupby("reason")["expected"].sum().sort_values(ascending=False, kind="stable")
     notes = []
@@ -75,7 +77,7 @@ def trace_events(result: RunResult) -> tuple[dict[str, Any], list[str]]:
         "receptions": list(RECEPTIONS),
         "events": events,
         "losses": losses,
-        "slow": [_describe_pair(pair, None) for pair in slow if pair["event"] in events],
+        "slow": [_describe_pair(pair, None, names) for pair in slow if pair["event"] in events],
         "lost": lost_count,
     }
     return data, notes
@@ -105,7 +107,7 @@ def _sample_events(tables: RunTables, preferred: list[str]) -> tuple[list[str], 
     return [event for event, total in zip(candidates, totals, strict=True) if total <= MAX_HOPS], len(all_ids)
 
 
-def _encode_traces(traces: dict[str, Trace], selectable: set[str]) -> dict[str, dict[str, Any]]:
+def _encode_traces(traces: dict[str, Trace], selectable: set[str], names: Names) -> dict[str, dict[str, Any]]:
     """The first selectable traces stay complete. Other events are only played, so their first copies suffice."""
     events = {}
     remaining = MAX_COMPLETE_BYTES
@@ -120,7 +122,7 @@ def _encode_traces(traces: dict[str, Trace], selectable: set[str]) -> dict[str, 
             sent = trace.transmissions if entry["complete"] else _abridge(trace.transmissions, trace.source)
             entry["not_forwarded"] = sorted(host for _, host, outcome, _ in trace.actions if outcome == "not_forwarded")
             entry["actions"] = [
-                (_ticks(t - start), host, outcome, detail)
+                (_ticks(t - start), host, outcome, detail and with_names(detail, names))
                 for t, host, outcome, detail in trace.actions
                 if outcome in ("dropped", "not_sent")
             ]
@@ -165,9 +167,10 @@ def _encode(sent: Transmission, receivers: Iterable[tuple[str, list[int]]], publ
     return row
 
 
-def _describe_pair(pair: dict[str, Any], forest: Forest | None) -> dict[str, Any]:
+def _describe_pair(pair: dict[str, Any], forest: Forest | None, names: Names) -> dict[str, Any]:
     path = None if forest is None else forest.path(pair["source"], pair["node"], pair["published"])
-    return {key: pair[key] for key in ("event", "node", "client", "reason", "detail", "near", "far")} | {
+    return {key: pair[key] for key in ("event", "node", "client", "reason", "near", "far")} | {
+        "detail": pair["detail"] and with_names(pair["detail"], names),
         "t": _ticks(pair["published"]),
         "path": None if path is None else [pair["source"], *(int(hop.far) for hop in path)],
         "latency": None if pd.isna(pair["delivered"]) else _ticks(pair["delivered"] - pair["published"]),

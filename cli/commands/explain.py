@@ -33,13 +33,15 @@ def run(args: Arguments) -> int:
 
     runs = analysis.analyse(args.run, reports=False, notify=info).runs
     tables = lookup.tables_of(runs)
+    names = dict(enumerate(runs[0].keys.get("hosts.names", ())))
     with file_errors(tables.root):
         if args.event is not None:
-            print_lines(text.format_trace(lookup.find_trace(runs, args.event), lookup.outcomes_of(tables, args.event)))
+            trace = lookup.find_trace(runs, args.event)
+            print_lines(text.format_trace(trace, lookup.outcomes_of(tables, args.event), names))
             return 0
         lost, lost_count = sample.sample_losses(tables, MAX_LOSSES)
         slow = sample.slowest_deliveries(tables, MAX_SLOW)
-    print_lines(text.format_candidates(lost, lost_count, slow))
+    print_lines(text.format_candidates(lost, lost_count, slow, names))
     if lost or slow:
         hint(f"Add an event's id for its transmissions: roamcast explain {args.run} {[*lost, *slow][0]['event']}")
     return 0

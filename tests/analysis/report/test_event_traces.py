@@ -14,7 +14,7 @@ from roamcast.analysis.report import event_traces
 from roamcast.analysis.report.event_traces import TICK, trace_events
 from roamcast.analysis.tracing.transmission import FAILURES, RECEPTIONS
 from tests.analysis.support.rundirs import network
-from tests.analysis.support.simulated import lossy_flood
+from tests.analysis.support.simulated import lossy_flood, simulate
 
 
 @pytest.fixture(scope="module")
@@ -128,3 +128,9 @@ def test_the_sample_is_bounded_and_spread_over_the_run(result, lost, monkeypatch
     assert 0 < sum(len(hops(event)) + len(event["deliveries"]) // 2 for event in data["events"].values()) <= 60
     assert notes[-1].startswith(f"the map plays {len(data['events'])} of ")
     assert data["lost"] == len(lost)
+
+
+def test_the_evidence_has_the_names_of_the_map(tmp_path):
+    hosts = {"names": ["ann", "ben", "chloe"], "ben": {"node": {"selfish": True}}}
+    [loss] = trace_events(analyse_run(simulate(tmp_path, {"strategy": "flood"}, hosts=hosts)))[0]["losses"]
+    assert loss["detail"] == "selfish host ben did not pass it on"

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from roamcast.analysis.driver import analyse_run
-from tests.analysis.support.simulated import hidden_terminals
+from tests.analysis.support.simulated import hidden_terminals, simulate
 from tests.support.command import here
 
 COLLISION = "app at host 1: lost (radio): the frame of host 0 collided at host 1 with a frame of host 2"
@@ -30,6 +30,18 @@ def test_an_event_is_shown_with_its_transmissions_and_its_subscribers(folder):
         "",
         COLLISION,
     ]
+
+
+def test_hosts_appear_by_name_and_equal_retries_share_a_line(tmp_path):
+    tables = {
+        "hosts": {"names": ["ann", "ben", "chloe"]},
+        "workload": {"flows": {"pairs": [[0, 2]], "at": 4, "until": 6.5, "every": 2}},
+        "faults": [{"at": 5.9, "link": [1, 2], "action": "cut"}],
+    }
+    analyse_run(simulate(tmp_path, {"strategy": "aodv"}, **tables))
+    lines = here("explain", "run", "0.1.2", cwd=tmp_path).stdout.splitlines()
+    assert lines[5].endswith(" ben  unicast to chloe, attempts 1 to 8: out of range at chloe")
+    assert lines[-1].startswith("app at host chloe: lost (partitioned)")
 
 
 def test_without_an_event_the_losses_are_listed(folder):
