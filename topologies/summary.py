@@ -19,8 +19,7 @@ MAX_UNIX_TIME = 1e11  # s; a later time is shown as a number, because dates end 
 def derived_values(scenario: Scenario) -> Iterator[str]:
     """Yield lines on the radio's range, unexpected host ids, overridden defaults and the stabilization time."""
     table = scenario.link_table()
-    if isinstance(file := scenario.radio.links, str) and (read := link_table.read(file)).link_table is not None:
-        yield "; ".join((f"radio.links: {read.link_table.summary()}", *read.assumptions))
+    yield from link_file_summary(scenario)
     if table is not None and not table.complete:
         yield "a link follows the movement and the radio model until its first row in the link table"
     if isinstance(radio := scenario.radio, LogDistanceRadio) and table is not None and table.has_path_loss:
@@ -38,6 +37,12 @@ def derived_values(scenario: Scenario) -> Iterator[str]:
     yield from churn_trace_summary(scenario)
     yield from overridden_defaults(scenario)
     yield from _stabilization_time(scenario)
+
+
+def link_file_summary(scenario: Scenario) -> Iterator[str]:
+    """Yield a line on the content of radio.links, if that is a file."""
+    if isinstance(file := scenario.radio.links, str) and (read := link_table.read(file)).link_table is not None:
+        yield "; ".join((f"radio.links: {read.link_table.summary()}", *read.assumptions))
 
 
 def traffic_file_summary(scenario: Scenario) -> Iterator[str]:

@@ -160,7 +160,7 @@ def _load(args: Arguments, seed: int | None) -> Scenario:
     """Load the scenario with the options applied, and print its trace's summary and its warnings."""
     from roamcast.cli.compiler import automatic
     from roamcast.emulation import runner
-    from roamcast.topologies.summary import churn_trace_summary, overridden_defaults, traffic_file_summary
+    from roamcast.topologies import summary
 
     options = {
         "run.world": args.world,
@@ -180,12 +180,13 @@ def _load(args: Arguments, seed: int | None) -> Scenario:
     if args.seeds is None and automatic.build_if_worthwhile(automatic.run_time([scenario])):
         raise Restart
     if not is_quiet():
-        summary = [] if (trace := scenario.trace()) is None else [f"Trace: {trace.summary()}"]
+        movement = [] if (trace := scenario.trace()) is None else [f"Trace: {trace.summary()}"]
         for line in (
-            *summary,
-            *traffic_file_summary(scenario),
-            *churn_trace_summary(scenario),
-            *overridden_defaults(scenario),
+            *movement,
+            *summary.link_file_summary(scenario),
+            *summary.traffic_file_summary(scenario),
+            *summary.churn_trace_summary(scenario),
+            *summary.overridden_defaults(scenario),
         ):
             print(line, file=sys.stderr if args.json else sys.stdout, flush=True)
     for warning in runner.warnings(scenario):
