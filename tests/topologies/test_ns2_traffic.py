@@ -9,6 +9,7 @@ from roamcast import topologies
 from roamcast.emulation.workload import plan
 from roamcast.topologies.errors import ScenarioError
 from roamcast.topologies.summary import traffic_file_summary
+from tests.support.scenario_files import cbr
 from tests.support.scenarios import chain, codes
 
 TCP = """set tcp_(0) [$ns_ create-connection  TCP $node_(0) TCPSink $node_(1) 0]
@@ -16,22 +17,6 @@ $tcp_(0) set window_ 32
 $tcp_(0) set packetSize_ 512
 set ftp_(0) [$tcp_(0) attach-source FTP]
 $ns_ at 20.5 "$ftp_(0) start"
-"""
-
-
-def cbr(k=0, source=0, destination=2, at=20.5, settings=("packetSize_ 512", "interval_ 0.25", "random_ 1")):
-    parameters = "".join(f"$cbr_({k}) set {setting}\n" for setting in settings)
-    return f"""#
-# {source} connecting to {destination} at time {at}
-#
-set udp_({k}) [new Agent/UDP]
-$ns_ attach-agent $node_({source}) $udp_({k})
-set null_({k}) [new Agent/Null]
-$ns_ attach-agent $node_({destination}) $null_({k})
-set cbr_({k}) [new Application/Traffic/CBR]
-{parameters}$cbr_({k}) attach-agent $udp_({k})
-$ns_ connect $udp_({k}) $null_({k})
-$ns_ at {at} "$cbr_({k}) start"
 """
 
 

@@ -9,8 +9,7 @@ from roamcast.emulation.studies import backends
 from roamcast.emulation.studies import study as sweep
 from roamcast.emulation.studies.study import _key, _tables, _values
 from roamcast.topologies import study
-from tests.support.scenario_files import load_with_files
-from tests.topologies.test_ns2_traffic import cbr
+from tests.support.scenario_files import cbr, load_with_files
 
 RUN = "[run]\nduration = 60\n"
 THREE_HOSTS = RUN + "[hosts]\ncount = 3\n[mobility]\narea = [300, 200]\n"
