@@ -118,8 +118,9 @@ def override_layer(values: Mapping[str, Any], base: Tables, source: str) -> Tabl
     tables: Tables = {}
     values = {join_key(split_key(key)): value for key, value in values.items()}
     for key in values:
-        if not all(_is_table_or_missing(base, split_key(table)) for table in parent_keys(key)):
-            raise _not_a_table(source, key)
+        for parent in parent_keys(key):
+            if not _is_table_or_missing(base, split_key(parent)):
+                raise _not_a_table(source, key, f"leave it out, or give a whole value for {parent}")
     outer = {table for key in values for table in parent_keys(key)}  # applied before the keys inside them
     for key, value in sorted(values.items(), key=lambda item: (0, item[0]) if item[0] in outer else (1, "")):
         *sections, last = split_key(key)
@@ -139,8 +140,8 @@ def _is_table_or_missing(tables: Any, names: Sequence[str]) -> bool:
     return isinstance(tables, dict)
 
 
-def _not_a_table(source: str, key: str) -> ScenarioError:
-    return ScenarioError.at(source, key, "a key inside a value that is not a table", "leave it out")
+def _not_a_table(source: str, key: str, hint: str = "leave it out") -> ScenarioError:
+    return ScenarioError.at(source, key, "a key inside a value that is not a table", hint)
 
 
 def replaced_lists(layers: Sequence[tuple[Path, Tables]]) -> tuple[str, ...]:

@@ -46,8 +46,8 @@ def test_byte_order_mark_and_crlf(tmp_path):
 @pytest.mark.parametrize("key", [item.name for item in fields(NodeConfig) if type(item.default) is str])
 def test_an_unknown_choice_is_refused(tmp_path, key):
     (tmp_path / "node.toml").write_text(f'[node]\n{key} = "nonsense"\n')
-    if key == "secret":
-        assert read(tmp_path / "node.toml").config.secret == "nonsense"
+    if key in ("secret", "odmrp_groups"):  # free text
+        assert getattr(read(tmp_path / "node.toml").config, key) == "nonsense"
         return
     expected = "IPv4 addresses" if key == "seeds" else " or "
     with pytest.raises(SettingsError, match=f'node.{key}: found "nonsense"; expected .*{expected}'):
