@@ -23,7 +23,7 @@ def test_every_cell_displays_a_table_or_a_figure(tmp_path):
     nbformat.write(notebook, tmp_path / "executed.ipynb")
     outputs = [cell.outputs[-1].data for cell in notebook.cells if cell.cell_type == "code"]
     tables = [output["text/html"] for output in outputs if "image/png" not in output]
-    words = ("park-12", "flooding: uptime=20", "host_churn", "ratio_all_low", "paired t", "late", "HELLO")
+    words = ("park-12", "flooding: uptime=20", "host_churn", "ratio_all_low", "paired t", "late", "NEWS")
     assert len(outputs) - len(tables) == 2
     for word, table in zip(words, tables, strict=True):
         assert word in table
