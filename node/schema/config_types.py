@@ -75,7 +75,7 @@ class Keys:
     flood_rate: int = 0  # events per second that a flooding node rebroadcasts, in bursts of twice as many; 0: no limit
     flood_copies: int = 3  # copies of an event, including the first, that cancel its rebroadcast
     flood_probability: float = 0.7  # probability that a node rebroadcasts an event
-    force_beacons: bool = True  # send beacons although the strategy uses no neighbor table, for roaming clients, durable subscriptions and the analysis of a field test; off by default in a scenario without the first two; a group key always needs beacons
+    force_beacons: bool = True  # send beacons although the strategy uses no neighbor table, for roaming clients, durable subscriptions and field tests; off by default in a scenario without the first two; a group key implies them
     aodv_route_timeout: float = 3.0  # s: time after which AODV's unused routes expire (ACTIVE_ROUTE_TIMEOUT)
     odmrp_refresh: float = 3.0  # s: time between two join queries of a source in ODMRP; a node leaves a forwarding group after three times as long
     odmrp_groups: str = "to, kind, topic"  # attributes whose value is an event's group in ODMRP; the first that the event has counts
