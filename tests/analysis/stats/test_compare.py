@@ -66,7 +66,8 @@ def test_verdicts():
     assert "for 4 tests" in str(report)
 
 
-def test_a_large_difference_with_a_wide_interval_is_inconclusive():
+def test_a_large_difference_with_a_wide_interval_is_inconclusive(monkeypatch):
+    monkeypatch.setenv("COLUMNS", "1000")  # a narrower table is transposed
     text = str(compare([1, 1, 1], [0.9, 0.78, 0.66]))
     assert "78.0 [48.2, 100.0] ?" in text
     assert "? inconclusive" in text

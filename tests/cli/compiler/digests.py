@@ -31,6 +31,7 @@ VARIANTS = [
     TYPED_VALUES,
     TYPED_VALUES | {"node.forwarding": "merging"},
     {"run.journal": True},
+    {"hosts.1.node.selfish": True, "hosts.2.battery": 10},
     {"workload.catch_up": True, "workload.roam": [6]},
     {"node.secret": "emulated", "node.encryption": True, "node.signatures": True},
     {"node.time_scale": 2},
@@ -39,7 +40,11 @@ VARIANTS = [
     {"workload.kinds": 300, "workload.subscriptions": 80, "node.forwarding": "covering"},
     {"faults": [{"at": 10, "action": "corrupt", "what": ["tables", "messages"]}], "node.strategy": "wrapped"},
 ]
-PREREQUISITES = {"colored": {"node.diameter": 6}, "flooding": {"node.strategy": "leased"}}  # by choice
+PREREQUISITES = {  # by choice
+    "aodv": {"workload.subscriptions": 0, "workload.flows": {"count": 3, "every": 0.5}},
+    "colored": {"node.diameter": 6},
+    "flooding": {"node.strategy": "leased"},
+}
 SHORT = {"run.duration": 20, "run.warm_up": 2}
 SHIPPED = {
     "corrupted-grid": {},

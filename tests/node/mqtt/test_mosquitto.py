@@ -267,7 +267,8 @@ def test_a_restarted_bridge_catches_up(node, sites):
         client.publish({"topic": "meter"}, b"2")
     site.start_bridge(*options)
     until(lambda: "meter 2" in site.received())
-    assert site.received() == ["meter 1", "meter 2"]
+    # The kill may precede the confirmation of the first message, which is then repeated.
+    assert site.received() in (["meter 1", "meter 2"], ["meter 1", "meter 1", "meter 2"])
 
 
 def test_stopping_the_bridges_during_a_burst_neither_loses_nor_repeats_a_message(sites):

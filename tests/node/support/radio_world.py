@@ -14,17 +14,18 @@ from itertools import pairwise
 from roamcast.node import wire
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
+from roamcast.node.environment import Environment
 from roamcast.node.storage.memory import Disk, MemoryStorage
 from tests.node.support.clocked_world import ClockedWorld
 
 
-class Env:
+class Env(Environment):
     def __init__(self, world, node, epoch, disk=None):
         self.world = world
         self.node = node
-        self.random = random.Random(f"{world.seed} node {node} {epoch}")
         self.alive = True
-        self.storage = MemoryStorage(disk or Disk(), self.now, self.call_later)
+        storage = MemoryStorage(disk or Disk(), self.now, self.call_later)
+        super().__init__(random.Random(f"{world.seed} node {node} {epoch}"), storage)
 
     def now(self):
         """Return the host's local time. The clocks of consecutive hosts are an hour apart."""
