@@ -20,7 +20,7 @@ filter = "x = 1"
 [[workload.publish]]
 hosts = [0]
 at = 2.5
-every = 0.05
+every = 0.02
 until = 4
 event = { x = 1 }
 """
