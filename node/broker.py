@@ -55,6 +55,7 @@ from roamcast.node.storage import CARRIED, Opened
 from roamcast.node.types import Epoch, EventId, LinkId, NodeId, Peer, Route
 from roamcast.node.util.timers import PeriodicTimer
 from roamcast.node.wire.events import AnyEvent, id_of
+from roamcast.node.wire.messages import Beat
 from roamcast.node.wire.options import NO_OPTIONS, EventOptions, options_of
 
 if TYPE_CHECKING:
@@ -314,7 +315,7 @@ class Broker:
         if signal is not None:
             self.qualities.heard(sender.node, signal)
         for message in accepted.messages:
-            if type(message) is wire.Beat:  # most messages, so a direct call pays
+            if type(message) is Beat:  # most messages, so a direct call pays
                 self.neighbors.on_beat(sender, message)
             elif (handler := self.hop_handlers.get(type(message))) is None:
                 self.endpoint.dropped("misplaced")

@@ -211,7 +211,7 @@ def test_reconciler_variants_use_no_private_names_of_their_bases():
 
 
 def test_mesh_strategies_and_the_example_use_only_the_public_interface():
-    files = ("mesh/base.py", "mesh/subscribers.py", "routing/services.py", "routing/strategy.py")
+    files = "mesh/base.py", "mesh/forwarding.py", "mesh/subscribers.py", "routing/services.py", "routing/strategy.py"
     bases = [found for file in files for found in classes(ROOT / "node" / file)]
     internal = {"table", "links", "hop_handlers", "routed_handlers", "message", *vars(Strategy)}.union(
         *map(private_names, bases)

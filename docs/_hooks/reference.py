@@ -30,6 +30,7 @@ from roamcast.mobility.models import MODELS
 from roamcast.node import schema
 from roamcast.node.client.core import BaseClient
 from roamcast.node.host.settings import RADIO_KEYS, TOP_LEVEL_KEYS
+from roamcast.node.mesh.forwarding import MeshForwarding
 from roamcast.node.schema import config, record_values
 from roamcast.node.schema.key import Key
 from roamcast.topologies.schema import churn, faults, groups, obstacles, radio, run, workload, worlds
@@ -66,7 +67,7 @@ SCENARIO_TABLES: dict[str, type[BaseModel]] = {
     "[netns]": worlds.Netns,
     "[mininet]": worlds.Mininet,
 }
-INHERITED = {"Client": [BaseClient]}  # base classes that have no entry of their own
+INHERITED = {"Client": [BaseClient], "MeshStrategy": [MeshForwarding]}  # base classes that have no entry of their own
 # Users get instances of these classes from Roamcast.
 NOT_CONSTRUCTED = {"Results", "BaseStrategy", "MeshStrategy", "SubscriptionStrategy", "Subscribers", "Adapter"}
 WITHOUT_MEMBERS = {"AsyncClient", "NodeConfig", "ScenarioError"}  # theirs repeat those of Client, or are internal
@@ -284,7 +285,7 @@ def _parameters(function: ast.FunctionDef | ast.AsyncFunctionDef) -> str:
 
 def _returns(function: ast.FunctionDef | ast.AsyncFunctionDef) -> str:
     kind = ast.unparse(function.returns) if function.returns else "None"
-    return "" if kind == "None" else f" -> {kind}"
+    return "" if kind in ("None", "object") else f" -> {kind}"
 
 
 def _docstring(definition: ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef) -> Iterator[str]:

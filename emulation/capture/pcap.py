@@ -16,23 +16,23 @@ from roamcast.emulation import addresses
 from roamcast.emulation.radio.frame import Frame
 from roamcast.emulation.records import AppendOnlyFile, flush_all
 
-MAGIC = 0xA1B23C4D  # time stamps in nanoseconds
+MAGIC: Final = 0xA1B23C4D  # time stamps in nanoseconds
 ETHERNET, RADIOTAP = 1, 127  # link types
-AIR = ".air.pcap"  # suffix of a host's 802.11 capture
-SNAP_LENGTH = 65535
-MAX_BUFFERED = 1 << 24  # bytes, over all hosts
-MAX_BUFFERED_PER_HOST = 1 << 15  # bytes; a buffer that fits the CPU cache is written faster
+AIR: Final = ".air.pcap"  # suffix of a host's 802.11 capture
+SNAP_LENGTH: Final = 65535
+MAX_BUFFERED: Final = 1 << 24  # bytes, over all hosts
+MAX_BUFFERED_PER_HOST: Final = 1 << 15  # bytes; a buffer that fits the CPU cache is written faster
 
-_FILE_HEADER = struct.Struct("<IHHiIII")
+_FILE_HEADER: Final = struct.Struct("<IHHiIII")
 _RECORD_HEADER: Final = struct.Struct("<IIII")
-_HEADERS = struct.Struct("!6s6sH BBHHHBBHII HHH")  # Ethernet, IPv4, and UDP up to its checksum
-_BROADCAST_IP = int(addresses.IPV4_BROADCAST)
-_BROADCAST_MAC = b"\xff" * 6
-_FIRST = int(addresses.ipv4(0))
-_IPV4 = 0x0800
-_DO_NOT_FRAGMENT = 0x4000
-_TTL = 1
-_PROTOCOL_UDP = 17
+_HEADERS: Final = struct.Struct("!6s6sH BBHHHBBHII HHH")  # Ethernet, IPv4, and UDP up to its checksum
+_BROADCAST_IP: Final = int(addresses.IPV4_BROADCAST)
+_BROADCAST_MAC: Final = b"\xff" * 6
+_FIRST: Final = int(addresses.ipv4(0))
+_IPV4: Final = 0x0800
+_DO_NOT_FRAGMENT: Final = 0x4000
+_TTL: Final = 1
+_PROTOCOL_UDP: Final = 17
 
 
 def file_header(link_type: int) -> bytes:

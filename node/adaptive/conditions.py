@@ -8,21 +8,21 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Collection
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from roamcast.node.adaptive.offered_load import OfferedLoad
 from roamcast.node.interfaces import LocalNode, Neighborhood
 
 # The values that count as 1 in `Conditions`.
-BREAK_RATE_LIMIT = 0.016  # Breaks per link and second; hosts at about 4 m/s with a range of 150 m.
-LOSS_LIMIT = 0.08  # Share of the beacons that are lost. From there on, the tree takes about twice the airtime.
-LOAD_LIMIT = 0.1  # Share of `base_rate` for one broadcast of every event.
+BREAK_RATE_LIMIT: Final = 0.016  # Breaks per link and second; hosts at about 4 m/s with a range of 150 m.
+LOSS_LIMIT: Final = 0.08  # Share of the beacons that are lost. From there on, the tree takes about twice the airtime.
+LOAD_LIMIT: Final = 0.1  # Share of `base_rate` for one broadcast of every event.
 
-MAX_LEVEL = 1.3  # Highest level of an average, which bounds the time until an estimate has decayed.
+MAX_LEVEL: Final = 1.3  # Highest level of an average, which bounds the time until an estimate has decayed.
 REPORT_LEVEL = 0.5  # Level below which a node on the tree does not report its estimate.
-TIME_CONSTANT = 12.0  # Seconds over which the samples are averaged, or the node's uptime if that is shorter.
-MAX_SILENCE = 2.3  # Beacon intervals of silence from which a neighbor's losses do not count: its break will.
-BUSY_MEMORY = 8.0  # Seconds for which the beacon history shows the collisions of a busy moment.
+TIME_CONSTANT: Final = 12.0  # Seconds over which the samples are averaged, or the node's uptime if that is shorter.
+MAX_SILENCE: Final = 2.3  # Beacon intervals of silence from which a neighbor's losses do not count: its break will.
+BUSY_MEMORY: Final = 8.0  # Seconds for which the beacon history shows the collisions of a busy moment.
 MIN_DEGREE = 6  # Neighbors up to which a neighborhood is padded with stable links, or a single break would decide.
 
 
@@ -40,7 +40,7 @@ class Conditions(NamedTuple):
 
 # A neighbor without a report counts like this node, up to these levels. Breaks come in spikes, which say little about
 # the neighbors, and only the load is the same everywhere.
-UNREPORTED = Conditions(REPORT_LEVEL / 2, REPORT_LEVEL, math.inf)
+UNREPORTED: Final = Conditions(REPORT_LEVEL / 2, REPORT_LEVEL, math.inf)
 
 
 class ConditionEstimator:

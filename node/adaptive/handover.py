@@ -31,13 +31,13 @@ class MeshWithHandover(ShortestPath):
         super().__init__(ctx, started_at, deliver)
         self._is_busy = ctx.is_busy
         self._replays: dict[EventId, Timer] = {}
-        for stored in ctx.store.added_since(self.now() - self._summaries.window)[-MAX_REPLAYED:]:
+        for stored in ctx.store.added_since(self._env.now() - self._summaries.window)[-MAX_REPLAYED:]:
             if stored.event.hop_count == 0:
                 self._schedule_replay(id_of(stored.event), stored.published_at)
 
     def inject(self, event: AnyEvent, sender: NodeId | None, published_at: float | None) -> None:
         """Spread a new event from a local client or the tree. `published_at` (s) is None unless the event is late."""
-        onward = Event(untagged(event), self.now() if published_at is None else published_at)
+        onward = Event(untagged(event), self._env.now() if published_at is None else published_at)
         if sender is None:
             self._publish(onward)
         else:  # several nodes may get the event from the tree, and only floods merge
@@ -50,14 +50,14 @@ class MeshWithHandover(ShortestPath):
 
     def _schedule_replay(self, event_id: EventId, published_at: float) -> None:
         """Wait until the event's age has doubled, within limits."""
-        delay = min(max(self.now() - published_at, MIN_DELAY), MAX_DELAY)
-        self._replays[event_id] = self.call_later(delay, partial(self._replay, event_id))
+        delay = min(max(self._env.now() - published_at, MIN_DELAY), MAX_DELAY)
+        self._replays[event_id] = self._env.call_later(delay, partial(self._replay, event_id))
 
     def _replay(self, event_id: EventId) -> None:
         event = self.stored_event(event_id)
         if event is None or tag_of(event) in self._history.by_tag:
             return
-        if self._is_busy() and self.random.random() > BUSY_SHARE:
+        if self._is_busy() and self._random.random() > BUSY_SHARE:
             self._schedule_replay(event_id, event.published_at)
         else:
             self._publish(event)

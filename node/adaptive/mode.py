@@ -10,7 +10,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 from enum import IntEnum
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from roamcast.node import wire
 from roamcast.node.adaptive.conditions import MAX_LEVEL, REPORT_LEVEL, ConditionEstimator, Conditions
@@ -19,13 +19,13 @@ from roamcast.node.link.discovery.neighbors import MAX_NEIGHBORS
 from roamcast.node.types import NodeId, Peer
 from roamcast.node.util.containers import BoundedDict
 
-INFINITY = 5  # Hops from which an unstable node does not matter.
-RELEASE_LEVEL = 0.75  # Instability below which a node is stable again. It becomes unstable at level 1.
-HOLD_TIME = 30.0  # Shortest time for which a node leaves the tree, in seconds. Each change costs a replay.
-REPORT_LIFETIME = 5.0  # Seconds after which a neighbor's report expires, unless beacons are rarer.
-UPDATE_INTERVAL = 0.8  # Shortest time between two updates of the mode, in seconds.
-OVERLAP_TIME = 3.0  # Seconds for which a node goes on broadcasting while its tree forms.
-LEVEL_UNIT = 0.01  # Resolution of the levels in the message MODE.
+INFINITY: Final = 5  # Hops from which an unstable node does not matter.
+RELEASE_LEVEL: Final = 0.75  # Instability below which a node is stable again. It becomes unstable at level 1.
+HOLD_TIME: Final = 30.0  # Shortest time for which a node leaves the tree, in seconds. Each change costs a replay.
+REPORT_LIFETIME: Final = 5.0  # Seconds after which a neighbor's report expires, unless beacons are rarer.
+UPDATE_INTERVAL: Final = 0.8  # Shortest time between two updates of the mode, in seconds.
+OVERLAP_TIME: Final = 3.0  # Seconds for which a node goes on broadcasting while its tree forms.
+LEVEL_UNIT: Final = 0.01  # Resolution of the levels in the message MODE.
 
 
 class Mode(IntEnum):

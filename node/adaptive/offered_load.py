@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 from roamcast.node.types import NodeId
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.wire.events import AnyEvent
 
-MAX_SOURCES = 1024
-MAX_GAP = 64  # a longer jump of the numbers is a restart, the end of a partition or a forgery
-HEADER_BYTES = 50  # of a typical event, with its attributes
+MAX_SOURCES: Final = 1024
+MAX_GAP: Final = 64  # a longer jump of the numbers is a restart, the end of a partition or a forgery
+HEADER_BYTES: Final = 50  # of a typical event, with its attributes
 
 
 class OfferedLoad:

@@ -19,7 +19,7 @@ from roamcast.node.adaptive.mode import REPORT_LIFETIME, Mode, ModeSelector
 from roamcast.node.adaptive.offered_load import OfferedLoad
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Filter
-from roamcast.node.mesh.base import LATE_AFTER
+from roamcast.node.mesh.forwarding import LATE_AFTER
 from roamcast.node.overlay.maodv.tree import Maodv
 from roamcast.node.routing.announcements.announced import WILDCARD
 from roamcast.node.routing.propagation import REPAIR_WINDOW

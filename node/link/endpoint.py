@@ -18,6 +18,7 @@ from roamcast.node.link.traffic import Traffic
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.schema.encryption import SALT_BYTES
 from roamcast.node.types import Epoch, NodeId, Peer
+from roamcast.node.wire.messages import Addressed
 
 COUNTER_LIMIT: Final = "datagram_counter"  # name of the limit in `limit_reached`
 MAX_DATAGRAMS: Final = 2**32 - 1  # per incarnation: the packet counter lasts 500 days at 100 datagrams per second
@@ -107,11 +108,11 @@ class Endpoint(KeyedNode):
                 return None
             decoded = wire.Datagram(sender, counter, admitted)
         if not accept(sender, counter, source):
-            if type(messages[-1]) is not wire.Addressed:  # else a second copy is normal
+            if type(messages[-1]) is not Addressed:  # else a second copy is normal
                 self.dropped("own" if sender.node == self.local.node else "stale")
             return None
         self.traffic.received.count(messages, len(datagram))
-        if decoded.messages and type(marker := decoded.messages[-1]) is wire.Addressed:
+        if decoded.messages and type(marker := decoded.messages[-1]) is Addressed:
             if marker.recipient != self.local.node:
                 self.fallback.overheard(len(datagram))
                 return wire.Datagram(sender, counter, ())

@@ -8,7 +8,7 @@ retries hide unicast losses until the link is nearly gone.
 from __future__ import annotations
 
 import math
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from roamcast.node.interfaces import LocalNode
 from roamcast.node.link.discovery.neighbors import Neighbors
@@ -16,15 +16,15 @@ from roamcast.node.link.reliable.channels import ChannelManager
 from roamcast.node.types import LinkId, NodeId
 from roamcast.node.util.containers import BoundedDict
 
-SIGNAL_HORIZON = 3.0  # s of extrapolation
-LOSS_HORIZON = 0.5  # short for loss, where a few collisions look like a trend
+SIGNAL_HORIZON: Final = 3.0  # s of extrapolation
+LOSS_HORIZON: Final = 0.5  # short for loss, where a few collisions look like a trend
 SIGNAL_TIME_CONSTANT, LOSS_TIME_CONSTANT = 2.0, 4.0  # s in which a sample's weight falls to 1/e
-STRONG_MARGIN = 10.0  # dB above `weak_signal` from which a signal is perfect
-WEAK_LOSS = 0.45  # share of beacons missed
-WEAK_RETRIES = 0.5  # share of transmissions that are retries
-PRIOR_SUCCESSES = 4.0  # so that a single retry on an idle link has little weight
-VALID_SIGNALS = range(-127, 31)  # dBm that a radio can report
-MAX_PEERS = 256
+STRONG_MARGIN: Final = 10.0  # dB above `weak_signal` from which a signal is perfect
+WEAK_LOSS: Final = 0.45  # share of beacons missed
+WEAK_RETRIES: Final = 0.5  # share of transmissions that are retries
+PRIOR_SUCCESSES: Final = 4.0  # so that a single retry on an idle link has little weight
+VALID_SIGNALS: Final = range(-127, 31)  # dBm that a radio can report
+MAX_PEERS: Final = 256
 
 
 class Trend:

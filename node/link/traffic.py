@@ -15,6 +15,7 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Runtime
 from roamcast.node.schema.record_values import counted_type
 from roamcast.node.util.timers import DriftFreeSchedule
+from roamcast.node.wire.messages import Beat, StrategyControl  # compiled code looks up `wire.X` at each use
 
 MAX_CLASSES: Final = 64  # of a strategy's messages; further names count together, because any sender can invent some
 _ENVELOPES: Final = {
@@ -67,8 +68,8 @@ class Counters:
     def __init__(self) -> None:
         self.datagrams = 0
         self.control_datagrams = 0  # those without an event
-        self._beats = _TypeCounter(wire.Beat)  # most datagrams
-        self._by_type: dict[type[wire.Message], _TypeCounter] = {wire.Beat: self._beats}
+        self._beats = _TypeCounter(Beat)  # most datagrams
+        self._by_type: dict[type[wire.Message], _TypeCounter] = {Beat: self._beats}
         self._by_class: dict[str, _TypeCounter] = {}
         self._sorted = [self._beats]  # by name
 
@@ -81,7 +82,7 @@ class Counters:
                 length = wire.encoded_size(message)
                 size -= length
                 has_event |= self._add(message, length)
-        if type(messages[0]) is wire.Beat:
+        if type(messages[0]) is Beat:
             self._beats.messages += 1
             self._beats.size += size
         else:
@@ -93,7 +94,7 @@ class Counters:
         """Count a message, and return whether it carries an event."""
         while (kind := type(message)) in _ENVELOPES:
             message = message.message  # type: ignore[attr-defined]  # every envelope has one
-        counter = self._class_counter(message.kind) if type(message) is wire.StrategyControl else None
+        counter = self._class_counter(message.kind) if type(message) is StrategyControl else None
         if counter is None:
             counter = self._by_type.get(kind)
         if counter is None:
@@ -108,7 +109,7 @@ class Counters:
     def _class_counter(self, name: str) -> _TypeCounter | None:
         counter = self._by_class.get(name)
         if counter is None and len(self._by_class) < MAX_CLASSES and name.isidentifier():
-            counter = self._by_class[name] = _TypeCounter(wire.StrategyControl, counted_type(name))
+            counter = self._by_class[name] = _TypeCounter(StrategyControl, counted_type(name))
             insort(self._sorted, counter, key=attrgetter("name"))
         return counter
 

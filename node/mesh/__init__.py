@@ -1,7 +1,8 @@
 """Routing without a tree.
 
-base                                `MeshStrategy`: the envelope, duplicate detection, delivery and records
-event, subscribers                  the types that it offers to all these strategies
+forwarding                          `MeshForwarding`: the envelope, duplicate detection, delivery and records
+base                                `MeshStrategy`, which adds the services of plug-ins
+event, subscribers                  the types that they offer to all these strategies
 flooding, mpr                       the baselines
 two_hop, node_set                   which neighbors a broadcast has reached, and sets of nodes in messages
 mpl                                 pruned flooding with repair by the neighbors

@@ -9,8 +9,9 @@ from __future__ import annotations
 
 from roamcast.node import wire
 from roamcast.node.link.airtime import broadcast_cost
-from roamcast.node.mesh.base import RECENT_EVENTS, MeshStrategy
+from roamcast.node.mesh.base import MeshStrategy
 from roamcast.node.mesh.event import Event
+from roamcast.node.mesh.forwarding import RECENT_EVENTS
 from roamcast.node.routing.strategy import Context
 from roamcast.node.schema.record_values import FLOOD_RATE
 from roamcast.node.util.containers import BoundedDict

@@ -11,9 +11,9 @@ from collections import Counter
 from collections.abc import Mapping, Set
 
 from roamcast.node import schema, wire
-from roamcast.node.mesh.base import RECENT_EVENTS
 from roamcast.node.mesh.event import Event
 from roamcast.node.mesh.flooding import Flooding
+from roamcast.node.mesh.forwarding import RECENT_EVENTS
 from roamcast.node.routing.strategy import Context
 from roamcast.node.types import NodeId, Peer
 from roamcast.node.util.containers import SeenSet

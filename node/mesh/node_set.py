@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from functools import lru_cache
+from typing import Final
 
 from roamcast.node import schema
 from roamcast.node.types import NodeId
 
-BITMAP_BITS = 8 * schema.bound("NEIGHBORS", "nodes", 0, 1)
-MAX_GAP = 32  # Absent ids that take fewer bytes in a bitmap than a new block does.
-MAX_ID = 2**32 - 1
+BITMAP_BITS: Final = 8 * schema.bound("NEIGHBORS", "nodes", 0, 1)
+MAX_GAP: Final = 32  # Absent ids that take fewer bytes in a bitmap than a new block does.
+MAX_ID: Final = 2**32 - 1
 
 Blocks = tuple[tuple[NodeId, bytes], ...]
 

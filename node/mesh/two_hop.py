@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterable
+from typing import Final
 
 from roamcast.node import schema, wire
 from roamcast.node.interfaces import LocalNode, Neighborhood
@@ -16,12 +17,12 @@ from roamcast.node.mesh import node_set
 from roamcast.node.types import NodeId
 from roamcast.node.util.containers import BoundedDict
 
-MAX_LISTED = schema.bound("NEIGHBORS", "nodes")
-MAX_SILENCE = 1.2  # Beacon intervals of silence after which a neighbor has probably left.
-MAX_ETX = 4.0  # Transmissions per datagram on the worst link that a flood uses: each direction loses half.
-SIGNAL_MARGIN = 1.0  # Decibels below `weak_signal` from which most broadcasts are lost.
-CACHE_TIME = 0.1  # Seconds for which the dependents are not computed again.
-TURNOVER_GAIN = 0.2  # Weight of one beacon interval in the moving average of the turnover.
+MAX_LISTED: Final = schema.bound("NEIGHBORS", "nodes")
+MAX_SILENCE: Final = 1.2  # Beacon intervals of silence after which a neighbor has probably left.
+MAX_ETX: Final = 4.0  # Transmissions per datagram on the worst link that a flood uses: each direction loses half.
+SIGNAL_MARGIN: Final = 1.0  # Decibels below `weak_signal` from which most broadcasts are lost.
+CACHE_TIME: Final = 0.1  # Seconds for which the dependents are not computed again.
+TURNOVER_GAIN: Final = 0.2  # Weight of one beacon interval in the moving average of the turnover.
 
 
 class TwoHopNeighbors:

@@ -67,7 +67,8 @@ class BaseStrategy(Strategy):
         if isinstance(self.counters, str) or not all(name.isidentifier() for name in self.counters):
             raise TypeError(f'counters: found {self.counters!r}; expected a list of names, such as ["copies_sent"]')
         self.__classes = {cls.__name__: cls for cls in self.messages}
-        self._register_handler(wire.StrategyControl, self.__received)
+        self.hop_handlers[wire.StrategyControl] = lambda sender, envelope: self.__received(sender.node, envelope)
+        self.routed_handlers[wire.StrategyControl] = lambda route, envelope: self.__received(route[-2], envelope)
 
     # ---- callbacks
     def on_start(self) -> None:
@@ -186,10 +187,6 @@ class BaseStrategy(Strategy):
             else:
                 self.__transport.broadcast(envelope)
         return tuple(fitting)
-
-    def _register_handler(self, kind: type[wire.Message], handler: Callable[[NodeId, Any], None]) -> None:
-        self.hop_handlers[kind] = lambda sender, message: handler(sender.node, message)
-        self.routed_handlers[kind] = lambda route, message: handler(route[-2], message)
 
     def _broadcast_envelope(self, envelope: wire.Message, retransmit: bool) -> bool:
         """Return whether the message was accepted. Retransmitting a long one takes the neighbor table."""

@@ -7,12 +7,13 @@ do not displace each other. With a key, the challenge has decided before a datag
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import Final
 
 from roamcast.node.interfaces import Radio
 from roamcast.node.link.discovery.neighbor import JITTER_MARGIN, Neighbor
 from roamcast.node.types import Epoch, NodeId
 
-CONFLICT_THRESHOLD = 4  # outdated datagrams that indicate a second node with the same id
+CONFLICT_THRESHOLD: Final = 4  # outdated datagrams that indicate a second node with the same id
 
 
 class Binding:

@@ -3,7 +3,8 @@
 An event first spreads by a pruned flood, MPL's proactive forwarding. Beacons then list the recent events, and
 a node requests those that it lacks. No step depends on a route or on a particular neighbor.
 
-    strategy            connects the other modules to `MeshStrategy`
+    strategy            connects the other modules to `MeshForwarding`
+    header              the data that travels with each event
     history             the recently received events, by a short hash called a tag
     transmitter         broadcasts fresh events, and behind them repairs, unless neighbors have done so
     summaries           tells the neighbors which events this node has

@@ -14,15 +14,16 @@ from functools import lru_cache
 from hashlib import blake2s
 from itertools import islice
 from operator import attrgetter
+from typing import Final
 
 from roamcast.node import schema, wire
 from roamcast.node.mesh.event import Event
 from roamcast.node.wire.events import EventVersion, version_of
 
-TAG_BYTES = 3  # in a full history, a collision hides one missing event in 4,096
+TAG_BYTES: Final = 3  # in a full history, a collision hides one missing event in 4,096
 MAX_TAGS = schema.bound("MPL_SUMMARY", "ages")
-MAX_ENTRIES = 4096
-ENVELOPE_BYTES = 16  # Bytes around an event in a broadcast, at most.
+MAX_ENTRIES: Final = 4096
+ENVELOPE_BYTES: Final = 16  # Bytes around an event in a broadcast, at most.
 
 Tag = bytes
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from roamcast.node import schema, wire
 from roamcast.node.environment import Timer
@@ -17,10 +17,10 @@ from roamcast.node.interfaces import Broadcaster
 from roamcast.node.mesh.mpl.history import MAX_ENTRIES, TAG_BYTES, Tag
 from roamcast.node.types import NodeId
 
-JITTER = 0.04  # Longest random delay of a request, in seconds.
-RETRY_TIMEOUT = 0.15  # Seconds until the first retry; each attempt doubles the time.
-MAX_ATTEMPTS = 5  # Requests for an event until a neighbor lists the event again.
-MAX_REQUESTED = schema.bound("MPL_REQUEST", "tags") // TAG_BYTES
+JITTER: Final = 0.04  # Longest random delay of a request, in seconds.
+RETRY_TIMEOUT: Final = 0.15  # Seconds until the first retry; each attempt doubles the time.
+MAX_ATTEMPTS: Final = 5  # Requests for an event until a neighbor lists the event again.
+MAX_REQUESTED: Final = schema.bound("MPL_REQUEST", "tags") // TAG_BYTES
 
 
 class Listing(NamedTuple):

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
-from typing import NamedTuple
+from random import Random
+from typing import ClassVar, Final
 
 from roamcast.node import wire
 from roamcast.node.link.discovery.neighbors import MAX_NEIGHBORS
-from roamcast.node.mesh.base import LATE_AFTER, MeshStrategy
 from roamcast.node.mesh.event import Event
+from roamcast.node.mesh.forwarding import LATE_AFTER, MeshForwarding
+from roamcast.node.mesh.mpl.header import Header
 from roamcast.node.mesh.mpl.history import History, split_tags, tag_of, wire_size
 from roamcast.node.mesh.mpl.requests import Listing, Requests
 from roamcast.node.mesh.mpl.summaries import LARGE, SETTLING_TIME, SPAN_MARGIN, Summaries
@@ -21,20 +23,15 @@ from roamcast.node.types import AGE_ERROR, NodeId, Peer
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.wire.events import AnyEvent
 
-MAX_FLOODED_BYTES = 4400  # a larger event rarely keeps all its broadcast fragments, so neighbors fetch it
-GREETING_INTERVAL = 4.0  # Seconds between two early summaries for the same node.
-REPLY_JITTERS = 3  # times the usual jitter, for a request that all neighbors may answer
-FRAGMENT_GAP = 0.2  # s without a fragment, after which the transfer of a large event has ended
+MAX_FLOODED_BYTES: Final = 4400  # a larger event rarely keeps all its broadcast fragments, so neighbors fetch it
+GREETING_INTERVAL: Final = 4.0  # Seconds between two early summaries for the same node.
+REPLY_JITTERS: Final = 3  # times the usual jitter, for a request that all neighbors may answer
+FRAGMENT_GAP: Final = 0.2  # s without a fragment, after which the transfer of a large event has ended
 
 Deliver = Callable[[AnyEvent, float | None], None]
 
 
-class Header(NamedTuple):
-    is_repair: bool  # or, with targets, any late copy
-    targets: tuple[int, ...] = ()  # of a unicast of the strategy `shortest_path`
-
-
-class Mpl(MeshStrategy):
+class Mpl(MeshForwarding):
     """Floods each event with suppression, and repairs losses from the neighbors' stores within `backfill_window`.
 
     Args:
@@ -42,14 +39,16 @@ class Mpl(MeshStrategy):
         deliver: Takes each new event from a neighbor in place of the clients, with its publication time if it is late.
     """
 
-    header = Header
+    header: ClassVar[type | None] = Header
 
     def __init__(self, ctx: Context, started_at: float | None = None, deliver: Deliver | None = None) -> None:
         super().__init__(ctx)
         assert ctx.transport is not None
         assert ctx.neighbors is not None
         self._transport = ctx.transport
-        self._started_at = self.now() if started_at is None else started_at
+        self._neighbors = ctx.neighbors
+        self._random = Random(self._env.random.getrandbits(64))
+        self._started_at = self._env.now() if started_at is None else started_at
         self._deliver: Deliver = deliver or self._deliver_locally
         self._wanted_since = self._started_at  # s; older events are not requested
         self._comparison = SummaryComparison()
@@ -68,13 +67,14 @@ class Mpl(MeshStrategy):
         self._flood(event, sender, header)
 
     def _flood(self, event: Event, sender: int | None, header: Header | None) -> None:
-        entry = self._history.add(event, self.now())
+        entry = self._history.add(event, self._env.now())
         self.store_event(event, self._summaries.window)
         self._requests.remove(entry.tag)
         self._summaries.trickle.reset()
         size = wire_size(event)
         if header is not None and header.is_repair:
-            if sender is None or size > wire.MAX_BODY or self._two_hop.not_reached(frozenset(self.neighbors), sender):
+            neighbors = frozenset(self._neighbors.two_way)
+            if sender is None or size > wire.MAX_BODY or self._two_hop.not_reached(neighbors, sender):
                 self._summaries.offer([entry])
             self._summaries.note_missing(entry)
         elif size > MAX_FLOODED_BYTES:
@@ -88,13 +88,13 @@ class Mpl(MeshStrategy):
         tag = tag_of(event)
         entry = self._history.by_tag.get(tag)
         if entry is None:
-            entry = self._history.add(event, self.now())
+            entry = self._history.add(event, self._env.now())
             self._requests.remove(tag)
         entry.heard_at = self._env.now()
         self._transmitter.overheard(tag, sender)
 
     def _deliver_received(self, event: Event, header: Header) -> None:
-        is_late = header.is_repair or event.published_at < self.now() - LATE_AFTER
+        is_late = header.is_repair or event.published_at < self._env.now() - LATE_AFTER
         if event.published_at <= self._started_at + (AGE_ERROR if is_late else 0.0):
             # The previous incarnation may have delivered the event, so date it before all subscriptions.
             self._deliver(event.message, event.published_at - AGE_ERROR)
@@ -102,11 +102,29 @@ class Mpl(MeshStrategy):
             self._deliver(event.message, event.published_at if is_late else None)
 
     def _broadcast(self, events: list[Event], is_repair: bool) -> None:
-        self._broadcast_together(events, Header(is_repair))
+        """Broadcast one event of any size, or several that fit a datagram together."""
+        header = Header(is_repair)
+        if len(events) == 1:
+            if (envelope := self._event_envelope(events[0], header)) and self._transport.broadcast_once(envelope):
+                self._record_event_sent(events[0], None)
+            return
+        envelopes = []
+        for event in events:
+            if envelope := self._event_envelope(event, header):
+                envelopes.append(envelope)
+                self._record_event_sent(event, None)
+        if envelopes:
+            self._endpoint.broadcast(*envelopes)
+
+    def _unicast(
+        self, neighbor: NodeId, event: Event, header: Header, on_failure: Callable[[bool], None] | None = None
+    ) -> None:
+        envelope = self._event_envelope(event, header)
+        if envelope and self._transport.unicast(neighbor, envelope, True, on_failure):
+            self._record_event_sent(event, neighbor)
 
     # ---- repair
-
-    def on_neighbor_up(self, neighbor: int) -> None:
+    def neighbor_up(self, peer: Peer) -> None:
         self._summaries.trickle.reset()
 
     def tracks_links(self) -> bool:
@@ -118,8 +136,9 @@ class Mpl(MeshStrategy):
 
     def _greet(self, node: NodeId) -> None:
         """Send a summary at once to a node that may come from another partition, because the contact may be brief."""
-        if not self._was_connected(node) and self.now() - self._greeted_at.get(node, -math.inf) > GREETING_INTERVAL:
-            self._greeted_at.put(node, self.now())
+        now = self._env.now()
+        if not self._was_connected(node) and now - self._greeted_at.get(node, -math.inf) > GREETING_INTERVAL:
+            self._greeted_at.put(node, now)
             self._summaries.send_soon()
 
     def _was_connected(self, node: NodeId) -> bool:
@@ -129,7 +148,7 @@ class Mpl(MeshStrategy):
         return (self._two_hop.for_beacon(), *self._summaries.for_beacon())
 
     def _summary_received(self, sender: Peer, summary: wire.MplSummary) -> None:
-        now = self.now()
+        now = self._env.now()
         span = summary.span / 1000
         tags = split_tags(summary.tags)
         self._summaries.received(span, tags)
@@ -152,12 +171,12 @@ class Mpl(MeshStrategy):
     def _extend_wanted(self, lacked_at: float) -> None:
         """Fetch events of up to twice the age of one that a neighbor lacks, since those are offered next."""
         if lacked_at < self._started_at:
-            self._wanted_since = min(self._wanted_since, 2 * lacked_at - self.now())
+            self._wanted_since = min(self._wanted_since, 2 * lacked_at - self._env.now())
 
     def _request_received(self, sender: Peer, request: wire.MplRequest) -> None:
         tags = split_tags(request.tags)
         self._requests.overheard(tags)
-        if request.recipient not in (self.node, None):
+        if request.recipient not in (self._local, None):
             return
         may_unicast = request.recipient is not None and not self._transport.is_sending(sender.node)
         for tag in tags:
@@ -169,9 +188,9 @@ class Mpl(MeshStrategy):
             self._extend_wanted(entry.published_at)
             if size <= wire.MAX_BODY:
                 max_delay = REPLY_JITTERS * self._transmitter.max_jitter(size) if request.recipient is None else 0.0
-                self._transmitter.repair(tag, event, size, max_delay * self.random.random())
+                self._transmitter.repair(tag, event, size, max_delay * self._random.random())
             elif may_unicast:
-                self._unicast_event(sender.node, event, Header(is_repair=True))
+                self._unicast(sender.node, event, Header(is_repair=True))
 
     def _is_receiving(self) -> bool:
-        return self.now() < self._transport.last_fragment_at + FRAGMENT_GAP
+        return self._env.now() < self._transport.last_fragment_at + FRAGMENT_GAP

@@ -9,6 +9,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable, Sequence
 from itertools import islice
+from typing import Final
 
 from roamcast.node import wire
 from roamcast.node.interfaces import Broadcaster
@@ -17,20 +18,20 @@ from roamcast.node.mesh.mpl.trickle import Trickle
 from roamcast.node.store import EventStore
 from roamcast.node.wire.events import age_of
 
-MIN_WINDOW = 10.0  # Seconds for which events are repaired even if the tree's backfill is off.
-SPAN = 4.0  # Seconds that a summary covers per beacon of Trickle's interval: rare summaries can be longer.
-GREETING_SPAN = 10.0  # Seconds that a summary for a node from another partition covers.
-OLDER_SAMPLES = 8  # older events in each summary, which reveal an earlier outage
-REDUNDANCY = 2  # Consistent summaries that suppress this node's own (Trickle's k).
-MAX_INTERVAL = 16  # Trickle's longest interval, in beacons.
-SETTLING_TIME = 0.1  # Seconds after a copy in which the flood may still reach a neighbor.
+MIN_WINDOW: Final = 10.0  # Seconds for which events are repaired even if the tree's backfill is off.
+SPAN: Final = 4.0  # Seconds that a summary covers per beacon of Trickle's interval: rare summaries can be longer.
+GREETING_SPAN: Final = 10.0  # Seconds that a summary for a node from another partition covers.
+OLDER_SAMPLES: Final = 8  # older events in each summary, which reveal an earlier outage
+REDUNDANCY: Final = 2  # Consistent summaries that suppress this node's own (Trickle's k).
+MAX_INTERVAL: Final = 16  # Trickle's longest interval, in beacons.
+SETTLING_TIME: Final = 0.1  # Seconds after a copy in which the flood may still reach a neighbor.
 # Seconds at the start of a neighbor's span whose events are not offered. The typical error of an age suffices, since
 # a needless offer does no harm.
-SPAN_MARGIN = 0.5
-OFFER_JITTER = 0.05  # Longest random delay of an offer, in seconds.
-OFFER_INTERVAL = 2.0  # Seconds between two offers of an event after an outage.
-LARGE = 0x80  # The bit of an age that marks an event that exceeds a datagram.
-MIN_OUTAGE = SPAN / 2  # the age of a missing event from which older ones are probably missing too
+SPAN_MARGIN: Final = 0.5
+OFFER_JITTER: Final = 0.05  # Longest random delay of an offer, in seconds.
+OFFER_INTERVAL: Final = 2.0  # Seconds between two offers of an event after an outage.
+LARGE: Final = 0x80  # The bit of an age that marks an event that exceeds a datagram.
+MIN_OUTAGE: Final = SPAN / 2  # the age of a missing event from which older ones are probably missing too
 
 
 class Summaries:

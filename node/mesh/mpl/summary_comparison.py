@@ -6,14 +6,14 @@ No client here wants such events. But a host that has just restarted may be the 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from roamcast.node.mesh.mpl.history import Tag
 from roamcast.node.mesh.mpl.requests import Listing
 from roamcast.node.types import NodeId
 from roamcast.node.util.containers import BoundedDict
 
-MAX_SUMMARIES = 16  # Neighbors whose latest summaries are compared.
+MAX_SUMMARIES: Final = 16  # Neighbors whose latest summaries are compared.
 
 
 class Summary(NamedTuple):

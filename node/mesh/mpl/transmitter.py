@@ -11,6 +11,7 @@ import math
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
+from typing import Final
 
 from roamcast.node import wire
 from roamcast.node.environment import Timer
@@ -22,13 +23,13 @@ from roamcast.node.mesh.mpl.history import Tag
 from roamcast.node.mesh.two_hop import TwoHopNeighbors
 from roamcast.node.types import NodeId
 
-MIN_JITTER = 0.06  # Shortest range of the random delay, in seconds.
-JITTER_FRAMES = 10  # Frames that the range spans at least, or neighbors send before they hear each other.
+MIN_JITTER: Final = 0.06  # Shortest range of the random delay, in seconds.
+JITTER_FRAMES: Final = 10  # Frames that the range spans at least, or neighbors send before they hear each other.
 # The share of its neighbors that a relay at the edge of the sender's range adds (Ni et al., MobiCom 1999, section 2.2).
-MAX_NEW_SHARE = 0.6
+MAX_NEW_SHARE: Final = 0.6
 SMALL_BYTES = 400  # Bytes up to which an event leaves early with another, since a frame of its own would cost more.
-MAX_BATCH = 16  # Events in a datagram, at most.
-MAX_QUEUED = 512  # Events in each queue, at most.
+MAX_BATCH: Final = 16  # Events in a datagram, at most.
+MAX_QUEUED: Final = 512  # Events in each queue, at most.
 
 
 @dataclass(slots=True)

@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import math
+from typing import Final
 
 from roamcast.node import wire
 from roamcast.node.schema.ieee80211 import OVERHEAD_BYTES, Phy
 
-PHY = Phy(dsss=True)  # the rate tells whether a frame has the long preamble of 802.11b
-RELAY_ACK_BYTES = 6
+PHY: Final = Phy(dsss=True)  # the rate tells whether a frame has the long preamble of 802.11b
+RELAY_ACK_BYTES: Final = 6
 SHARING_EXPONENT = 0.65  # The links of a multicast tree grow with this power of its receivers (Chuang and Sirbu, 1998).
 FAILURE_COST = 12.0  # Hops that a unicast to a departed neighbor costs, with the radio's retries and the second path.
-COPIES_HEARD = 3.5  # Copies of a pruned flood that a node hears.
-MAX_RELAY_SHARE = 0.6  # Share of the hosts that relay a pruned flood in a sparse network.
+COPIES_HEARD: Final = 3.5  # Copies of a pruned flood that a node hears.
+MAX_RELAY_SHARE: Final = 0.6  # Share of the hosts that relay a pruned flood in a sparse network.
 
 
 def _frame(size: int, rate: float) -> float:

@@ -12,20 +12,21 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Sequence
 from functools import lru_cache
+from typing import Final
 
 from roamcast.node import schema
 from roamcast.node.link.discovery.neighbors import MAX_NEIGHBORS
 from roamcast.node.types import NodeId
 from roamcast.node.util.containers import BoundedDict
 
-MAX_HOSTS = schema.bound("DISTANCES", "distances")
-UNIT = 0.25  # Resolution of the distances in a beacon, in seconds.
-MAX_DISTANCE = 0xFF * UNIT  # Distance at which a host is forgotten, in seconds.
-HORIZON = 0.75 * MAX_DISTANCE  # Distance from which a present host may have neighbors beyond MAX_DISTANCE.
-HORIZON_BEACONS = 3  # Beacons with news from such a host after which the table counts as incomplete.
-MAX_INCOMPLETE_BEACONS = 12  # Highest count of those beacons, which bounds the time until routing resumes.
-LOST_BEACONS = 4.0  # Beacon intervals without news after which a host counts as out of reach.
-MIN_INTERVAL = 1.0  # Shortest beacon interval that is assumed for the other hosts, in seconds.
+MAX_HOSTS: Final = schema.bound("DISTANCES", "distances")
+UNIT: Final = 0.25  # Resolution of the distances in a beacon, in seconds.
+MAX_DISTANCE: Final = 0xFF * UNIT  # Distance at which a host is forgotten, in seconds.
+HORIZON: Final = 0.75 * MAX_DISTANCE  # Distance from which a present host may have neighbors beyond MAX_DISTANCE.
+HORIZON_BEACONS: Final = 3  # Beacons with news from such a host after which the table counts as incomplete.
+MAX_INCOMPLETE_BEACONS: Final = 12  # Highest count of those beacons, which bounds the time until routing resumes.
+LOST_BEACONS: Final = 4.0  # Beacon intervals without news after which a host counts as out of reach.
+MIN_INTERVAL: Final = 1.0  # Shortest beacon interval that is assumed for the other hosts, in seconds.
 
 
 @lru_cache(maxsize=1)  # in a simulation, all receivers of a broadcast share the result

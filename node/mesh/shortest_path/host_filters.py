@@ -14,6 +14,7 @@ import math
 import zlib
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from typing import Final
 
 from roamcast.node import schema, wire
 from roamcast.node.environment import Timer
@@ -27,15 +28,15 @@ from roamcast.node.routing.table import digest_of
 from roamcast.node.types import AGE_ERROR, NodeId, Peer
 from roamcast.node.wire.events import age_of
 
-MAX_FILTERS = schema.bound("HOST_FILTERS", "filters")
-MAX_FILTER_BYTES = 800  # Bytes of a host's filters that fit a datagram. A host with more announces the wildcard.
-HASH_BYTES = 2
-NO_FILTERS = bytes(HASH_BYTES)  # also for a host without an announcement, so that most relays never need one
-MIN_SPACING = 0.5  # Seconds between two announcements of a host, at least.
-WITHDRAWAL_DELAY = 3.0  # Seconds for which a withdrawal waits for a new filter, to share its flood.
-JITTER = 0.1  # Longest random delay of a relayed announcement, in seconds.
-FLOOD_TIME = 2.0  # Seconds within which the flood of an announcement ends.
-MAX_FILTER_AGE = 0xFFFF  # Seconds of a filter's age in a message, at most.
+MAX_FILTERS: Final = schema.bound("HOST_FILTERS", "filters")
+MAX_FILTER_BYTES: Final = 800  # Bytes of a host's filters that fit a datagram. A host with more announces the wildcard.
+HASH_BYTES: Final = 2
+NO_FILTERS: Final = bytes(HASH_BYTES)  # also for a host without an announcement, so that most relays never need one
+MIN_SPACING: Final = 0.5  # Seconds between two announcements of a host, at least.
+WITHDRAWAL_DELAY: Final = 3.0  # Seconds for which a withdrawal waits for a new filter, to share its flood.
+JITTER: Final = 0.1  # Longest random delay of a relayed announcement, in seconds.
+FLOOD_TIME: Final = 2.0  # Seconds within which the flood of an announcement ends.
+MAX_FILTER_AGE: Final = 0xFFFF  # Seconds of a filter's age in a message, at most.
 
 
 @dataclass

@@ -4,17 +4,18 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
+from typing import Final
 
 from roamcast.node.interfaces import LocalNode, Neighborhood
 from roamcast.node.link.discovery.neighbors import MAX_NEIGHBORS
 from roamcast.node.types import NodeId
 from roamcast.node.util.containers import BoundedDict
 
-LINK_COST = 1.5  # Distance of a link without losses, in seconds.
-WEAK_SIGNAL_COST = 2.4  # Further links as which one at `weak_signal` counts, for its slow rate and its retries.
-SIGNAL_DECAY = 4.0  # Decibels over which that cost falls to 1/e.
-FADING_EXPONENT = 0.25  # Place of the useful rate between the base and the data rate, on a logarithmic scale.
-MAX_SILENCE = 2.3  # Beacon intervals of silence after which a neighbor is no next hop.
+LINK_COST: Final = 1.5  # Distance of a link without losses, in seconds.
+WEAK_SIGNAL_COST: Final = 2.4  # Further links as which one at `weak_signal` counts, for its slow rate and its retries.
+SIGNAL_DECAY: Final = 4.0  # Decibels over which that cost falls to 1/e.
+FADING_EXPONENT: Final = 0.25  # Place of the useful rate between the base and the data rate, on a logarithmic scale.
+MAX_SILENCE: Final = 2.3  # Beacon intervals of silence after which a neighbor is no next hop.
 
 
 class LinkCosts:

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping, Sequence
+from typing import Final
 
 from roamcast.node.mesh.shortest_path.distances import DistanceTable
 from roamcast.node.types import NodeId
 
-SLACK = 0.7  # Seconds of further distance that a target accepts in order to share a hop: half a good link.
+SLACK: Final = 0.7  # Seconds of further distance that a target accepts in order to share a hop: half a good link.
 
 
 def select_branches(

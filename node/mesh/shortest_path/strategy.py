@@ -13,34 +13,36 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from functools import partial
 from itertools import islice
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from roamcast.node import wire
 from roamcast.node.filters import Filter
 from roamcast.node.mesh import node_set
 from roamcast.node.mesh.event import Event
+from roamcast.node.mesh.mpl.header import Header
 from roamcast.node.mesh.mpl.history import tag_of, wire_size
-from roamcast.node.mesh.mpl.strategy import MAX_FLOODED_BYTES, Deliver, Header, Mpl
+from roamcast.node.mesh.mpl.strategy import MAX_FLOODED_BYTES, Deliver, Mpl
 from roamcast.node.mesh.shortest_path.airtime import flood_airtime, unicast_airtime
 from roamcast.node.mesh.shortest_path.distances import MAX_HOSTS, DistanceTable
 from roamcast.node.mesh.shortest_path.host_filters import HostFilterTable
 from roamcast.node.mesh.shortest_path.links import LINK_COST, LinkCosts
 from roamcast.node.mesh.shortest_path.next_hops import select_branches
+from roamcast.node.mesh.subscribers import Subscribers
 from roamcast.node.routing.strategy import Context
 from roamcast.node.types import EventId, NodeId, Peer
 from roamcast.node.util.containers import BoundedDict
 
-MAX_FAILURES = 3  # Unacknowledged unicasts of an event at one node, at most.
-LEARNING_TIME = 2.0  # Seconds after the start in which the tables are still empty.
-CONGESTED_FLOOD_COST = 2.0  # Factor by which collisions and repairs add to a flood on a congested channel.
-FLOOD_MEMORY = 10.0  # Seconds for which a publisher counts as flooding.
-MIN_FLOODERS = 5  # Flooding publishers from which congestion no longer favors unicasts.
-MAX_REMEMBERED = 4096  # Own events whose targets are remembered.
-MAX_HELD = 4096  # Events that wait for a route or for room in a queue, at most.
-RETRY_BATCH = 32  # Those events that one attempt takes, latest first.
-RETRY_INTERVAL = 0.1  # Seconds between two attempts to forward those events.
-RELAY_TIME = 0.5  # Seconds within which a relay usually passes an event on.
-MAX_RELAYED = 256  # Latest unicasts that are remembered in case their relay goes down.
+MAX_FAILURES: Final = 3  # Unacknowledged unicasts of an event at one node, at most.
+LEARNING_TIME: Final = 2.0  # Seconds after the start in which the tables are still empty.
+CONGESTED_FLOOD_COST: Final = 2.0  # Factor by which collisions and repairs add to a flood on a congested channel.
+FLOOD_MEMORY: Final = 10.0  # Seconds for which a publisher counts as flooding.
+MIN_FLOODERS: Final = 5  # Flooding publishers from which congestion no longer favors unicasts.
+MAX_REMEMBERED: Final = 4096  # Own events whose targets are remembered.
+MAX_HELD: Final = 4096  # Events that wait for a route or for room in a queue, at most.
+RETRY_BATCH: Final = 32  # Those events that one attempt takes, latest first.
+RETRY_INTERVAL: Final = 0.1  # Seconds between two attempts to forward those events.
+RELAY_TIME: Final = 0.5  # Seconds within which a relay usually passes an event on.
+MAX_RELAYED: Final = 256  # Latest unicasts that are remembered in case their relay goes down.
 
 
 class _Transfer(NamedTuple):
@@ -69,12 +71,11 @@ class ShortestPath(Mpl):
 
     def __init__(self, ctx: Context, started_at: float | None = None, deliver: Deliver | None = None) -> None:
         super().__init__(ctx, started_at, deliver)
-        assert ctx.neighbors is not None
-        self._hears_us = ctx.neighbors.hears_us
         self._is_congested = ctx.is_congested
-        self._created_at = self.now()
-        self._link_costs = LinkCosts(ctx.endpoint, ctx.neighbors, ctx.signal)
-        self._distances = DistanceTable(self.node, self.now)
+        self._created_at = self._env.now()
+        self._link_costs = LinkCosts(ctx.endpoint, self._neighbors, ctx.signal)
+        self._distances = DistanceTable(self._local, self._env.now)
+        self.subscribers = Subscribers(ctx.endpoint.limiter)
         self._host_filters = HostFilterTable(
             ctx.endpoint, self._two_hop, self._distances, self.subscribers, self._filters_changed
         )
@@ -88,7 +89,7 @@ class ShortestPath(Mpl):
 
     # ---- tables
     def on_subscriptions_changed(self) -> None:
-        self.announce(self.subscriptions, self.now())
+        self.announce(self.subscriptions, self._env.now())
 
     def announce(self, filters: Sequence[Filter], since: float) -> None:
         """Replace this host's filters. Publishers send the events since the time `since` that match a new one."""
@@ -101,7 +102,7 @@ class ShortestPath(Mpl):
         return (*super().beacon_status(), *self._host_filters.own_for_beacon(), vector)
 
     def _distances_received(self, sender: Peer, message: wire.Distances) -> None:
-        if not self._hears_us(sender.node):
+        if not self._neighbors.hears_us(sender.node):
             return
         hosts = node_set.decode(message.hosts, MAX_HOSTS)
         self._distances.received(sender.node, self._link_costs.cost(sender.node), hosts, message.distances)
@@ -137,7 +138,7 @@ class ShortestPath(Mpl):
         size = wire_size(event)
         if size > MAX_FLOODED_BYTES:  # every host would fetch the event by unicast
             return False
-        if self.now() < self._created_at + LEARNING_TIME:
+        if self._env.now() < self._created_at + LEARNING_TIME:
             return True
         if not targets:
             return False
@@ -159,8 +160,8 @@ class ShortestPath(Mpl):
 
     def _others_flood(self) -> bool:
         """Return whether several other publishers flood. Unicasts then fail among the floods, and add to the load."""
-        recent = self._history.received_since(self.now() - FLOOD_MEMORY)
-        return len({entry.id.source for entry in recent} - {self.node}) >= MIN_FLOODERS
+        recent = self._history.received_since(self._env.now() - FLOOD_MEMORY)
+        return len({entry.id.source for entry in recent} - {self._local}) >= MIN_FLOODERS
 
     def _filters_changed(self, host: NodeId) -> None:
         self._unserved.add(host)
@@ -192,7 +193,7 @@ class ShortestPath(Mpl):
             self._flood(event, sender, header)
 
     def _routed_event_received(self, event: Event, header: Header) -> None:
-        targets = [host for host in dict.fromkeys(header.targets[:MAX_HOSTS]) if host != self.node]
+        targets = [host for host in dict.fromkeys(header.targets[:MAX_HOSTS]) if host != self._local]
         self._forward(_Transfer(event, targets, header.is_repair))
 
     def _forward(self, transfer: _Transfer) -> None:
@@ -209,9 +210,9 @@ class ShortestPath(Mpl):
             self._hold(event, unroutable)
         for neighbor, targets in branches.items():
             on_failure = partial(self._unicast_failed, neighbor, transfer._replace(targets=targets))
-            self._unicast_event(neighbor, event, Header(transfer.is_late, tuple(targets)), on_failure)
+            self._unicast(neighbor, event, Header(transfer.is_late, tuple(targets)), on_failure)
             if onward := [host for host in targets if host != neighbor]:
-                self._relayed.append(_Relayed(self.now(), neighbor, event.id, onward))
+                self._relayed.append(_Relayed(self._env.now(), neighbor, event.id, onward))
 
     def _unicast_failed(self, neighbor: NodeId, transfer: _Transfer, has_left: bool) -> None:
         self._take_relayed(lambda one: one.neighbor == neighbor and one.event_id == transfer.event.id)
@@ -221,10 +222,10 @@ class ShortestPath(Mpl):
         else:
             self._hold(transfer.event, transfer.targets)
 
-    def on_neighbor_down(self, neighbor: int) -> None:
+    def neighbor_down(self, peer: Peer, reason: str) -> None:
         """Send the events again that the neighbor may have gone down with."""
-        since = self.last_heard(neighbor) - RELAY_TIME
-        for relayed in self._take_relayed(lambda one: one.neighbor == neighbor):
+        since = self._neighbors.heard_at(peer.node) - RELAY_TIME
+        for relayed in self._take_relayed(lambda one: one.neighbor == peer.node):
             if relayed.sent_at >= since and (event := self.stored_event(relayed.event_id)):
                 self._hold(event, relayed.targets)
 
@@ -246,7 +247,7 @@ class ShortestPath(Mpl):
 
     def _schedule_retry(self) -> None:
         self._is_retry_scheduled = True
-        self.call_later(RETRY_INTERVAL, self._retry_held)
+        self._env.call_later(RETRY_INTERVAL, self._retry_held)
 
     def _retry_held(self) -> None:
         if not self._held:

@@ -9,7 +9,7 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.adaptive import mode
-from roamcast.node.mesh.mpl.strategy import Header
+from roamcast.node.mesh.mpl.header import Header
 from roamcast.node.routing import message_codec
 from roamcast.node.types import Peer
 from tests.node.support.adaptive_world import AdaptiveChain, destabilize

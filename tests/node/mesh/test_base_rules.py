@@ -4,7 +4,7 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.filters import Filter, parse
-from roamcast.node.mesh import base
+from roamcast.node.mesh import forwarding
 from roamcast.node.mesh.event import Event
 from roamcast.node.mesh.structureless import Header
 from roamcast.node.routing.message_codec import MAX_BYTES
@@ -76,7 +76,7 @@ def test_a_strategy_can_discard_stored_events_but_no_retained_value():
 
 
 def test_too_many_subscriptions_are_announced_as_a_wildcard(monkeypatch):
-    monkeypatch.setattr(base, "MAX_SUBSCRIPTION_BYTES", len(parse("a = 1").key))
+    monkeypatch.setattr(forwarding, "MAX_SUBSCRIPTION_BYTES", len(parse("a = 1").key))
     node = MeshNode("flood")
     node.broker.subscribe("app", "a = 1")
     assert node.strategy.subscriptions == (parse("a = 1"),)

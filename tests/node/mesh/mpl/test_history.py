@@ -3,8 +3,8 @@
 import pytest
 
 from roamcast.node import wire
+from roamcast.node.mesh.mpl.header import Header
 from roamcast.node.mesh.mpl.history import MAX_ENTRIES, History, tag_of, wire_size
-from roamcast.node.mesh.mpl.strategy import Header
 from roamcast.node.routing import message_codec
 from roamcast.node.wire.events import MAX_AGE
 from tests.node.support.lone_node import LoneNode

@@ -9,7 +9,7 @@ from itertools import combinations
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.mesh.mpl.strategy import Header
+from roamcast.node.mesh.mpl.header import Header
 from roamcast.node.routing import message_codec
 from roamcast.node.types import Peer
 from tests.node.support import memory
@@ -100,7 +100,7 @@ def test_a_request_to_one_neighbor_is_answered_at_once_and_a_request_to_all_afte
     network.publish(0, interval=0.5)
     mesh = network.brokers[0].routing
     [entry] = mesh._history.entries
-    mesh.random.random = lambda: 0.5
+    mesh._random.random = lambda: 0.5
     for recipient, delays in [(0, [0.0]), (None, [0.09]), (2, [])]:
         network.records.clear()
         start = network.time

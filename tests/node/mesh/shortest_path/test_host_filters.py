@@ -161,7 +161,7 @@ def test_a_forgery_with_its_current_number_makes_a_host_announce_again():
 def test_a_filter_older_than_its_field_can_state_is_still_announced():
     world = MeshWorld(2, (0, 1))
     routing = world.brokers[1].routing
-    routing.announce([parse(A)], routing.now() - 1e6)
+    routing.announce([parse(A)], world.brokers[1].env.now() - 1e6)
     world.run(1)
     assert known(world, 1) == {parse(A)}
 
