@@ -35,7 +35,7 @@ def load_keys(path: Path) -> Keyring:
     import tomllib
 
     from roamcast.node.auth.keys import Keyring
-    from roamcast.node.host import keyfile
+    from roamcast.node.host.keys import keyfile
 
     try:
         return keyfile.read(path)

@@ -129,4 +129,4 @@ def no_bytecode(monkeypatch):
 @pytest.fixture
 def quick_disk(monkeypatch):
     """For a field node's records in this process. They note a slow sync, and other tests can keep the disk busy."""
-    monkeypatch.setattr("roamcast.node.host.logs.time", SimpleNamespace(monotonic=lambda: 0.0))
+    monkeypatch.setattr("roamcast.node.host.recording.logs.time", SimpleNamespace(monotonic=lambda: 0.0))

@@ -24,7 +24,7 @@ COMMAND_ONLY = (
     "emulation/fleet/",
     "emulation/reproduction/",
     "node/host/checks.py",
-    "node/host/journal_replay.py",
+    "node/host/recording/journal_replay.py",
     "node/host/network/wifi_setup.py",
     "node/host/startup.py",
     "node/host/systemd.py",

@@ -52,8 +52,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: Arguments) -> int:
     """Return 1 if --check finds a difference, otherwise 0."""
-    from roamcast.node.host.journal_replay import JournalError, NotAJournalError, replay
-    from roamcast.node.host.logs import rotated_files
+    from roamcast.node.host.recording.journal_replay import JournalError, NotAJournalError, replay
+    from roamcast.node.host.recording.logs import rotated_files
 
     if owner := describe_owner(args.journal):
         info(owner)
@@ -83,14 +83,14 @@ def run(args: Arguments) -> int:
 
 
 def _journaled_epochs(journal: Path) -> list[object]:
-    from roamcast.node.host.journal_replay import read_lines
+    from roamcast.node.host.recording.journal_replay import read_lines
 
     return [line.get("epoch") for _, line in read_lines(journal, "a line of a journal") if "journal" in line]
 
 
 def _find_skipped_restart(journal: Path, until: float) -> str | None:
     """Return the position of the first restart that resets the clock to before `until`, as field nodes do."""
-    from roamcast.node.host.journal_replay import JournalError, read_lines
+    from roamcast.node.host.recording.journal_replay import JournalError, read_lines
 
     header = None
     past = False
@@ -123,8 +123,8 @@ class _RecordFile:
         self.records = self._read()
 
     def _read(self) -> Iterator[Record]:
-        from roamcast.node.host.journal_replay import JournalError, read_lines
-        from roamcast.node.host.record_kinds import is_host_record
+        from roamcast.node.host.recording.journal_replay import JournalError, read_lines
+        from roamcast.node.host.recording.record_kinds import is_host_record
 
         selected = True
         for self.position, record in read_lines(self.path, "a record", info):
@@ -139,7 +139,7 @@ class _RecordFile:
 
 
 def _compare(replayed: Iterator[Record], originals: _RecordFile, until: float) -> int:
-    from roamcast.node.host.journal_replay import JournalError
+    from roamcast.node.host.recording.journal_replay import JournalError
 
     count = 0
     for record, original in zip_longest(replayed, _until(originals.records, until)):

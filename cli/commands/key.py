@@ -37,7 +37,7 @@ def run(args: Arguments) -> int:
 
 
 def _create_signing_key(args: Arguments) -> None:
-    from roamcast.node.host import roster
+    from roamcast.node.host.keys import roster
     from roamcast.node.host.settings import value_error
 
     if (problem := value_error({"id": args.id})) is not None:
@@ -58,7 +58,7 @@ def _create_signing_key(args: Arguments) -> None:
 
 
 def _create_group_key(args: Arguments) -> None:
-    from roamcast.node.host import keyfile
+    from roamcast.node.host.keys import keyfile
 
     number, keys = keyfile.add(args.file)
     if number == keys.sending:

@@ -34,7 +34,7 @@ from roamcast.mobility.io.tables import links
 from roamcast.mobility.io.trace import MOVEMENTS
 from roamcast.node import schema
 from roamcast.node.config import NodeConfig
-from roamcast.node.host.logs import rotated_files
+from roamcast.node.host.recording.logs import rotated_files
 from roamcast.node.schema.duplicate_records import LOG_WRITER_KINDS
 from roamcast.node.schema.secret import PLACEHOLDER
 from roamcast.node.types import NodeId

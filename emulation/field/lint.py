@@ -14,7 +14,7 @@ from roamcast.emulation.field.clocks.suspend import Suspensions
 from roamcast.emulation.field.logs import NodeLog
 from roamcast.node.config import NodeConfig
 from roamcast.node.host.files import LOCK_SUFFIX
-from roamcast.node.host.logs import rotated_files
+from roamcast.node.host.recording.logs import rotated_files
 from roamcast.node.schema.config import as_text, keys
 from roamcast.node.schema.record_values import MAX_BEACON_INTERVAL
 from roamcast.node.types import NodeId

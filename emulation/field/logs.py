@@ -20,8 +20,8 @@ from typing import Any, NamedTuple
 
 from roamcast.emulation.field.clocks.bounds import IncarnationId
 from roamcast.node import schema
-from roamcast.node.host.log_compaction import ESSENTIAL_KINDS
-from roamcast.node.host.logs import STATE_RECORDS, rotated_files
+from roamcast.node.host.recording.log_compaction import ESSENTIAL_KINDS
+from roamcast.node.host.recording.logs import STATE_RECORDS, rotated_files
 from roamcast.node.schema import checksum
 from roamcast.node.schema.duplicate_records import LOG_WRITER_KINDS, DuplicateDetector
 from roamcast.node.schema.record_values import (

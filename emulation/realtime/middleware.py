@@ -29,7 +29,7 @@ from roamcast.emulation.realtime.ipc import Channel, await_start
 from roamcast.emulation.realtime.plan import Plan
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.workload.driver import Driver
-from roamcast.node.host.logs import RecordLog
+from roamcast.node.host.recording.logs import RecordLog
 
 END_SIGNAL = signal.SIGUSR1  # the run is over
 ADAPTER_STOP_TIMEOUT = 0.5  # s

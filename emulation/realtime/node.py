@@ -33,10 +33,10 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.host import daemon
 from roamcast.node.host.control.server import ControlServer
 from roamcast.node.host.environment import HostEnvironment
-from roamcast.node.host.logs import JournalFile, RecordLog
 from roamcast.node.host.network.routed import RoutedTransport
 from roamcast.node.host.network.udp import UdpTransport
 from roamcast.node.host.reactor import Callback
+from roamcast.node.host.recording.logs import JournalFile, RecordLog
 from roamcast.node.host.settings import Settings
 from roamcast.node.roaming.device import Device
 from roamcast.node.storage.memory import MemoryStorage

@@ -43,12 +43,13 @@ from roamcast.node.durable.participant import STORAGE_ADVICE
 from roamcast.node.durable.subscriber import Update
 from roamcast.node.filters import Filter, FilterError, parse
 from roamcast.node.filters.nested import flatten, unflatten
-from roamcast.node.host import DaemonError, credentials
+from roamcast.node.host import DaemonError
 from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.host.epoch import next_epoch, random_epoch
 from roamcast.node.host.files import lock_files
-from roamcast.node.host.logs import FieldRecordLog
+from roamcast.node.host.keys import credentials
 from roamcast.node.host.network.udp import UdpTransport
+from roamcast.node.host.recording.logs import FieldRecordLog
 from roamcast.node.host.settings import MEGABYTE, Settings, path_error, value_error
 from roamcast.node.host.sqlite_storage import SqliteStorage, database_path
 from roamcast.node.local_clients import RequestError

@@ -1,11 +1,10 @@
 """Runs a node on a real Linux host. All of the node's I/O is here.
 
-process          daemon, environment, reactor, timerfd, epoch, checks, gpsd, systemd
-configuration    settings, startup, credentials
-network          udp, gateway, routed, interface, send_buffer, rssi, netlink, nl80211, wifi_setup, wifi_control,
-                 wifi_watchdog
-control          server, connection, protocol, status
-files            logs, log_compaction, record_kinds, journal, journal_replay, keyfile, roster, files
+daemon, environment, reactor, timerfd    the process and its event loop
+settings, startup, checks, systemd       its configuration and start
+epoch, boot, sqlite_storage, files       its state on the disk
+gpsd, contacts, schedule                 its position, the nodes that it hears, and the desk replay
+control, keys, network, recording        see these packages
 """
 
 from __future__ import annotations

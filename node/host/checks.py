@@ -12,10 +12,10 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Literal, NamedTuple
 
-from roamcast.node.host.logs import rotated_files
 from roamcast.node.host.network import wifi_setup
 from roamcast.node.host.network.interface import interface_state
 from roamcast.node.host.network.wifi_setup import Network
+from roamcast.node.host.recording.logs import rotated_files
 from roamcast.node.host.settings import MEGABYTE
 
 INTERFACES = Path("/sys/class/net")

@@ -14,18 +14,19 @@ import trio
 
 from roamcast.node import plugins, wire
 from roamcast.node.broker import Broker
-from roamcast.node.host import keyfile, print_status, reactor, roster
+from roamcast.node.host import print_status, reactor
 from roamcast.node.host.contacts import ContactRecorder
 from roamcast.node.host.control.server import ControlServer
 from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.host.epoch import default_state, next_epoch, random_epoch
 from roamcast.node.host.files import lock_files
 from roamcast.node.host.gpsd import GpsdClient
-from roamcast.node.host.journal import JournaledBroker
-from roamcast.node.host.logs import FieldRecordLog, JournalFile
+from roamcast.node.host.keys import keyfile, roster
 from roamcast.node.host.network.gateway import GatewayTransport
 from roamcast.node.host.network.routed import RoutedTransport
 from roamcast.node.host.network.udp import Receiver, UdpTransport
+from roamcast.node.host.recording.journal import JournaledBroker
+from roamcast.node.host.recording.logs import FieldRecordLog, JournalFile
 from roamcast.node.host.settings import MEGABYTE, Settings
 from roamcast.node.host.sqlite_storage import SqliteStorage, database_path
 from roamcast.node.link.endpoint import Decode

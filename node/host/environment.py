@@ -15,10 +15,10 @@ from roamcast.node.environment import Environment
 from roamcast.node.host import print_status
 from roamcast.node.host.boot import uptime
 from roamcast.node.host.control.status import Totals
-from roamcast.node.host.logs import RecordLog
 from roamcast.node.host.network.gateway import GatewayTransport
 from roamcast.node.host.network.udp import Receiver, UdpTransport
 from roamcast.node.host.reactor import Callback, CallbackGroup
+from roamcast.node.host.recording.logs import RecordLog
 from roamcast.node.host.settings import Settings
 from roamcast.node.link.endpoint import COUNTER_LIMIT
 from roamcast.node.storage.memory import Disk, MemoryStorage

@@ -7,7 +7,8 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
-from roamcast.node.host import credentials, print_status
+from roamcast.node.host import print_status
+from roamcast.node.host.keys import credentials
 from roamcast.node.host.settings import PATHS, NodeFile, Settings, SettingsError, path_error, read, value_error
 from roamcast.node.schema.config import keys, overridden_defaults
 from roamcast.node.schema.secret import PLACEHOLDER

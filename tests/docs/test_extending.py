@@ -302,7 +302,7 @@ def test_sweeps_and_manifests_see_a_change_in_a_module_that_a_strategy_imports(f
 
 REPLAYS = """
 import pathlib
-from roamcast.node.host import journal, journal_replay
+from roamcast.node.host.recording import journal, journal_replay
 from roamcast.node.schema import plugins
 from tests.node.support.radio_world import RadioWorld
 file = journal.open_journal("0.journal")

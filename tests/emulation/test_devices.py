@@ -7,7 +7,7 @@ import pytest
 from roamcast import topologies
 from roamcast.emulation import records, runner
 from roamcast.node import schema
-from roamcast.node.host.journal_replay import replay
+from roamcast.node.host.recording.journal_replay import replay
 from tests.support import runs
 
 pytestmark = pytest.mark.extended

@@ -13,7 +13,7 @@ import pytest
 
 from roamcast.cli.bootstrap import debian, pip
 from roamcast.node.client import Client
-from roamcast.node.host import keyfile
+from roamcast.node.host.keys import keyfile
 from tests.node.support.field_hosts import ROOT, environment, own_port, received, serves, until
 from tests.support.real_time import safety
 

@@ -11,7 +11,7 @@ from roamcast.analysis.driver import analyse_run
 from roamcast.emulation import runner
 from roamcast.emulation.observe import observe
 from roamcast.emulation.studies.backends import measure_scenario
-from roamcast.node.host.journal_replay import replay
+from roamcast.node.host.recording.journal_replay import replay
 from tests.analysis.support.rundirs import Log
 from tests.node.support.loopback_node import nodes
 from tests.support import runs

@@ -16,8 +16,8 @@ from roamcast.analysis.stabilization import recovery_time, table_audit
 from roamcast.analysis.stabilization.recovery_time import HARMLESS, HEALED, INCONCLUSIVE, LATE, NEVER
 from roamcast.analysis.stabilization.routing import Routing, TableHop
 from roamcast.emulation import records, runner
-from roamcast.node.host import journal_replay
-from roamcast.node.host.record_kinds import is_host_record
+from roamcast.node.host.recording import journal_replay
+from roamcast.node.host.recording.record_kinds import is_host_record
 from roamcast.node.schema import config
 from roamcast.topologies.validation.stabilization import corruptible_state
 from tests.analysis.support.injected_runs import LIMITS

@@ -20,7 +20,7 @@ from roamcast.emulation.field.clocks.alignment import DATAGRAMS, MACHINE, REFERE
 from roamcast.emulation.field.collect import collect
 from roamcast.node.client import Client
 from roamcast.node.config import NodeConfig
-from roamcast.node.host.logs import rotated_files
+from roamcast.node.host.recording.logs import rotated_files
 from tests.node.support.field_hosts import Host, as_root, environment, hosts, received
 from tests.support.field_logs import lines
 from tests.support.runs import of_kind

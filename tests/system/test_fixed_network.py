@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from roamcast import topologies
-from roamcast.node.host.journal_replay import replay
+from roamcast.node.host.recording.journal_replay import replay
 from tests.support.command import here
 from tests.support.runs import of_kind, run
 

@@ -12,7 +12,7 @@ from roamcast.emulation import records
 from roamcast.emulation.capture import pcap
 from roamcast.emulation.rundir import RunDirError
 from roamcast.node import schema
-from roamcast.node.host.journal_replay import replay
+from roamcast.node.host.recording.journal_replay import replay
 from roamcast.node.schema import record_values
 from tests.support.runs import (
     CHAIN,

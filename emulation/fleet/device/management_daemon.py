@@ -20,8 +20,8 @@ from roamcast.emulation.fleet.management.endpoint import Endpoint
 from roamcast.emulation.fleet.management.protocol import ManagementProtocol
 from roamcast.emulation.fleet.management.store import CommandStore, Entry
 from roamcast.emulation.fleet.management.transport import Transport
-from roamcast.node.host import keyfile
 from roamcast.node.host.files import atomic_write
+from roamcast.node.host.keys import keyfile
 
 SAVE_INTERVAL = 5.0  # Seconds between writes of the traffic counters.
 RETRY_DELAY = 1.0  # Seconds between attempts to reach the executor.

@@ -24,7 +24,7 @@ from roamcast.emulation.worlds.sim.simulation import Simulation
 from roamcast.node import wire
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
-from roamcast.node.host.journal import JournaledBroker
+from roamcast.node.host.recording.journal import JournaledBroker
 from roamcast.topologies import Scenario
 from roamcast.topologies.churn import Schedule, absence_records, churn
 from roamcast.topologies.schema.faults import HostFault, LinkFault

@@ -20,9 +20,9 @@ from roamcast.node.filters.language import Attributes, check_attributes
 from roamcast.node.filters.nested import flatten, unflatten
 from roamcast.node.host.control import protocol
 from roamcast.node.host.control.protocol import MAX_LINE_BYTES, PROTOCOL, encode
-from roamcast.node.host.logs import RecordLog
 from roamcast.node.host.reactor import READ, TIME_SLICE, WRITE, CallbackGroup
-from roamcast.node.host.record_kinds import CLIENT_QUEUE_BYTES
+from roamcast.node.host.recording.logs import RecordLog
+from roamcast.node.host.recording.record_kinds import CLIENT_QUEUE_BYTES
 from roamcast.node.local_clients import RequestError, StorageUnavailableError
 from roamcast.node.location.attributes import destination_attributes, parse_point, restrict, split_location
 from roamcast.node.location.geometry import Position

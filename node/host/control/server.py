@@ -24,9 +24,9 @@ from roamcast.node.host.control.connection import Connection
 from roamcast.node.host.control.protocol import encode
 from roamcast.node.host.control.status import Totals, node_status
 from roamcast.node.host.files import file_lock
-from roamcast.node.host.logs import RecordLog
 from roamcast.node.host.reactor import READ, CallbackGroup
-from roamcast.node.host.record_kinds import CONTROL_CONNECTIONS
+from roamcast.node.host.recording.logs import RecordLog
+from roamcast.node.host.recording.record_kinds import CONTROL_CONNECTIONS
 from roamcast.node.local_clients import RequestError
 from roamcast.node.roaming.device import Device
 from roamcast.node.util.ratelimit import RateLimiter

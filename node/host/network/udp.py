@@ -32,7 +32,7 @@ from roamcast.node.host.network.interface import (
 from roamcast.node.host.network.rssi import SignalMonitor, has_signal_per_station, stations
 from roamcast.node.host.network.send_buffer import SendBufferGuard, resolve_address
 from roamcast.node.host.reactor import READ, TIME_SLICE, CallbackGroup
-from roamcast.node.host.record_kinds import RECEIVE_QUEUE
+from roamcast.node.host.recording.record_kinds import RECEIVE_QUEUE
 from roamcast.node.host.settings import Settings
 from roamcast.node.types import Address, NodeId
 from roamcast.node.util.containers import BoundedDict

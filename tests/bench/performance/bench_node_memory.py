@@ -13,7 +13,7 @@ from contextlib import ExitStack
 from pathlib import Path
 
 from roamcast.node.client import Client
-from roamcast.node.host import keyfile
+from roamcast.node.host.keys import keyfile
 from tests.bench import measured
 from tests.bench.performance.bench_field import ROOT, Node, ip
 from tests.node.support.field_hosts import serves, until

@@ -16,7 +16,7 @@ from roamcast.emulation.field.logs import scan
 from roamcast.node import schema
 from roamcast.node.config import NodeConfig
 from roamcast.node.exchange.participant import FALLBACKS, REFUSALS
-from roamcast.node.host.logs import FieldRecordLog, rotated_files
+from roamcast.node.host.recording.logs import FieldRecordLog, rotated_files
 from roamcast.node.schema.duplicate_records import DELIVERY_KINDS, UNIQUE_KINDS
 from roamcast.node.schema.record_values import enumerations
 from tests.analysis.support.ingest import ingest_text

@@ -25,7 +25,7 @@ ATTACK = f"""
 import socket
 from pathlib import Path
 from roamcast.emulation.fleet.management.endpoint import *
-from roamcast.node.host import keyfile
+from roamcast.node.host.keys import keyfile
 
 signed = Path("/tmp/command").read_bytes()
 udp = socket.socket(type=socket.SOCK_DGRAM)

@@ -11,7 +11,7 @@ import pytest
 from roamcast.emulation import records
 from roamcast.emulation.realtime import worker
 from roamcast.emulation.realtime.client import Client
-from roamcast.node.host import journal_replay
+from roamcast.node.host.recording import journal_replay
 from tests.support import runs
 from tests.support.netns import NETNS_MARKS, clique, deliveries
 from tests.support.real_time import safety

@@ -17,9 +17,9 @@ from roamcast.node.auth import challenge
 from roamcast.node.auth.keys import Key, Keyring
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
-from roamcast.node.host.journal import JournaledBroker
-from roamcast.node.host.journal_replay import JournalError, replay
 from roamcast.node.host.network.udp import TIME_SLICE, UdpTransport, source
+from roamcast.node.host.recording.journal import JournaledBroker
+from roamcast.node.host.recording.journal_replay import JournalError, replay
 from roamcast.node.host.settings import Settings
 from roamcast.node.roaming.device import Device
 from roamcast.node.types import Peer

@@ -12,7 +12,7 @@ from roamcast.emulation import runner
 from roamcast.node.auth.keys import Keyring
 from roamcast.node.client import Client
 from roamcast.node.config import NodeConfig
-from roamcast.node.host import keyfile
+from roamcast.node.host.keys import keyfile
 from tests.node.support import field_hosts
 from tests.node.support.field_hosts import as_root, hosts, joined, three  # noqa: F401  fixtures
 from tests.support.command import here

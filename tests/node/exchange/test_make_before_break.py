@@ -13,10 +13,10 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.exchange.spare_search import MAX_SPARES
-from roamcast.node.host.journal import JournaledBroker, open_journal
-from roamcast.node.host.journal_replay import JournalError, replay
 from roamcast.node.host.network import rssi
 from roamcast.node.host.network.netlink import attribute
+from roamcast.node.host.recording.journal import JournaledBroker, open_journal
+from roamcast.node.host.recording.journal_replay import JournalError, replay
 from roamcast.node.link.quality import Trend
 from roamcast.node.types import Peer
 from roamcast.node.util.ratelimit import LIMITS

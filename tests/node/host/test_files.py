@@ -9,8 +9,8 @@ import pytest
 
 from roamcast.node.host import DaemonError
 from roamcast.node.host.epoch import next_epoch
-from roamcast.node.host.log_compaction import compact
-from roamcast.node.host.logs import JournalFile, RecordLog
+from roamcast.node.host.recording.log_compaction import compact
+from roamcast.node.host.recording.logs import JournalFile, RecordLog
 
 LINE = b'{"t":1.0,"node":3,"kind":"datagram_heard"}\n'
 writers = pytest.mark.parametrize("writer", [partial(RecordLog, node=3), JournalFile, partial(JournalFile, budget=4)])

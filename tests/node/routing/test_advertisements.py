@@ -15,8 +15,8 @@ from roamcast.node.client import ClientError
 from roamcast.node.client.roaming import RoamingClient
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import FilterError, parse
-from roamcast.node.host.journal import JournaledBroker, open_journal
-from roamcast.node.host.journal_replay import replay
+from roamcast.node.host.recording.journal import JournaledBroker, open_journal
+from roamcast.node.host.recording.journal_replay import replay
 from roamcast.node.local_clients import RequestError
 from roamcast.node.routing.advertisements import AdvertisedForwarding
 from roamcast.node.routing.damage import Damage

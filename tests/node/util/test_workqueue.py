@@ -11,8 +11,8 @@ import pytest
 
 from roamcast.node import capacity
 from roamcast.node.broker import Broker
-from roamcast.node.host.journal import JournaledBroker, open_journal
-from roamcast.node.host.journal_replay import replay
+from roamcast.node.host.recording.journal import JournaledBroker, open_journal
+from roamcast.node.host.recording.journal_replay import replay
 from roamcast.node.routing.announcements.announced import WILDCARD
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import HOST_BUDGET, SLICE_INTERVAL, Lane, WorkQueue

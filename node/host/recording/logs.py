@@ -22,10 +22,11 @@ from typing import BinaryIO, TextIO
 
 import trio
 
-from roamcast.node.host import DaemonError, log_compaction, print_status
+from roamcast.node.host import DaemonError, print_status
 from roamcast.node.host.files import check_appendable, open_nofollow, sync_folder, truncate_partial_line
-from roamcast.node.host.journal import open_journal
-from roamcast.node.host.log_compaction import compact
+from roamcast.node.host.recording import log_compaction
+from roamcast.node.host.recording.journal import open_journal
+from roamcast.node.host.recording.log_compaction import compact
 from roamcast.node.schema import checksum
 from roamcast.node.types import NodeId
 from roamcast.node.util import compact_json

@@ -22,8 +22,8 @@ from roamcast.node.environment import Environment, Timer
 from roamcast.node.faults import Injection
 from roamcast.node.filters import FilterError
 from roamcast.node.host.control.protocol import decode_bytes
-from roamcast.node.host.journal import FORMAT, code_digest, key_fingerprint
-from roamcast.node.host.journal_storage import MissingResultError, ReplayStorage
+from roamcast.node.host.recording.journal import FORMAT, code_digest, key_fingerprint
+from roamcast.node.host.recording.journal_storage import MissingResultError, ReplayStorage
 from roamcast.node.local_clients import RequestError
 from roamcast.node.location.geometry import Position
 from roamcast.node.schema.config import defaults, selected_plugins

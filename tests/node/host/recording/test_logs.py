@@ -13,10 +13,10 @@ import pytest
 import trio
 
 from roamcast.emulation.field.logs import scan
-from roamcast.node.host import log_compaction, logs
-from roamcast.node.host.journal import JournaledBroker
-from roamcast.node.host.journal_replay import replay
-from roamcast.node.host.logs import FieldRecordLog, JournalFile, RecordLog, rotated_files
+from roamcast.node.host.recording import log_compaction, logs
+from roamcast.node.host.recording.journal import JournaledBroker
+from roamcast.node.host.recording.journal_replay import replay
+from roamcast.node.host.recording.logs import FieldRecordLog, JournalFile, RecordLog, rotated_files
 from tests.node.support.radio_world import RadioWorld
 from tests.support.field_logs import lines
 

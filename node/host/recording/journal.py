@@ -40,7 +40,7 @@ from roamcast.node.faults import Injection
 from roamcast.node.filters import Filter
 from roamcast.node.host.control.protocol import encode_attributes, encode_bytes
 from roamcast.node.host.files import truncate_partial_line
-from roamcast.node.host.journal_storage import JournaledStorage
+from roamcast.node.host.recording.journal_storage import JournaledStorage
 from roamcast.node.link.endpoint import Decode
 from roamcast.node.local_clients import Deliver
 from roamcast.node.location.geometry import Position
@@ -259,7 +259,7 @@ def key_fingerprint(key: Key) -> str:
 
 
 @cache
-def code_digest(folder: Path = Path(__file__).parents[1]) -> str:
+def code_digest(folder: Path = Path(__file__).parents[2]) -> str:
     """Return a digest of the node's sources. The version number is too coarse, and a field host has no Git."""
     digest = hashlib.sha256()
     for file in sorted(folder.rglob("*")):

@@ -6,7 +6,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from roamcast.node.auth.keys import Keyring
-from roamcast.node.host import keyfile, roster
+from roamcast.node.host.keys import keyfile, roster
 from roamcast.node.host.settings import Settings, SettingsError
 
 

@@ -13,8 +13,8 @@ from roamcast.cli.errors import UserError
 from roamcast.node.auth.keys import Key, Keyring
 from roamcast.node.broker import Broker
 from roamcast.node.filters import FilterError
-from roamcast.node.host.journal import JournaledBroker, code_digest, open_journal
-from roamcast.node.host.journal_replay import JournalError, replay
+from roamcast.node.host.recording.journal import JournaledBroker, code_digest, open_journal
+from roamcast.node.host.recording.journal_replay import JournalError, replay
 from roamcast.node.local_clients import RequestError
 from tests.node.support.radio_world import RadioWorld
 

@@ -1,0 +1,1 @@
+"""The files of a host's group keys, signing key and roster."""
