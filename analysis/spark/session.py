@@ -245,6 +245,11 @@ def _translate(error: Exception) -> AnalysisError:
             f"a Spark worker cannot run Roamcast ({match[0]}); install Roamcast on every worker, and name its Python "
             "in PYSPARK_PYTHON"
         )
+    if match := re.search(r"No such file or directory: '[^'\n]*/roamcast-\w{32}\.zip([^'\n]*)'", text):  # shipping.py
+        return AnalysisError(
+            f"a Spark worker lacks {match[1]}, because only a plug-in's modules are sent; put the data into a module, "
+            "or open the file by an absolute path that all workers share"
+        )
     if match := re.search(r"FileNotFoundError: \[Errno 2\] No such file or directory: '([^'\n]*)'", text):
         return AnalysisError(
             f"a Spark worker cannot find {match[1]}; share the folder under the same path on every worker, or use S3"

@@ -34,10 +34,10 @@ Argument = TypeVar("Argument")
 Value = TypeVar("Value")
 
 
-class _Shipment(NamedTuple):
+class _Archive(NamedTuple):
     """An archive on the cluster, and the driver's paths that a worker needs in order to use it."""
 
-    archive: str
+    name: str
     working_folder: str
     plugin_files: tuple[tuple[str, tuple[str, ...]], ...]  # by environment variable
     import_path: tuple[str, ...]
@@ -57,11 +57,11 @@ def ship(
     """
     if session.is_embedded(spark):
         return lambda argument: function(argument, "")
-    shipment = _upload(spark, plugin_kinds, files)
+    archive = _upload(spark, plugin_kinds, files)
     driver_version = version()
     # A worker must not unpickle these, which imports their modules, before it has checked its version.
     pickled = cloudpickle.dumps(function)  # type: ignore[no-untyped-call]
-    pickled_shipment = pickle.dumps(shipment)
+    pickled_archive = pickle.dumps(archive)
 
     def call(argument: Argument) -> Value:
         package = sys.modules["roamcast"]
@@ -76,7 +76,7 @@ def ship(
                 f"the Spark worker {socket.gethostname()} has Roamcast {worker_version} in "
                 f"{package.__path__[0]}, but this machine has {driver_version}; install the same version"
             )
-        value: Value = shipping.call_on_worker(pickled, argument, pickle.loads(pickled_shipment))
+        value: Value = shipping.call_on_worker(pickled, argument, pickle.loads(pickled_archive))
         return value
 
     return call
@@ -87,7 +87,7 @@ def version() -> str:
     return f"{sys.modules['roamcast'].__version__} (sources {source_digest()})"
 
 
-def _upload(spark: SparkSession, kinds: Iterable[plugins.PluginKind], files: Iterable[Path]) -> _Shipment | None:
+def _upload(spark: SparkSession, kinds: Iterable[plugins.PluginKind], files: Iterable[Path]) -> _Archive | None:
     """Add the files, the plug-ins and their modules to the session. Return None if there are none."""
     members = {Path(os.path.abspath(file)) for file in files}
     plugin_files: dict[str, tuple[str, ...]] = {}
@@ -102,8 +102,8 @@ def _upload(spark: SparkSession, kinds: Iterable[plugins.PluginKind], files: Ite
     working_folder = os.getcwd()
     with file_errors(Path(working_folder)):
         stamps = tuple((path, path.stat().st_mtime_ns) for path in sorted(members))
-        archive = _add_archive(spark, working_folder, stamps)
-    return _Shipment(archive, working_folder, tuple(plugin_files.items()), tuple(map(os.path.realpath, sys.path)))
+        name = _add_archive(spark, working_folder, stamps)
+    return _Archive(name, working_folder, tuple(plugin_files.items()), tuple(map(os.path.realpath, sys.path)))
 
 
 @cache  # a session gets the same files only once
@@ -128,34 +128,34 @@ def _archive_folder() -> tempfile.TemporaryDirectory[str]:
     return tempfile.TemporaryDirectory(prefix="roamcast-inputs-")
 
 
-def call_on_worker(pickled: bytes, argument: object, shipment: _Shipment | None) -> Any:
+def call_on_worker(pickled: bytes, argument: object, archive: _Archive | None) -> Any:
     """Call the pickled function on a worker."""
-    if shipment is None:
+    if archive is None:
         return pickle.loads(pickled)(argument, "")
-    root = os.path.realpath(SparkFiles.get(shipment.archive))
-    if not shipment.plugin_files:
-        return _call_in_mirror(pickled, argument, shipment, root)
+    root = os.path.realpath(SparkFiles.get(archive.name))
+    if not archive.plugin_files:
+        return _call_in_archive(pickled, argument, archive, root)
     try:
-        return _plugin_process(shipment, root).submit(_call_in_mirror, pickled, argument, shipment, root).result()
+        return _plugin_process(archive, root).submit(_call_in_archive, pickled, argument, archive, root).result()
     except BrokenProcessPool:
         os._exit(1)  # so that Spark treats the crash like that of any task
 
 
-def _call_in_mirror(pickled: bytes, argument: object, shipment: _Shipment, root: str) -> Any:
-    with chdir(root + shipment.working_folder):
+def _call_in_archive(pickled: bytes, argument: object, archive: _Archive, root: str) -> Any:
+    with chdir(root + archive.working_folder):
         return pickle.loads(pickled)(argument, root)
 
 
 @lru_cache(maxsize=1)
-def _plugin_process(shipment: _Shipment, root: str) -> ProcessPoolExecutor:
+def _plugin_process(archive: _Archive, root: str) -> ProcessPoolExecutor:
     """Return a process with the plug-ins. Roamcast loads them on import, which an earlier task may have done here."""
-    return ProcessPoolExecutor(1, multiprocessing.get_context("spawn"), _prepare_process, (shipment, root))
+    return ProcessPoolExecutor(1, multiprocessing.get_context("spawn"), _prepare_process, (archive, root))
 
 
-def _prepare_process(shipment: _Shipment, root: str) -> None:
-    for variable, files in shipment.plugin_files:
+def _prepare_process(archive: _Archive, root: str) -> None:
+    for variable, files in archive.plugin_files:
         os.environ[variable] = os.pathsep.join(root + file for file in files)
-    sys.path += [root + folder for folder in shipment.import_path if os.path.isdir(root + folder)]
+    sys.path += [root + folder for folder in archive.import_path if os.path.isdir(root + folder)]
     threading.Thread(target=_exit_with_parent, daemon=True).start()
 
 

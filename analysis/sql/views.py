@@ -47,7 +47,7 @@ class Views:
         known = list(dict.fromkeys([*NAMES, *records.schemas(), *self._custom]))
         code = _COMMENT_OR_STRING.sub(" ", query).replace("`", "").lower().strip()
         if code.split() == ["show", "tables"]:
-            return from_arrow(self.spark, pa.table({"name": known}))
+            return from_arrow(self.spark, self._listing())
         names = re.findall(r"\b(?:from|join|desc|describe|table)(?=[\s(]+(\w+))", code)
         subqueries = re.findall(r"(\w+)\s+as\s*\(", code)  # of a WITH clause; they may hide a table, or read it
         listed = re.findall(r",\s*(\w+)", code.partition("from")[2])  # joined tables, or merely columns
@@ -74,6 +74,12 @@ class Views:
         result = self.spark.sql(f"WITH {definitions} ({escaped}\n)", None, **frames)
         _ = result.schema  # makes Spark Connect validate the query now
         return result
+
+    def _listing(self) -> pa.Table:
+        """Return each name with its kind. The many kinds of records come first, or the rest would scroll away."""
+        kinds = dict.fromkeys(sorted(set(records.schemas()) - set(NAMES)), "records")
+        kinds |= {name: "table" if name in TABLES else "view" for name in (*NAMES, *self._custom)}
+        return pa.table({"name": list(kinds), "kind": list(kinds.values())})
 
     def _build(self, name: str) -> DataFrame:
         if name in self._custom:

@@ -35,7 +35,7 @@ def run(args: Arguments) -> int:
             raise UserError("\n".join(problems))
         info("compiling; this takes several minutes")
         try:
-            build.build(on_wait=lambda: info("waiting for the build of another command"))
+            build.build()
         except (build.BuildError, OSError) as error:
             for line in str(error).splitlines():
                 print_error(line)

@@ -69,6 +69,11 @@ def run(args: Arguments) -> int:
     paths, query = args.paths, args.query
     if query is not None and _is_path(query):
         paths, query = [*paths, query], None
+    for path in map(str, paths):
+        if path.endswith(".sql"):
+            raise UserError(f"{path}: found a file in place of a query; give it as input, with `< {path}`")
+        if not _is_path(path):
+            raise UserError(f"found the query {path!r} in place of a path; give runs or a study before the query")
     results = load(args, paths)
 
     def execute(statement: str) -> None:

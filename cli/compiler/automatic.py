@@ -51,12 +51,13 @@ def build_if_worthwhile(seconds: float) -> bool:
             info(f"a compiled build would halve the time, but {problems[0]}")
             return False
         if not build.has_failed():
-            info("compiling the simulator first, which takes a few minutes once and halves the time of all runs ...")
-            build.build(on_wait=lambda: info("waiting for the build of another command ..."))
+            info("compiling the simulator first, which takes a few minutes once and halves the time of all runs")
+            build.build()
             return True
     except (build.BuildError, OSError):
         pass
-    info("the compiled build has failed, so this is plain Python; `roamcast compile` shows the reason")
+    reason = f"{build.log_file()} has" if build.log_file().is_file() else "`roamcast compile` shows"
+    info(f"the compiled build has failed, so this is plain Python; {reason} the reason")
     return False
 
 
@@ -71,8 +72,13 @@ def building_first(progress: Progress, seconds_per_run: float, jobs: int | None 
         nonlocal is_first
         if is_first and planned:
             is_first = False
-            workers = min(jobs or os.cpu_count() or 1, planned)
+            workers = min(jobs or _usable_cores(), planned)
             build_if_worthwhile(seconds_per_run * planned / workers)
         progress(done, planned, failed)
 
     return report
+
+
+def _usable_cores() -> int:
+    """Return the number of cores that this process may use. A Slurm job has only some of the machine's."""
+    return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1

@@ -15,12 +15,13 @@ import subprocess
 import sys
 import sysconfig
 import tomllib
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
 from roamcast import compiled
 from roamcast.cli.compiler.dependencies import import_closure
+from roamcast.cli.console import info
 
 MODULE_LIST = "cli/compiler/modules.toml"
 SETUP_SCRIPT = "cli/compiler/mypyc_setup.py"
@@ -44,12 +45,12 @@ def missing_tools() -> list[str]:
     return problems
 
 
-def build(on_wait: Callable[[], object] = lambda: None) -> None:
-    """Bring `compiled.BUILD` up to date. Raises BuildError and OSError.
+def build() -> None:
+    """Bring `compiled.BUILD` up to date. Raises OSError, and BuildError after writing it to `log_file()`.
 
-    One process builds at a time. The others call `on_wait`, and then use its result.
+    One process builds at a time. The others wait, and then use its result.
     """
-    with _lock(on_wait):
+    with _lock():
         if compiled.current_modules():
             return
         for leftover in compiled.BUILD.parent.glob(f"{_beside_build('partial').name}*"):  # of a killed build
@@ -62,11 +63,18 @@ def build(on_wait: Callable[[], object] = lambda: None) -> None:
                 compiled.BUILD.rename(scratch / "old")
             result.rename(compiled.BUILD)
             _beside_build("failed").unlink(missing_ok=True)
-        except BuildError:
+            log_file().unlink(missing_ok=True)
+        except BuildError as error:
+            log_file().write_text(f"{error}\n")
             _beside_build("failed").write_text(_fingerprint())
             raise
         finally:
             shutil.rmtree(scratch, ignore_errors=True)
+
+
+def log_file() -> Path:
+    """Return the file with the reason of the latest failed build."""
+    return _beside_build("log")
 
 
 def has_failed() -> bool:
@@ -105,13 +113,13 @@ def _fingerprint() -> str:
 
 
 @contextmanager
-def _lock(on_wait: Callable[[], object]) -> Iterator[None]:
+def _lock() -> Iterator[None]:
     compiled.BUILD.parent.mkdir(parents=True, exist_ok=True)
     with _beside_build("lock").open("w") as file:
         try:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
-            on_wait()
+            info("waiting for the build of another command")
             fcntl.flock(file, fcntl.LOCK_EX)
         yield
 

@@ -149,7 +149,7 @@ class BaseStrategy(Strategy):
     def count(self, name: str, amount: float = 1) -> None:
         """Add to a counter. Raises ValueError unless `name` is in `counters` and `amount` is finite.
 
-        The sum over all hosts and the whole run is the metric `counter_NAME`. Each call writes a record `counted`.
+        The sum over all hosts in the measured window is the metric `counter_NAME`. Each call writes a record `counted`.
         """
         if name not in self.counters:
             raise ValueError(f"{name!r} is not in {type(self).__name__}.counters")

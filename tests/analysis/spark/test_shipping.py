@@ -195,6 +195,17 @@ def test_a_sweep_and_an_analysis_over_spark_connect_get_the_plugins(home, tmp_pa
     assert run.metrics["doubled"] == 2 * run.metrics["bytes"] > 0
 
 
+def test_a_data_file_beside_a_plugin_is_named_with_advice(home, tmp_path):
+    folder = shutil.copytree(home, tmp_path / "home", ignore=shutil.ignore_patterns("local", "cluster", "connect"))
+    (folder / "plugins/chance.txt").write_text("0.7")
+    with (folder / "plugins/gossip.py").open("a") as file:
+        file.write('open(__file__.replace("gossip.py", "chance.txt")).close()\n')
+    with servers.connect_server(tmp_path, servers.hiding(folder)) as url:
+        done = with_plugins(roamcast, "sweep", "study.toml", "--out", "refused", "--remote", url, cwd=folder)
+    assert done.returncode == 2, done.stderr
+    assert f"lacks {folder}/plugins/chance.txt, because only a plug-in's modules are sent" in done.stderr
+
+
 def test_a_worker_with_other_sources_is_refused_by_name(home, tmp_path):
     other = tmp_path / "other"
     shutil.copytree(ROOT / "src/roamcast", other / "roamcast", ignore=shutil.ignore_patterns("__pycache__"))

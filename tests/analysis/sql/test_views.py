@@ -132,8 +132,19 @@ def test_the_command_prints_a_table_csv_or_json(results, folder):
     )
     assert (table, csv, json.loads(lines)) == ("world   n\nsim    90\n", "world,n\nsim,90\n", {"world": "sim", "n": 90})
     assert "since_change" in here("sql", ".", "DESCRIBE outcomes", cwd=folder).stdout
-    assert "loss_causes" in here("sql", ".", "show tables", cwd=folder).stdout
+    listed = here("sql", ".", "show tables", "--format", "csv", cwd=folder).stdout.split()
+    assert listed.index("published,records") < listed.index("runs,table") < listed.index("loss_causes,view")
     assert here("sql", ".", "SELECT device FROM moves", cwd=folder).stdout == "device\n"
+
+
+@pytest.mark.parametrize(
+    ("arguments", "advice"), [((".", "mine.sql"), "`< mine.sql`"), (("SELECT 1",), "before the query")]
+)
+def test_a_misplaced_query_is_refused(tmp_path, arguments, advice):
+    (tmp_path / "mine.sql").write_text("SELECT 1")
+    result = here("sql", *arguments, cwd=tmp_path)
+    assert result.returncode == 2
+    assert advice in result.stderr
 
 
 @pytest.mark.extended

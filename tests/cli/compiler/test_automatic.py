@@ -105,6 +105,8 @@ def test_a_build_that_changes_the_records_is_rejected_and_not_repeated(checkout)
     assert "compiling" in first
     assert "compiling" not in second
     assert first.count("has failed") == second.count("has failed") == 1
+    assert "build/compiled.log" in second
+    assert "other records" in (checkout / "build/compiled.log").read_text()
     assert not was_compiled(checkout / "first")
     assert "other records" in roamcast(checkout, "compile", status=1)
 
