@@ -2,7 +2,8 @@
 
 Events wait here and not in the radio, so that overheard copies can still cancel them, and so that several small events
 share a frame. After its random delay, a fresh event joins a fair queue. Repairs are sent only while that queue is
-empty, and with random pauses that leave most of the airtime to the neighbors.
+empty. After each one, a node pauses for one frame of every host within two hops. Otherwise the repairs of hidden
+terminals collide, which causes more requests, until the channel collapses.
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ from roamcast.node import wire
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import LocalNode
 from roamcast.node.link.airtime import broadcast_cost
+from roamcast.node.link.congestion import MIN_PAUSE
 from roamcast.node.link.fair_queue import FairQueue, flow_of
 from roamcast.node.mesh.event import Event
 from roamcast.node.mesh.mpl.history import Tag
@@ -57,6 +59,7 @@ class Transmitter:
         self._timer: Timer | None = None
         self._due = math.inf  # s, of the timer
         self._idle_at = -math.inf  # s; the end of the last frame
+        self._next_repair_at = -math.inf  # s, at the earliest
 
     def max_jitter(self, size: int) -> float:
         """Return the range (s) of a random delay that lets the neighbors take turns with messages of `size` bytes."""
@@ -86,7 +89,7 @@ class Transmitter:
             self._node.limiter.limit_reached("broadcast_queue", MAX_QUEUED)
             return
         if not self._repairs:
-            self._schedule(delay)
+            self._schedule(max(delay, self._next_repair_at - self._env.now()))
         self._repairs.setdefault(tag, _Queued(tag, event, size, 1))
 
     def overheard(self, tag: Tag, sender: NodeId) -> None:
@@ -130,16 +133,19 @@ class Transmitter:
 
     def _send(self) -> None:
         self._due = math.inf
+        now = self._env.now()
         size = 0
         if self._fresh:
             size = self._send_datagram(self._take_fresh(), is_repair=False)
-        elif self._repairs:
+        elif self._repairs and self._next_repair_at - now < MIN_PAUSE:
             size = self._send_datagram(self._take_repairs(), is_repair=True)
+            pause = len(self._two_hop.nearby) * self._airtime(size)
+            self._next_repair_at = now + pause * (0.5 + self._env.random.random())
         jitter = self.max_jitter(size) * self._env.random.random()
         if self._fresh:
             self._schedule(jitter / math.ceil(self._fresh.bytes / wire.MAX_BODY))  # or it would limit the throughput
         elif self._repairs:
-            self._schedule(jitter)
+            self._schedule(max(jitter, self._next_repair_at - now))
 
     def _take_fresh(self) -> list[_Queued]:
         batch: list[_Queued] = []

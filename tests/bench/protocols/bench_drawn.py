@@ -83,7 +83,7 @@ def write_draws(path: Path, numbers: range, results: Results) -> None:
 def key_summary(keyed: list[Metrics], plain: list[Metrics]) -> str:
     losses = [100 * (base["ratio_to_bound"] - run["ratio_to_bound"]) for run, base in zip(keyed, plain, strict=False)]
     return (
-        f"On the first {len(keyed)} draws, a group key costs the default node {mean(losses):.1f} points on average, "
+        f"On the first {len(keyed)} draws, a group key costs the default node {mean(losses):z.1f} points on average, "
         f"and at most {max(losses):.1f}.\n"
     )
 

@@ -14,6 +14,7 @@ class Node(LoneNode):
     def __init__(self, **config):
         super().__init__(**config)
         self.reach = {}
+        self.nearby = frozenset()
         self.transmitter = Transmitter(self, self, self._send)
 
     def dependents(self):
@@ -131,6 +132,20 @@ def test_repairs_follow_the_fresh_events_with_pauses_and_the_latest_first():
     node.originate(3)
     node.run(1)
     assert node.broadcasts == [(0.0, [3], False), (0.03, [2], True), (0.06, [1], True)]
+
+
+@pytest.mark.parametrize("has_backlog", [True, False])
+def test_a_repair_leaves_a_frame_to_each_host_within_two_hops_but_delays_no_fresh_event(has_backlog):
+    node = Node(base_rate=1e6)
+    node.nearby = frozenset(range(1, 41))
+    node.repair(1, size=1000)
+    if not has_backlog:
+        node.run(0.02)
+    node.repair(2, size=1000, age=1.0)
+    node.run(0.1)
+    node.originate(3)
+    assert node.batches() == [[1], [3], [2]]
+    assert node.broadcasts[2][0] == pytest.approx(40 * broadcast_cost(1000, 1e6), abs=1e-3)
 
 
 def test_a_repair_waits_for_its_delay_and_an_overheard_copy_cancels_it():
