@@ -1971,8 +1971,8 @@ class MplRequest(Message):
     family: ClassVar = "recovery"
     scope: ClassVar = "hop"
 
-    def __init__(self, recipient: NodeId | None, tags: bytes) -> None:
-        self.recipient: Final = recipient  # the neighbor that should answer; null for any
+    def __init__(self, recipient: NodeId, tags: bytes) -> None:
+        self.recipient: Final = recipient  # the neighbor that should answer
         self.tags: Final = tags  # as in MPL_SUMMARY
         self.encoded = b""
 

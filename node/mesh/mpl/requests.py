@@ -1,7 +1,8 @@
 """Requests for the events that the neighbors list and this node lacks. Times are in seconds.
 
-The first request names the neighbor that listed the event. That neighbor may have moved on, so every second attempt
-asks all neighbors. An overheard request postpones this node's own, as in SRM (Floyd et al., ToN 1997, section III-B).
+A request names the latest neighbor that listed the event. If all neighbors could answer, those that cannot hear each
+other would, and their collisions would cause further requests. An overheard request postpones this node's own, as in
+SRM (Floyd et al., ToN 1997, section III-B).
 """
 
 from __future__ import annotations
@@ -36,10 +37,6 @@ class _Missing:
     listing: Listing
     due: float
     attempts: int = 0
-
-    @property
-    def recipient(self) -> NodeId | None:
-        return None if self.attempts % 2 else self.holder
 
 
 class Requests:
@@ -94,16 +91,16 @@ class Requests:
     def _send(self, now: float) -> None:
         """Send one request, for the latest of the events that are due."""
         tags: list[Tag] = []
-        recipient = None
+        recipient: NodeId | None = None
         for tag, missing in sorted(self._missing.items(), key=lambda item: -item[1].listing.published_at):
             if missing.due > now or (missing.listing.is_large and self._is_receiving()):
                 continue
-            if not tags or (missing.recipient == recipient and len(tags) < MAX_REQUESTED):
-                recipient = missing.recipient
+            if recipient is None or (missing.holder == recipient and len(tags) < MAX_REQUESTED):
+                recipient = missing.holder
                 tags.append(tag)
                 missing.due = now + RETRY_TIMEOUT * 2**missing.attempts
                 missing.attempts += 1
                 if missing.attempts == MAX_ATTEMPTS:
                     del self._missing[tag]
-        if tags:
+        if recipient is not None:
             self._node.broadcast(wire.MplRequest(recipient, b"".join(tags)))

@@ -25,7 +25,6 @@ from roamcast.node.wire.events import AnyEvent
 
 MAX_FLOODED_BYTES: Final = 4400  # a larger event rarely keeps all its broadcast fragments, so neighbors fetch it
 GREETING_INTERVAL: Final = 4.0  # Seconds between two early summaries for the same node.
-REPLY_JITTERS: Final = 3  # times the usual jitter, for a request that all neighbors may answer
 FRAGMENT_GAP: Final = 0.2  # s without a fragment, after which the transfer of a large event has ended
 
 Deliver = Callable[[AnyEvent, float | None], None]
@@ -176,9 +175,9 @@ class Mpl(MeshForwarding):
     def _request_received(self, sender: Peer, request: wire.MplRequest) -> None:
         tags = split_tags(request.tags)
         self._requests.overheard(tags)
-        if request.recipient not in (self._local, None):
+        if request.recipient != self._local:
             return
-        may_unicast = request.recipient is not None and not self._transport.is_sending(sender.node)
+        may_unicast = not self._transport.is_sending(sender.node)
         for tag in tags:
             entry = self._history.by_tag.get(tag)
             if entry is None or (event := self.stored_event(entry.id)) is None:
@@ -187,8 +186,7 @@ class Mpl(MeshForwarding):
             self._summaries.note_missing(entry)
             self._extend_wanted(entry.published_at)
             if size <= wire.MAX_BODY:
-                max_delay = REPLY_JITTERS * self._transmitter.max_jitter(size) if request.recipient is None else 0.0
-                self._transmitter.repair(tag, event, size, max_delay * self._random.random())
+                self._transmitter.repair(tag, event, size)
             elif may_unicast:
                 self._unicast(sender.node, event, Header(is_repair=True))
 

@@ -83,13 +83,13 @@ class Transmitter:
         delay = self.max_jitter(size) * (rank + self._env.random.random() / 2)
         self._env.call_later(delay, partial(self._end_delay, tag))
 
-    def repair(self, tag: Tag, event: Event, size: int, delay: float) -> None:
-        """Broadcast a requested event after `delay` s, unless a neighbor does so first."""
+    def repair(self, tag: Tag, event: Event, size: int) -> None:
+        """Broadcast a requested event, unless a neighbor does so first."""
         if len(self._repairs) >= MAX_QUEUED:
             self._node.limiter.limit_reached("broadcast_queue", MAX_QUEUED)
             return
         if not self._repairs:
-            self._schedule(max(delay, self._next_repair_at - self._env.now()))
+            self._schedule(max(self._next_repair_at - self._env.now(), 0.0))
         self._repairs.setdefault(tag, _Queued(tag, event, size, 1))
 
     def overheard(self, tag: Tag, sender: NodeId) -> None:

@@ -17,12 +17,12 @@ class Node(LoneNode):
         return [(time, request.recipient, request.tags) for time, request in self.broadcasts]
 
 
-def test_five_attempts_alternate_between_the_holder_and_all_neighbors_at_doubling_intervals():
+def test_five_attempts_ask_the_holder_at_doubling_intervals():
     node = Node()
     node.requests.add(3, {b"aaa": SMALL}, 0.1)
     node.run(20)
     times = [0.12, 0.29, 0.61, 1.23, 2.45]
-    assert node.sent() == [(time, holder, b"aaa") for time, holder in zip(times, [3, None, 3, None, 3], strict=True)]
+    assert node.sent() == [(time, 3, b"aaa") for time in times]
 
 
 def test_a_listing_after_the_last_attempt_starts_over():

@@ -95,13 +95,12 @@ def test_an_event_too_large_for_a_flood_is_offered_at_once():
     network.assert_all_delivered_once()
 
 
-def test_a_request_to_one_neighbor_is_answered_at_once_and_a_request_to_all_after_a_delay():
+def test_only_the_named_neighbor_answers_a_request_and_does_so_at_once():
     network = cell(3)
     network.publish(0, interval=0.5)
     mesh = network.brokers[0].routing
     [entry] = mesh._history.entries
-    mesh._random.random = lambda: 0.5
-    for recipient, delays in [(0, [0.0]), (None, [0.09]), (2, [])]:
+    for recipient, delays in [(0, [0.0]), (2, [])]:
         network.records.clear()
         start = network.time
         mesh.hop_handlers[wire.MplRequest](Peer(1, 1), wire.MplRequest(recipient, entry.tag))
@@ -150,15 +149,16 @@ def test_one_neighbor_repairs_a_loss_although_the_publisher_has_gone():
     assert [record["recovered"] for record in network.of_kind("delivered")] == [True]
 
 
-def test_another_neighbor_answers_if_the_requested_one_does_not():
+def test_the_next_neighbor_that_lists_an_event_is_asked_if_the_first_does_not_answer():
     network = Network(3, (0, 1))
     network.publish(0, interval=3.0)
     [*_, summary] = network.decode(network.sent(wire.MplSummary)[-1], False).messages
-    network.brokers[1].neighbors.stop()  # so that its own summaries cannot help
-    network.brokers[2].neighbors.stop()
-    network.link(1, 2)
     network.brokers[2].hop_handlers[wire.MplSummary](Peer(0, 1), summary)
-    network.run(1)
+    network.run(0.1)
+    network.link(1, 2)
+    network.run(2)
+    requests = [network.decode(datagram, False).messages[0] for datagram in network.sent(wire.MplRequest)]
+    assert (requests[0].recipient, requests[-1].recipient) == (0, 1)
     network.assert_all_delivered_once()
 
 

@@ -32,8 +32,8 @@ class Node(LoneNode):
     def relay(self, number, size=100, sender=1):
         self.transmitter.relay(b"%d" % number, self.event(number), size, sender)
 
-    def repair(self, number, size=100, delay=0.0, age=0.0):
-        self.transmitter.repair(b"%d" % number, self.event(number, age=age), size, delay)
+    def repair(self, number, size=100, age=0.0):
+        self.transmitter.repair(b"%d" % number, self.event(number, age=age), size)
 
     def batches(self):
         self.run(5)
@@ -127,7 +127,7 @@ def test_the_pauses_between_fresh_events_shrink_with_the_backlog():
 
 def test_repairs_follow_the_fresh_events_with_pauses_and_the_latest_first():
     node = Node()
-    node.repair(1, size=1000, delay=0.5, age=9.0)
+    node.repair(1, size=1000, age=9.0)
     node.repair(2, size=1000, age=1.0)
     node.originate(3)
     node.run(1)
@@ -148,18 +148,18 @@ def test_a_repair_leaves_a_frame_to_each_host_within_two_hops_but_delays_no_fres
     assert node.broadcasts[2][0] == pytest.approx(40 * broadcast_cost(1000, 1e6), abs=1e-3)
 
 
-def test_a_repair_waits_for_its_delay_and_an_overheard_copy_cancels_it():
+def test_an_overheard_copy_cancels_a_repair():
     node = Node()
-    node.repair(1, delay=0.5)
+    node.repair(1)
     node.repair(2)
     node.transmitter.overheard(b"1", 5)
     node.run(1)
-    assert node.broadcasts == [(0.5, [2], True)]
+    assert node.broadcasts == [(0.0, [2], True)]
 
 
 def test_a_fresh_copy_replaces_the_repair_of_the_same_event():
     node = Node()
-    node.repair(1, delay=0.5)
+    node.repair(1)
     node.originate(1)
     assert node.batches() == [[1]]
 
