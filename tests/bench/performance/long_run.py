@@ -1,7 +1,7 @@
 """Long runs: the simulator's memory over hours of churn, and long inputs for the analysis.
 
 Run by name: python -m tests.bench.performance.long_run [HOURS]
-Target: the resident memory is flat after the first of 6 simulated hours.
+Target: after the first of 6 simulated hours, only the logs on the simulated disks grow.
 
 `lengthen` makes a long run without the wait: one round, repeated in time with a new life of every host in each round.
 """
