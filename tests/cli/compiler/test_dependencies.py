@@ -9,7 +9,12 @@ def names(paths):
 
 
 def test_a_build_depends_on_its_modules_and_their_imports():
-    imported = {"node/mesh/base.py", "node/wire/__init__.py", "node/schema/config.py", "topologies/schema/radio.py"}
+    imported = {
+        "node/mesh/mpl/header.py",
+        "node/wire/__init__.py",
+        "node/schema/config.py",
+        "topologies/schema/radio.py",
+    }
     assert names(build.source_files()) >= names(build.compiled_files()) | imported | {build.MODULE_LIST}
 
 
