@@ -37,7 +37,7 @@ _ROLES = roles_by_heading(
     }
 )
 _VALUES = ("ratio", "loss", "path_loss", "signal")  # of several in one row, the earliest here counts
-_UNIT = re.compile(r"(?i)[\s_(\[]*(%|percent|pct|dbm|db)[)\]]?\s*$")
+_UNIT = re.compile(r"(?i)(%|percent|pct|dbm|db)[)\]]?\s*$")
 _COLUMNS_HINT = 'expected a header such as "time,src,dst,pdr", with loss, path_loss or rssi in place of pdr'
 
 
@@ -45,7 +45,7 @@ def _parse_heading(cell: str) -> tuple[str | None, str | None]:
     """Return the known name and the unit, which may also be "%" or "dB"."""
     if not (suffix := _UNIT.search(cell)):
         return parse_heading(cell, _ROLES)
-    name = parse_heading(cell[: suffix.start()], _ROLES)[0]
+    name = parse_heading(cell[: suffix.start()].rstrip(" \t_(["), _ROLES)[0]
     unit = "dB" if suffix[1].lower().startswith("db") else "%"
     return "pathloss" if (name, unit) == ("loss", "dB") else name, unit
 
