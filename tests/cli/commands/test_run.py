@@ -88,7 +88,7 @@ def test_ctrl_c_keeps_what_was_recorded(tmp_path, number):
     process = start("run", "long.toml", "--no-analysis", "--out", "run", cwd=tmp_path)
     world = tmp_path / "run" / "world.jsonl"
     deadline = time.monotonic() + 600
-    while not (world.exists() and world.stat().st_size > 10_000):
+    while not (world.exists() and any(record["t"] > 10 for record in records.read(world))):
         assert process.poll() is None
         assert time.monotonic() < deadline
         time.sleep(0.05)
