@@ -139,7 +139,7 @@ class _Reader:
         if role == "signal":
             self._source.assume(f"signals taken as sent with {ASSUMED_POWER:g} dBm")
             if value > ASSUMED_POWER:
-                raise TraceError(self._path, line, f"found a signal of {text}; expected dBm, such as -70")
+                raise TraceError(self._path, line, f"found a signal of {text[:40]}; expected dBm, such as -70")
             return ASSUMED_POWER - value
         in_percent = self._units[role] == "%" or text.endswith("%")
         share = value / 100 if in_percent else value
@@ -151,7 +151,7 @@ class _Reader:
             raise TraceError(
                 self._path,
                 line,
-                f"found a {'delivery' if role == 'ratio' else role} ratio of {text}; expected {limits}",
+                f"found a {'delivery' if role == 'ratio' else role} ratio of {text[:40]}; expected {limits}",
             )
         return share if role == "ratio" else 1 - share
 
