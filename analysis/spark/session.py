@@ -13,7 +13,7 @@ import threading
 import time
 import uuid
 import warnings
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from typing import Any, cast
 
@@ -29,6 +29,7 @@ from roamcast.util.stages import PROGRESS
 CONNECT_PARALLELISM = 8  # assumed, because Spark Connect does not reveal the number of cores
 CONNECT_RETRIES = 4  # about 5 s; PySpark's default is 10 minutes
 MAX_MESSAGE = 500  # characters
+INTERRUPT_ON_CANCEL = "spark.job.interruptOnCancel"  # a property of the thread that starts a job
 
 # The parts of PySpark that Roamcast uses work with pandas 3.
 warnings.filterwarnings("ignore", "PySpark does not yet fully support pandas", FutureWarning)
@@ -152,18 +153,24 @@ def new_tag() -> str:
 @contextmanager
 def tagged(spark: SparkSession, tag: str) -> Iterator[None]:
     """Tag the jobs that this thread starts, for `cancel`."""
-    if is_connect(spark):
-        add = spark.addTag
-        remove = spark.removeTag
-    else:  # a classic session's own tags cannot be cancelled from another thread
-        add = spark.sparkContext.addJobTag
-        remove = spark.sparkContext.removeJobTag
-    add(tag)
-    try:
+    with ExitStack() as stack:
+        if is_connect(spark):
+            spark.addTag(tag)
+            stack.callback(_call_if_alive, spark.removeTag, tag)
+        else:  # a classic session's own tags cannot be cancelled from another thread
+            context = spark.sparkContext
+            context.addJobTag(tag)
+            stack.callback(_call_if_alive, context.removeJobTag, tag)
+            # If a task is interrupted while its Python worker starts, Spark kills the workers of all other jobs.
+            previous = context.getLocalProperty(INTERRUPT_ON_CANCEL)
+            context.setLocalProperty(INTERRUPT_ON_CANCEL, "false")
+            stack.callback(_call_if_alive, context.setLocalProperty, INTERRUPT_ON_CANCEL, previous)
         yield
-    finally:
-        with suppress(Py4JError, OSError):
-            remove(tag)
+
+
+def _call_if_alive(method: Callable[..., object], *arguments: object) -> None:
+    with suppress(Py4JError, OSError):  # the JVM has ended, which the command reports
+        method(*arguments)
 
 
 def cancel(spark: SparkSession, tag: str) -> None:

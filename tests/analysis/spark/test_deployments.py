@@ -100,6 +100,7 @@ options, settings = {"spark": spark}, spark.conf.getAll
     after = """
 assert results.spark is spark and analyse("small").spark is spark
 assert spark.conf.getAll == settings and not spark.sparkContext.getJobTags() and spark.table("runs").count() == 3
+assert spark.sparkContext.getLocalProperty("spark.job.interruptOnCancel") is None
 """
     run_program(before + PROGRAM + after, tmp_path)
     assert outcomes(tmp_path / "small") == outcomes(tmp_path / "large") == expected
