@@ -90,9 +90,10 @@ def write_tutorial(name: str, folder: Path) -> None:
 
 def main() -> None:
     os.environ["COLUMNS"] = "130"  # a wider table would not fit the page
-    for name in sys.argv[1:] or (*pages.TUTORIALS, "screenshot"):
-        with tempfile.TemporaryDirectory() as temporary:
-            folder = Path(temporary)
+    with tempfile.TemporaryDirectory() as temporary:  # Spark keeps the first tutorial's folder as its working directory
+        for name in sys.argv[1:] or (*pages.TUTORIALS, "screenshot"):
+            folder = Path(temporary, name)
+            folder.mkdir()
             if name == "screenshot":
                 here("run", ROOT / "topologies/park-30.toml", "--out", "run", cwd=folder).check_returncode()
                 picture(folder / "run/report.html", folder)
