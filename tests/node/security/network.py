@@ -107,14 +107,24 @@ class Network(RadioWorld):
             self.run(0.5)
 
     def delivery_errors(self) -> list[tuple[int, int, int]]:
-        """Publish at every host at once. Return (publisher, subscriber, deliveries) unless there was one delivery."""
+        """Publish at every host at once. Return (publisher, subscriber, deliveries) for each wrong count."""
         self._probes = range(self.published + 1, self.published + 1 + len(self.hosts))
         self.published = self._probes[-1]
         for host, x in enumerate(self._probes):
             self.brokers[host].publish("app", {"x": x}, b"honest")
         self.run(3.0)
         pairs = product(enumerate(self._probes), self.hosts)
-        return [(source, host, n) for (source, x), host in pairs if (n := self._deliveries[host, x]) != 1]
+        counts = [(source, host, self._deliveries[host, x]) for (source, x), host in pairs]
+        return [(source, host, n) for source, host, n in counts if n not in self._correct_counts(source, host)]
+
+    def _correct_counts(self, publisher: int, subscriber: int) -> tuple[int, ...]:
+        """Return how often an event may be delivered: once, except that selfish brokers let it travel only one hop."""
+        if not self.config.selfish:
+            return (1,)
+        a, b = (min(self.hears[host]) if host in self.devices else host for host in (publisher, subscriber))
+        if a == b or not set(self.brokers[a].routing.links).isdisjoint(self.brokers[b].routing.links):
+            return (1,)
+        return (0, 1) if b in self.hears[a] else (0,)  # a radio neighbor may overhear it
 
     def drops(self) -> Counter[str]:
         """Return the number of datagrams that all hosts have dropped, by reason."""

@@ -48,6 +48,14 @@ NETWORKS = (
         },
     },
 )
+# AODV delivers only events that are addressed to one host. ODMRP needs two attributes that can each name a group.
+WORKLOADS = {
+    "aodv": {"flows": {"count": 4}},
+    "odmrp": {
+        "subscribe": [{"filters": [f'kind = "a" and topic = "{topic}"' for topic in "xy"], "pick": 1}],
+        "publish": [{"every": 3, "event": {"kind": "a", "topic": topic}} for topic in "xy"],
+    },
+}
 LEASES = {"lease": 8.0, "refresh": 2.0, "hop_delay_max": 0.1}
 COLORED = {"tree": "colored", "strategy": "colored", "diameter": 4, **LEASES}
 NEEDS = {  # other settings that a choice or key requires
@@ -62,6 +70,7 @@ VALUES = {
     "diameter": (1, 3),
     "hop_delay_min": (0.05,),
     "seeds": ("10.0.0.6",),
+    "odmrp_groups": ("topic",),
 }
 RARE = {  # keys that matter only in situations that these networks do not produce
     ("maodv", "leader_losses"): "a leader's beacons stop although no link breaks",
@@ -112,7 +121,9 @@ def outcome(network: int, node: tuple[tuple[str, object], ...]) -> tuple[object,
 
 
 def build(network: int, node: dict[str, object]) -> topologies.Scenario:
-    return topologies.build(copy.deepcopy(BASE | NETWORKS[network] | {"node": node}))
+    tables = BASE | NETWORKS[network] | {"node": node}
+    tables["workload"] = WORKLOADS.get(node.get("strategy"), tables["workload"])
+    return topologies.build(copy.deepcopy(tables))
 
 
 @pytest.mark.slow
