@@ -24,16 +24,16 @@ settings.load_profile("quick")
 
 # The markers of the tests that are left out by default. A test is counted under its first.
 TIER_HINTS = {
-    "slow": "roamcast test --all runs them too",
     "wifi": "roamcast test --wifi runs them",
-    "extended": "roamcast test --extended runs them too",
+    "expensive": "roamcast test --all runs them too",
+    "extended": "roamcast test --ci runs them too",
 }
 DESELECTED = pytest.StashKey[Counter]()  # tests, by marker
 PARAMETER_SETS = pytest.StashKey[Counter]()  # collected so far, by test function
 
 
 def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
-    pluginmanager.import_plugin("tests.ci.plugin")
+    pluginmanager.import_plugin("tests.support.seeds")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -50,13 +50,13 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
-    """Apply the marker `extended_after`."""
-    if marker := item.get_closest_marker("extended_after"):
-        collected = item.config.stash[PARAMETER_SETS]
-        function = item.nodeid.partition("[")[0]
-        collected[function] += 1
-        if collected[function] > marker.args[0]:
-            item.add_marker("extended")
+    """Apply the markers `extended_after` and `expensive_after`."""
+    collected = item.config.stash[PARAMETER_SETS]
+    function = item.nodeid.partition("[")[0]
+    collected[function] += 1
+    for tier in ("extended", "expensive"):
+        if (marker := item.get_closest_marker(f"{tier}_after")) and collected[function] > marker.args[0]:
+            item.add_marker(tier)
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:

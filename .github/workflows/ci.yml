@@ -23,8 +23,8 @@ jobs:
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git python3
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # for the changed files, the rotation, and the commits that the docs cite
+          fetch-depth: 0 # for the commits that the docs cite
           persist-credentials: false
       - run: ./roamcast run topologies/park-30.toml
       - run: git config --global --add safe.directory "$PWD"
-      - run: bash .ci/run --since "${{ github.event.pull_request.base.sha || !github.event.created && !github.event.forced && github.event.before || '' }}"
+      - run: bash .ci/run

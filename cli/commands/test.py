@@ -88,16 +88,11 @@ class Tier(NamedTuple):
 
 
 TIERS = {
-    "extended": Tier(
-        "also run the extended tier, the static checks and the regression check",
-        "not (slow or wifi)",
-        EXTENDED_PROGRAMS,
-    ),
     "ci": Tier(
-        "also run the static checks, the regression check, and expensive tests by changed subject and in rotation",
-        None,
+        "also run the extended tier, the static checks and the regression check, as on every push",
+        "not (expensive or wifi)",
         EXTENDED_PROGRAMS,
-        ("--hypothesis-profile=medium", "--within-budget", "--durations=50", "--junitxml=build/junit.xml"),
+        ("--hypothesis-profile=medium", "--durations=50", "--junitxml=build/junit.xml"),
     ),
     "wifi": Tier(
         "run only the 802.11 tests, in the user-mode Linux guest and on Debian's kernel under QEMU",
@@ -114,7 +109,7 @@ TIERS = {
 class Arguments(argparse.Namespace):
     tier: Tier | None
     regression: bool
-    since: str | None
+    histories: int | None
     mutants: bool
     coverage: bool
     seed: int | None
@@ -125,6 +120,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     choice = parser.add_mutually_exclusive_group()
     for name, tier in TIERS.items():
         choice.add_argument(f"--{name}", dest="tier", action="store_const", const=tier, help=tier.help)
+    choice.add_argument(
+        "--histories",
+        type=integer(1, 100_000),
+        metavar="N",
+        help="only run the random histories, each on N fresh seeds",
+    )
     choice.add_argument(
         "--regression",
         action="store_true",
@@ -139,12 +140,10 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--coverage", action="store_true", help="only measure branch coverage of the protocols and delivery analysis"
     )
     parser.add_argument(
-        "--since",
-        metavar="COMMIT",
-        help="for --ci: test the changes since this commit (default: the latest four hours of commits)",
-    )
-    parser.add_argument(
-        "--seed", type=integer(0, 2**32 - 1), metavar="N", help="seed for the test order and examples (default: random)"
+        "--seed",
+        type=integer(0, 2**32 - 1),
+        metavar="N",
+        help="seed for the test order and examples, and the first seed of --histories (default: random)",
     )
 
 
@@ -156,8 +155,6 @@ def run(args: Arguments) -> int:
     os.environ.pop("PYTHONSAFEPATH", None)  # `python -m tests...` must find the current folder
     # Debian has `ip` and babeld outside an ordinary user's PATH.
     os.environ["PATH"] = os.pathsep.join([os.environ.get("PATH", os.defpath), "/usr/sbin", "/sbin"])
-    if args.since and args.tier is not TIERS["ci"]:
-        raise UserError("--since: found without --ci, whose tests it selects; add --ci")
     if args.regression:
         if args.seed is not None:
             raise UserError("--seed: found with --regression, which has fixed seeds; use --seed-set 1, 2 or 3")
@@ -184,8 +181,8 @@ def run(args: Arguments) -> int:
         elif tier.checks and subprocess.call(REGRESSION_CHECK) != 0:
             return 1
         options += ["-m", _prepare(tier), *tier.options]
-    if args.since:
-        options.append(f"--since={args.since}")
+    if args.histories:
+        options += ["-m", "seeds", f"--histories={args.histories}"]
     os.execv(sys.executable, [sys.executable, "-m", "pytest", *options, *args.others])
 
 
@@ -220,7 +217,7 @@ def _run_static_checks() -> bool:
 
 def _measure_coverage(options: list[str]) -> int:
     """Run the tests of COVERED_PACKAGES, print the coverage of each package, and return pytest's exit code."""
-    command = [sys.executable, "-m", "pytest", "--cov-branch", "-m", "not (extended or slow or wifi or real_time)"]
+    command = [sys.executable, "-m", "pytest", "--cov-branch", "-m", "not (extended or expensive or wifi or real_time)"]
     for package in COVERED_PACKAGES:
         command += [f"--cov={package}", f"tests/{package}"]
     print("measuring branch coverage ...", flush=True)

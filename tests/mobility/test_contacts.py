@@ -246,7 +246,7 @@ def _sparse_movement(seed: int) -> Movement:
 @pytest.mark.parametrize(
     ("radius", "seed"),
     [
-        *(pytest.param(0.5, seed, marks=pytest.mark.slow) for seed in range(2)),
+        *(pytest.param(0.5, seed, marks=pytest.mark.expensive) for seed in range(2)),
         *((radius, seed) for radius in (40.0, 400.0) for seed in range(6)),
     ],
 )

@@ -136,7 +136,7 @@ def main(config):
     print(json.dumps({"peaks": peaks, "reached": sorted(full.reached)}))
 
 
-@pytest.mark.slow
+@pytest.mark.expensive
 @pytest.mark.parametrize("strategy", ["subscription", "leased", "wrapped"])
 def test_a_broker_at_all_its_limits_fits_a_raspberry_pi(strategy):
     config = json.dumps({"strategy": strategy, "forwarding": "covering"})  # covering has the most indexes

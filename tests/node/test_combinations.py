@@ -27,7 +27,7 @@ NODES = 5
 
 
 def combinations():
-    """Yield the valid combinations in which every choice has an effect. Most are in the slow tier."""
+    """Yield the valid combinations in which every choice has an effect. Most are in the extended tier."""
     for values in product(*CHOICES.values()):
         chosen = {key: value for key, value in zip(CHOICES, values) if value != config.defaults()[key]}
         settings = NodeConfig(tree="maodv", **chosen)
@@ -38,7 +38,7 @@ def combinations():
         if "reconcile" not in chosen or settings.strategy == "subscription":
             quick = settings.forwarding in ("simple", "merging") and len(chosen) == 2 and "reconcile" not in chosen
             name = ",".join(f"{key}={value}" for key, value in chosen.items())
-            yield pytest.param(chosen, id=name, marks=() if quick else pytest.mark.slow)
+            yield pytest.param(chosen, id=name, marks=() if quick else pytest.mark.extended)
 
 
 class Ring(RadioWorld):

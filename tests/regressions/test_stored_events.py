@@ -35,25 +35,25 @@ def test_round2_case_05_a_host_gets_the_events_of_a_one_minute_outage():
     assert delivered("away.toml") == (13, 13)
 
 
-@pytest.mark.extended_after(1)
+@pytest.mark.expensive_after(1)
 @pytest.mark.parametrize(("carry", "count"), [("epidemic", 10), ("spray_and_wait", 10), ("none", 0)])
 def test_round2_case_05_a_bus_carries_events_between_partitions(carry, count):
     assert delivered("ferry.toml", {"node.carry": carry}) == (count, 10)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("carry", ["epidemic", "spray_and_wait"])
 def test_the_bus_delivers_to_a_roaming_client(carry):
     assert delivered("ferry.toml", {"node.carry": carry, "workload.roam": ["town"]}) == (10, 10)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("overrides", [{"workload.roam": [2]}, {"node.tree": "fixed"}], ids=str)
 def test_roaming_clients_and_fixed_networks_also_bridge_a_one_minute_outage(overrides):
     assert delivered("away.toml", overrides) == (13, 13)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("overrides", [{}, {"workload.roam": [2]}], ids=str)
 def test_the_bound_respects_lifetimes(overrides):
     chat = {"hosts": [0], "at": 12, "every": 5, "until": 75, "lifetime": 32, "event": {"kind": "chat"}}
@@ -61,12 +61,12 @@ def test_the_bound_respects_lifetimes(overrides):
     assert (numbers["deliveries"], numbers["expected"], numbers["ratio_to_bound"]) == (7, 13, 1)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_epidemic_carrying_nearly_reaches_the_bound_in_a_sparse_network():
     assert measure(LIBRARY / "envelope/sparse.toml", {"node.carry": "epidemic"})["ratio_to_bound"] >= 0.95
 
 
-@pytest.mark.slow
+@pytest.mark.expensive
 @pytest.mark.parametrize("seed", [1, 2])
 def test_round4_case_01_carrying_does_not_fill_a_slow_channel(seed):
     numbers = measure("epidemic.toml", {"run.seed": seed})
@@ -114,7 +114,7 @@ def test_round2_case_07_payloads_count_as_event_bytes(tmp_path):
     assert sent["events"] > 3 * PICTURE["payload"] > 10 * sent["links"]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("rate", [2e6, 24e6])
 @pytest.mark.parametrize("relay", [1, 4])
 def test_a_burst_of_the_largest_payloads_survives_a_repair(relay, rate):
@@ -129,7 +129,7 @@ def test_a_burst_of_the_largest_payloads_survives_a_repair(relay, rate):
     assert delivered("big.toml", overrides) == (3, 3)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize(
     ("case", "overrides", "reasons"),
     [

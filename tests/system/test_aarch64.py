@@ -69,13 +69,13 @@ def arm(tmp_path_factory):
     return start
 
 
-@pytest.mark.slow
+@pytest.mark.expensive
 def test_the_tests_of_the_wire_format_pass(arm):
     options = ["-p", "no:cacheprovider", "--assert=plain"]
     assert arm(["encryption", "test"], "-m", "pytest", *options, "tests/node/wire").wait() == 0
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.real_time
 @pytest.mark.parametrize("extras", [[], ["encryption"]], ids=["base install", "encrypted"])
 def test_a_node_exchanges_events_with_a_native_one(arm, extras, tmp_path):

@@ -19,13 +19,13 @@ def numbers(row: str, overrides: dict | None = None) -> dict[str, float]:
     return result
 
 
-@pytest.mark.extended_after(1)
+@pytest.mark.expensive_after(1)
 @pytest.mark.parametrize("secret", ["", "emulated"])
 def test_a_burst_closes_no_link(secret):
     assert numbers("burst", {"run.duration": 19, "run.deadline": 2, "node.secret": secret})["closed_in_range"] == 0
 
 
-@pytest.mark.slow
+@pytest.mark.expensive
 def test_overload_delivers_more_than_flooding():
     def goodput(settings: dict) -> float:
         runs = [numbers("load-400", {"run.duration": 16, "run.seed": seed} | settings) for seed in range(1, 5)]
@@ -34,7 +34,7 @@ def test_overload_delivers_more_than_flooding():
     assert goodput({}) > goodput(PROTOCOLS["flood"])
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_one_setting_keeps_links_open_at_five_kilobits_per_second():
     slow = {"radio.base_rate": 5000, "radio.data_rate": 5000, "mobility.speed": 0.01, "workload.publish_interval": 1000}
     times = {"run.duration": 6000, "run.warm_up": 2000, "run.deadline": 1000}

@@ -65,6 +65,7 @@ def test_only_a_program_that_resumes_may_get_an_event_again_on_its_next_connecti
     assert analyse_run(log.write(tmp_path / "run")).numbers["twice"] == twice
 
 
+@pytest.mark.expensive
 def test_a_client_catches_up_after_its_node_was_killed(nodes, tmp_path):
     far = nodes("far", 1)
     near = nodes("near", 2)
@@ -83,7 +84,7 @@ def test_a_client_catches_up_after_its_node_was_killed(nodes, tmp_path):
         assert reader.receive(0.5) is None
 
 
-@pytest.mark.slow
+@pytest.mark.expensive
 @pytest.mark.parametrize(
     ("seed", "settings"),
     [
@@ -117,7 +118,7 @@ def published_and_delivered(scenario):
     return times["published"], times["delivered"]
 
 
-@pytest.mark.parametrize("back_at", [330, pytest.param(8 * 3600 + 330, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("back_at", [330, pytest.param(8 * 3600 + 330, marks=pytest.mark.expensive)])
 def test_a_subscriber_that_was_off_for_minutes_or_a_night_gets_every_reading(back_at):
     published, delivered = published_and_delivered(
         {
@@ -153,7 +154,7 @@ def test_a_restarted_subscriber_reads_the_logs_of_many_publishers_within_seconds
     assert back_at < max(delivered.values()) < back_at + 4
 
 
-@pytest.mark.slow
+@pytest.mark.expensive
 @pytest.mark.parametrize("strategy", ["adaptive", "mpl"])
 def test_a_backlog_crosses_three_slow_hops_behind_fresh_events(strategy):
     back_at = 215
@@ -185,6 +186,7 @@ def test_a_backlog_crosses_three_slow_hops_behind_fresh_events(strategy):
         assert p95 < 1
 
 
+@pytest.mark.expensive
 def test_requests_do_not_overload_a_fast_network_with_a_slow_radio():
     scenario = LIBRARY / "envelope" / "fast-80211b-16.toml"
     ordinary, durable = (

@@ -65,8 +65,8 @@ def verdicts(found) -> list[str]:
     return [one.verdict for one in found.episodes]
 
 
-def slow(*values):
-    return pytest.param(*values, marks=pytest.mark.slow)
+def expensive(*values):
+    return pytest.param(*values, marks=pytest.mark.expensive)
 
 
 @pytest.mark.extended_after(1)
@@ -76,11 +76,11 @@ def slow(*values):
         LEASED | {"forwarding": "merging"},
         WRAPPED,
         LEASED | UPWARD,
-        slow(WRAPPED | UPWARD),
-        *(slow(WRAPPED | ADVERTISED | {"forwarding": name}) for name in ("simple", "covering", "merging")),
-        *(slow(LEASED | {"forwarding": name}) for name in ("simple", "identity", "covering")),
-        *(slow(LEASED | {"forwarding": name, "variant": 2}) for name in ("covering", "merging")),
-        *(slow(WRAPPED | {"forwarding": name}) for name in ("simple", "covering", "merging")),
+        expensive(WRAPPED | UPWARD),
+        *(expensive(WRAPPED | ADVERTISED | {"forwarding": name}) for name in ("simple", "covering", "merging")),
+        *(expensive(LEASED | {"forwarding": name}) for name in ("simple", "identity", "covering")),
+        *(expensive(LEASED | {"forwarding": name, "variant": 2}) for name in ("covering", "merging")),
+        *(expensive(WRAPPED | {"forwarding": name}) for name in ("simple", "covering", "merging")),
     ],
 )
 def test_self_stabilizing_routing_heals_within_its_bound(tmp_path, node):
@@ -113,7 +113,7 @@ def test_damage_to_the_advertisement_table_alone_is_seen(tmp_path):
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("node, verdict", [(WRAPPED, HEALED), ({}, NEVER), slow(LEASED, HEALED)])
+@pytest.mark.parametrize("node, verdict", [(WRAPPED, HEALED), ({}, NEVER), expensive(LEASED, HEALED)])
 def test_the_entries_of_a_roaming_device_are_checked(tmp_path, node, verdict):
     """The device changes a subscription twice while attached, and once more where its broker cannot hear it."""
     faults = [corrupt(what=["clients"]), {"at": 15, "link": [1, 2], "action": "cut"}]
@@ -133,7 +133,7 @@ def test_the_entries_of_a_roaming_device_are_checked(tmp_path, node, verdict):
     [({"forwarding": "simple"}, [2]), ({"forwarding": "merging"}, [2]), (WRAPPED, [2]), (WRAPPED | ADVERTISED, [])],
     ids=["simple", "merging", "wrapped", "advertised"],
 )
-@pytest.mark.slow
+@pytest.mark.expensive
 def test_the_same_routing_heals_in_both_worlds(tmp_path, world, node, roam):
     limits = {"fidelity": LIMITS} if world == "netns" else {}
     found = run_and_analyse(chain(node, [corrupt()], roam=roam, world=world, **limits), tmp_path)
@@ -157,7 +157,7 @@ def test_healing_times_agree_with_digest_repairs_and_the_last_loss(tmp_path, nod
     assert math.isnan(found.numbers["heal_bound"])
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_without_a_repair_mechanism_summary_and_report_say_never_healed(tmp_path):
     found = run_and_analyse(chain({"digest": False}, [corrupt()]), tmp_path)
     summary = Summary.of_run(found)
@@ -168,7 +168,7 @@ def test_without_a_repair_mechanism_summary_and_report_say_never_healed(tmp_path
     assert "<td>never healed</td>" in html.render(found)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_an_exceeded_bound_and_missing_records_are_reported(tmp_path):
     path = runner.run(chain(LEASED, [corrupt()]), tmp_path / "run")
     claimed = path / "scenario.toml"
@@ -219,7 +219,7 @@ def test_an_ordinary_change_is_not_blamed_on_the_fault(tmp_path, node, host):
     assert "went down" not in found.episodes[0].explanation
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("world", ["sim", pytest.param("netns", marks=NETNS_MARKS)])
 def test_a_restart_brings_back_the_old_table_and_the_journal_replays_it(tmp_path, world):
     faults = [*RESTART, corrupt(at=20, what=EVERYTHING)]
@@ -265,7 +265,7 @@ def test_a_corruption_that_cannot_apply_is_refused(node, faults, said):
         chain(node, faults)
 
 
-@pytest.mark.slow
+@pytest.mark.expensive
 @pytest.mark.parametrize(
     "node",
     [

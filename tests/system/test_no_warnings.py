@@ -11,14 +11,14 @@ from tests.support.command import ROOT, here
 from tests.support.traces import write_walk
 
 SHIPPED = [
-    pytest.param(path, marks=[pytest.mark.slow] if path.stem == "rwp50-ped" else [])  # several minutes
+    path
     for path in sorted((ROOT / "topologies").glob("*.toml"))
     if path.stem != "access-points"  # needs Mininet-WiFi, whose tests check its warnings
 ]
 CASES = [ROOT / "tests" / "data" / "cases" / f"{name}.toml" for name in ("away", "base", "big", "ferry")]
 
 
-@pytest.mark.extended_after(1)
+@pytest.mark.expensive_after(1)
 @pytest.mark.parametrize("path", [*SHIPPED, *CASES, pytest.param(None, id="walk")], ids=lambda path: path.stem)
 def test_run_and_analysis_give_no_warning(tmp_path, path):
     result = here(

@@ -1,6 +1,6 @@
 """Every real trace is inspected, replayed in the simulator, and replayed again from its run directory.
 
-The suite takes a small file of each format; the others are marked `slow`.
+The default tier takes small files of a few formats, and the extended tier takes all files.
 """
 
 from __future__ import annotations
@@ -118,7 +118,7 @@ def test_a_written_file_where_no_real_one_is_available(tmp_path, format):
     replay(tmp_path / "trace", {"format": format}, tmp_path)
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 @pytest.mark.parametrize("name", traces(TRACES))
 def test_every_file(tmp_path, name):
     _replay_real(name, tmp_path)

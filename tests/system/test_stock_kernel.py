@@ -1,7 +1,6 @@
 """An ordinary user with sudo follows the Mininet-WiFi guide on a fresh Debian 13, with its own kernel.
 
 The world hwsim needs only Debian's packages. The tests of the world mininet need Mininet-WiFi on this machine.
-CI may select any test alone, so each duration in tests/ci/durations.csv includes the making of the machine.
 """
 
 from __future__ import annotations

@@ -31,13 +31,13 @@ def test_every_cause_is_injected():
 DEFAULT_TIER = ("held back", "away", "rejected", "full radio", "full channel", "corrupted")
 
 
-@pytest.mark.extended_after(len(DEFAULT_TIER))
+@pytest.mark.expensive_after(len(DEFAULT_TIER))
 @pytest.mark.parametrize("name", dict.fromkeys([*DEFAULT_TIER, *INJECTIONS]))
 def test_an_injected_cause_is_identified(tmp_path, monkeypatch, name):
     check(INJECTIONS[name], run_injection(INJECTIONS[name], tmp_path / "run", monkeypatch, TIMES))
 
 
-@pytest.mark.slow
+@pytest.mark.expensive
 @pytest.mark.parametrize("name", INJECTIONS)
 def test_an_injected_cause_is_identified_with_every_seed(tmp_path, monkeypatch, name):
     losses = [
@@ -46,14 +46,14 @@ def test_an_injected_cause_is_identified_with_every_seed(tmp_path, monkeypatch, 
     check(INJECTIONS[name], pd.concat(losses), SEEDS * MIN_LOSSES)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.real_time
 @pytest.mark.needs("ip", "nsenter")
 def test_an_event_in_flight_over_a_link_that_breaks_is_identified_in_real_time(tmp_path, monkeypatch):
     check(REAL["in flight"], run_injection(REAL["in flight"], tmp_path / "run", monkeypatch, 1, world="netns"), 20)
 
 
-@pytest.mark.slow
+@pytest.mark.expensive
 @pytest.mark.real_time
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.parametrize("name", REAL)

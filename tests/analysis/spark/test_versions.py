@@ -1,4 +1,4 @@
-"""Older releases of Spark. The extended tests install each from the package index, into an environment of its own."""
+"""Older releases of Spark. The expensive tests install each from the package index, into an environment of its own."""
 
 import os
 import re
@@ -58,7 +58,7 @@ def environment(version, tmp_path):
     shutil.rmtree(folder)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("version", ["3.5.5", "4.0.1"])
 def test_the_analysis_runs_on_an_older_spark(version, environment, tmp_path):
     run = reference.extract("churn", tmp_path)

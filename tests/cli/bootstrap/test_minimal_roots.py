@@ -14,7 +14,7 @@ from tests.support.checkout import ROOT
 from tests.support.debian_root import CHECKOUT, CODENAMES, PATHS, create, run_in
 
 pytestmark = [
-    pytest.mark.slow,
+    pytest.mark.expensive,
     pytest.mark.needs("mmdebstrap", "unshare", "pivot_root"),
     pytest.mark.skipif(os.geteuid() != 0, reason="building a Debian root needs root"),
 ]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -13,32 +14,31 @@ import pytest
 
 from tests.support.checkout import ROOT, copy_checkout
 
-pytestmark = pytest.mark.extended
+pytestmark = pytest.mark.expensive
 
 
 @pytest.fixture
 def small_suite(tmp_path):
-    """A checkout with four tests: one passes, one fails, one is slow, and one lacks a prerequisite."""
+    """A checkout with four tests: one passes, one fails, one is expensive, and one lacks a prerequisite."""
     copy_checkout(tmp_path)
     (tmp_path / "bin").mkdir()
-    (tmp_path / "bin/git").symlink_to(shutil.which("git") or "missing")
     (tmp_path / "tests/support").mkdir(parents=True)
-    shutil.copy(ROOT / "tests/support/real_time.py", tmp_path / "tests/support")
-    shutil.copytree(ROOT / "tests/ci", tmp_path / "tests/ci", ignore=shutil.ignore_patterns("test_*"))
+    for plugin in ("real_time.py", "seeds.py"):
+        shutil.copy(ROOT / "tests/support" / plugin, tmp_path / "tests/support")
     limit_static_checks(tmp_path, "ruff check tests/conftest.py")
     shutil.copy(ROOT / "tests/conftest.py", tmp_path / "tests")
     (tmp_path / "tests/test_small.py").write_text(
         "import pytest\n"
         "def test_good(): pass\n"
         "def test_bad(): assert False\n"
-        "@pytest.mark.slow\ndef test_long(): pass\n"
+        "@pytest.mark.expensive\ndef test_long(): pass\n"
         "@pytest.mark.needs('no-such-program')\ndef test_without(): assert False\n"
     )
     return tmp_path
 
 
 def run_suite(root: Path, *arguments: str) -> subprocess.CompletedProcess:
-    """Run the suite with only git on the PATH, like a user without apt."""
+    """Run the suite with no programs on the PATH, like a user without apt."""
     return subprocess.run(
         [sys.executable, "-P", "-m", "roamcast.cli", "test", *arguments],
         capture_output=True,
@@ -55,9 +55,8 @@ def test_the_suite_prints_its_seed_and_closes_with_the_count(small_suite):
     assert "seed 7" in lines[0]
     assert re.search(r"^1 failed, 1 passed, 1 skipped\b.* in ", lines[-1])
     assert "FAILED tests/test_small.py::test_bad" in done.stdout
-    assert (
-        lines[-2]
-        == "not run here: 2 tests: 1 (no-such-program is not installed); 1 (slow: roamcast test --all runs them too)"
+    assert lines[-2] == (
+        "not run here: 2 tests: 1 (no-such-program is not installed); 1 (expensive: roamcast test --all runs them too)"
     )
     assert "apt-get" not in done.stderr
 
@@ -116,7 +115,7 @@ def test_a_seed_repeats_the_order_and_the_examples(small_suite):
     assert sorted(ran[3]) == sorted(ran[0]) != sorted(ran[2])
 
 
-def test_other_arguments_go_to_pytest_and_slow_ones_run_when_asked(small_suite):
+def test_other_arguments_go_to_pytest_and_expensive_ones_run_when_asked(small_suite):
     done = run_suite(small_suite, "--all", "-k", "good or long", "-n0")
     assert done.returncode == 0
     assert re.search(r"^2 passed\b.* in ", done.stdout.strip().splitlines()[-1])
@@ -128,31 +127,55 @@ def limit_static_checks(root: Path, check: str) -> None:
         file.write(f"STATIC_CHECKS = [{check!r}]\n")
 
 
+DEFAULT_TIER = {"quick", "property", "sets[0]", "large_sets[0]", "history[0]"}
+EXTENDED_TIER = {"long", "sets[1]", "history[1]"}
+EXPENSIVE_TIER = {"longer", "large_sets[1]", "history[2]"}
+
+
 @pytest.mark.parametrize(
-    ("options", "expected"),
+    ("options", "expected", "examples"),
     [
-        ([], {"test_quick", "test_sets[0]"}),
-        (["--extended"], {"test_quick", "test_sets[0]", "test_long", "test_sets[1]"}),
+        ([], DEFAULT_TIER, 15),
+        (["--ci"], DEFAULT_TIER | EXTENDED_TIER, 35),
+        (["--all"], DEFAULT_TIER | EXTENDED_TIER | EXPENSIVE_TIER, 100),
+        (["--histories", "2", "--seed", "4294967295"], {"history[4294967295]", "history[0]"}, 0),
     ],
+    ids=["default", "ci", "all", "histories"],
 )
-def test_tiers(small_suite, options, expected):
+def test_tiers(small_suite, options, expected, examples):
     (small_suite / "tests/test_small.py").write_text(
         "import pytest, hypothesis, hypothesis.strategies as st\n"
         "def test_quick(): pass\n"
         "@pytest.mark.extended\ndef test_long(): pass\n"
+        "@pytest.mark.extended\n@pytest.mark.expensive\ndef test_longer(): pass\n"
         "@pytest.mark.extended_after(1)\n@pytest.mark.parametrize('n', [0, 1])\ndef test_sets(n): pass\n"
+        "@pytest.mark.expensive_after(1)\n@pytest.mark.parametrize('n', [0, 1])\ndef test_large_sets(n): pass\n"
+        "@pytest.mark.seeds(1, extended=2, expensive=3)\ndef test_history(seed): pass\n"
         "@hypothesis.given(st.integers())\ndef test_property(n): print('one example')\n"
     )
     done = run_suite(small_suite, *options, "-n0", "-rA")
-    assert set(re.findall(r"(?m)^PASSED .*::(.*)", done.stdout)) == expected | {"test_property"}
-    assert done.stdout.count("one example") == (100 if options else 15)
-    assert ("ruff check" in done.stdout) == bool(options)
+    assert set(re.findall(r"(?m)^PASSED .*::test_(.*)", done.stdout)) == expected
+    assert done.stdout.count("one example") == examples
+    assert ("ruff check" in done.stdout) == (options in (["--ci"], ["--all"]))
+
+
+def test_a_failed_history_prints_the_command_that_repeats_it(small_suite):
+    (small_suite / "tests/test_small.py").write_text(
+        "import pytest\n"
+        "@pytest.mark.seeds(1)\n@pytest.mark.parametrize('name', ['a b', 'c'])\n"
+        "def test_history(name, seed): assert name == 'c' or seed % 3, f'history {seed} is wrong'\n"
+    )
+    found = run_suite(small_suite, "--histories", "3", "-n1")
+    (command,) = re.findall(r"(?m)^to repeat: ./roamcast test (.*)", found.stdout)
+    repeated = run_suite(small_suite, *shlex.split(command), "-n0")
+    assert repeated.stdout.splitlines()[-1].startswith("1 failed in ")
+    assert re.search(r"history \d+ is wrong", found.stdout)[0] in repeated.stdout
 
 
 def test_a_layering_violation_fails_the_static_checks(small_suite):
     limit_static_checks(small_suite, "lint-imports")
     (small_suite / "node/planted.py").write_text("import roamcast.mobility\n")
-    done = run_suite(small_suite, "--extended", "-k", "good")
+    done = run_suite(small_suite, "--ci", "-k", "good")
     assert done.returncode == 1
     assert "roamcast.node.planted -> roamcast.mobility" in done.stdout
 
@@ -173,34 +196,6 @@ def test_branch_coverage_is_reported_if_its_tests_pass(small_suite, expected, co
     done = run_suite(small_suite, "--coverage")
     assert done.returncode == code, done.stdout
     assert ("node/sample 1 of 2 branches 50 %" in " ".join(done.stdout.split())) == (code == 0)
-
-
-def commit(root: Path) -> None:
-    git = ["git", "-C", root, "-c", "user.name=Tester", "-c", "user.email=tester@example.org"]
-    for arguments in (["init"], ["add", "."], ["commit", "--allow-empty", "-m", "A change"]):
-        subprocess.run([*git, *arguments], check=True, capture_output=True)
-
-
-@pytest.mark.needs("git")
-def test_ci_runs_the_default_tier_the_changed_subjects_and_the_rest_in_rotation(small_suite):
-    def passed(*options):
-        done = run_suite(small_suite, "--ci", "--since", "HEAD", "-rA", "-n1", *options)
-        assert "selected in rotation: 1 slow tests" in done.stdout, done.stdout + done.stderr
-        return set(re.findall(r"(?m)^PASSED .*::test_(.*)", done.stdout))
-
-    (small_suite / "tests/test_small.py").write_text("def test_quick(): pass\n")
-    (small_suite / "tests/node").mkdir()
-    for name in ("core", "store"):
-        text = f"import pytest\n@pytest.mark.slow\ndef test_{name}(): pass\n"
-        (small_suite / f"tests/node/test_{name}.py").write_text(text)
-    commit(small_suite)
-    assert passed() == {"quick", "store"}
-    commit(small_suite)
-    assert passed() == {"quick", "core"}
-    with (small_suite / "node/store.py").open("a") as file:
-        file.write("# changed\n")
-    assert passed("--store-durations") == {"quick", "core", "store"}
-    assert (small_suite / "tests/ci/durations.csv").read_text().count(",slow,") == 2
 
 
 def test_a_failed_regression_check_fails_ci(small_suite):

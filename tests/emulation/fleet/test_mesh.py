@@ -18,7 +18,7 @@ from tests.analysis.support.browser import chromium
 from tests.support import testbed
 from tests.support.command import ENVIRONMENT, here, start
 
-pytestmark = [pytest.mark.slow, pytest.mark.needs(*testbed.PROGRAMS, "chromedriver")]
+pytestmark = [pytest.mark.expensive, pytest.mark.needs(*testbed.PROGRAMS, "chromedriver")]
 PORT = schema.header().port + 1
 # A member that offers the command in /tmp/command to its neighbors, under a high number.
 ATTACK = f"""

@@ -17,7 +17,7 @@ from tests.support.command import ENVIRONMENT, here, start
 from tests.support.field_logs import written
 from tests.support.real_time import safety
 
-pytestmark = [pytest.mark.extended, pytest.mark.needs(*testbed.PROGRAMS)]
+pytestmark = [pytest.mark.expensive, pytest.mark.needs(*testbed.PROGRAMS)]
 FAULTY = "roam-1.local (id 1)"
 
 
@@ -115,7 +115,6 @@ def test_a_node_that_cannot_start_gives_its_reason(bed):
         assert "did not start: there is no interface wlan7" in only_error(bed, "start")
 
 
-@pytest.mark.slow
 def test_a_start_timeout_does_not_quote_the_log_as_its_reason(bed):
     drop_in = f"{agent.UNITS}/roamcast.service.d"
     device = bed.devices[1]

@@ -51,7 +51,7 @@ def results_of(*runs: dict) -> list[dict]:
     return results
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.skipif(len(CORES) < 2, reason="needs two cores")
 def test_guests_divide_the_cores_and_runs_in_real_time_take_turns():
     first, second, left, right = results_of(*({"virtual_time": flag} for flag in (True, False, True, False)))
@@ -60,14 +60,14 @@ def test_guests_divide_the_cores_and_runs_in_real_time_take_turns():
     assert left["cores"] == CORES - right["cores"]
 
 
-@pytest.mark.slow
+@pytest.mark.expensive
 def test_a_dead_worker_fails_only_its_own_run():
     dead, alive = results_of({"virtual_time": False, "exit": True}, {"virtual_time": False})
     assert dead == {"failed": engine.WORKER_DIED}
     assert "failed" not in alive
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize(
     "command",
     [("sweep", "mine.toml"), ("run", "base.toml", "--world", "netns", "--seeds", "1-2")],
@@ -101,7 +101,7 @@ def test_the_clock_and_the_topology_script_identify_a_run(tmp_path):
     assert len(keys) == 4
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.real_time
 @needs_netns
 def test_two_worlds_share_a_study(tmp_path):
@@ -114,7 +114,7 @@ def test_two_worlds_share_a_study(tmp_path):
     assert roamcast.sweep(tmp_path / "mine.toml", tmp_path / "out").outcome.reused == 2
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.real_time
 @needs_netns
 def test_an_invalid_run_is_repeated_and_then_fails(tmp_path, monkeypatch):

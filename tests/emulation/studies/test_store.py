@@ -14,7 +14,7 @@ from tests.support.study import STUDY, write_study
 SWEEP = "sweep", "mine.toml"
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("words", [("reproduce", "self-stabilizing", "--figure", "3.10"), SWEEP], ids=lambda w: w[0])
 def test_output_symlinks_are_not_written_through_or_echoed(tmp_path, words):
     write_study(tmp_path, STUDY.replace("1-2", "1-1"))
@@ -35,7 +35,7 @@ def test_output_symlinks_are_not_written_through_or_echoed(tmp_path, words):
         aside.rename(output)
 
 
-@pytest.mark.slow
+@pytest.mark.expensive
 @pytest.mark.parametrize(
     "words", [("reproduce", "location", "--figure", "speed", "--seeds", "1"), SWEEP], ids=lambda w: w[0]
 )

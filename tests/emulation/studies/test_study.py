@@ -38,7 +38,7 @@ def test_the_command_sweeps_on_spark_and_reuses_its_results(tmp_path):
     assert (again.done, again.reused) == (0, 2)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_sweep_has_every_metric_and_is_repeatable_and_resumable(tmp_path):
     given = write_study(tmp_path)
     out = tmp_path / "out"
@@ -93,7 +93,7 @@ def test_a_sweep_has_every_metric_and_is_repeatable_and_resumable(tmp_path):
         study.sweep(studies.load(tmp_path / "other.toml"), out)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_run_made_by_a_worker_with_different_code_is_reported(tmp_path, monkeypatch):
     monkeypatch.setattr(backends, "source_digest", lambda *_: "another checkout")  # not in Spark's workers
     one = STUDY.replace('"1-2"', '"1"').replace(', "strawman"', "")
@@ -136,7 +136,7 @@ def test_settings_with_the_same_numbers_are_noted(tmp_path, monkeypatch, capsys)
     assert note.endswith("(and in 3 more pairs)")
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_run_that_fails_is_named_and_the_rest_is_kept(tmp_path):
     """A trace that lost a host after the check."""
     (tmp_path / "trace.movements").write_text("0 0 0 20 0 0\n0 1 1 20 1 1\n")
@@ -162,7 +162,7 @@ def test_a_run_that_fails_is_named_and_the_rest_is_kept(tmp_path):
     assert not any(row.failed for row in again.table.rows)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_seeds_are_added_until_the_intervals_are_narrow(tmp_path):
     text = STUDY.replace("1-2", "1-12") + '[stop]\nmetric = "bytes_per_host_second"\nhalf_width = {}\nleast = 3\n'
     wide = study.sweep(write_study(tmp_path, text.format(1e9)), tmp_path / "out")
@@ -221,8 +221,8 @@ def test_a_sweep_warns_that_it_keeps_no_journal(tmp_path):
     assert warning == "run.journal: has no effect without a run directory [unused-key]"
 
 
-@pytest.mark.extended
-@pytest.mark.parametrize("number", [signal.SIGKILL, pytest.param(signal.SIGINT, marks=pytest.mark.slow)])
+@pytest.mark.expensive
+@pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGINT])
 def test_a_killed_sweep_keeps_its_finished_runs(tmp_path, number):
     write_study(tmp_path, STUDY.replace("1-2", "1-5"))
     process = start("sweep", "mine.toml", "-j", "2", cwd=tmp_path, start_new_session=True)

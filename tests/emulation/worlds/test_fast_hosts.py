@@ -22,7 +22,7 @@ standard = "802.11a"
 @pytest.mark.parametrize(
     "world",
     [
-        pytest.param("netns", marks=[*NETNS_MARKS, pytest.mark.slow]),
+        pytest.param("netns", marks=[*NETNS_MARKS, pytest.mark.expensive]),
         pytest.param("hwsim --virtual-time", marks=pytest.mark.wifi),
     ],
 )

@@ -246,9 +246,6 @@ def test_an_event_survives_the_crash_of_its_relay(monkeypatch):
     check_history(389, monkeypatch)
 
 
-@pytest.mark.parametrize(
-    "histories", [3, pytest.param(100, marks=pytest.mark.extended), pytest.param(1000, marks=pytest.mark.slow)]
-)
-def test_random_histories_deliver_each_event_once_and_only_to_subscribers(histories, monkeypatch):
-    for seed in range(histories):
-        check_history(seed, monkeypatch)
+@pytest.mark.seeds(3, expensive=100)
+def test_random_histories_deliver_each_event_once_and_only_to_subscribers(seed, monkeypatch):
+    check_history(seed, monkeypatch)

@@ -180,14 +180,6 @@ def check_history(seed):
     history.check_messages()
 
 
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.seeds(12)
 def test_each_event_is_delivered_or_reported(seed):
     check_history(seed)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("first", range(1000, 2000, 100))
-def test_a_thousand_histories(first):
-    for seed in range(first, first + 100):
-        print(seed)
-        check_history(seed)

@@ -29,24 +29,26 @@ def test_faults_lose_no_event_and_leave_no_state(faults):
     assert counts["done"] > 5
 
 
-SIZES = pytest.mark.parametrize("histories", [9, pytest.param(1000, marks=pytest.mark.slow)])
+HISTORIES = 9
 FAST_GOSSIP = 0.1  # s, so that rounds fall within an exchange
 
 
-@SIZES
-@pytest.mark.parametrize("recovery", sorted(RECOVERIES))
-@pytest.mark.extended_after(1)
-def test_recovery_does_not_disturb_an_exchange_or_its_order(recovery, histories):
-    assert sweep(range(histories), recovery=recovery, gossip_interval=FAST_GOSSIP)["done"] > histories
-
-
-@SIZES
-@pytest.mark.parametrize("recovery", sorted(RECOVERIES))
-@pytest.mark.extended_after(1)
-def test_recovery_supplies_the_events_that_a_failed_exchange_lost(recovery, histories):
-    """Backfill is off, except for subscriber pull, which cannot help a pattern's only subscriber."""
+def sweep_without_backfill(seeds, recovery):
+    """Let links fail. Backfill stays on for subscriber pull, which cannot help a pattern's only subscriber."""
     window = 10 if recovery == "subscriber_pull" else 0
-    counts = sweep(range(histories), "links", recovery=recovery, gossip_interval=FAST_GOSSIP, backfill_window=window)
+    return sweep(seeds, "links", recovery=recovery, gossip_interval=FAST_GOSSIP, backfill_window=window)
+
+
+@pytest.mark.parametrize("recovery", sorted(RECOVERIES))
+@pytest.mark.expensive_after(1)
+def test_recovery_does_not_disturb_an_exchange_or_its_order(recovery):
+    assert sweep(range(HISTORIES), recovery=recovery, gossip_interval=FAST_GOSSIP)["done"] > HISTORIES
+
+
+@pytest.mark.parametrize("recovery", sorted(RECOVERIES))
+@pytest.mark.expensive_after(1)
+def test_recovery_supplies_the_events_that_a_failed_exchange_lost(recovery):
+    counts = sweep_without_backfill(range(HISTORIES), recovery)
     assert counts["link_lost"]
     assert counts["done"]
     assert counts["event_recovered"]
@@ -57,20 +59,33 @@ def test_a_pull_detects_the_loss_of_an_event_that_could_not_cross_the_new_link(r
     assert sweep([seed], "links", recovery=recovery, gossip_interval=FAST_GOSSIP, backfill_window=0)["event_recovered"]
 
 
-@SIZES
 @pytest.mark.parametrize("flush", ["broadcast", "piggyback", "path"])
 @pytest.mark.parametrize(
     ("reconcile", "evidence"),
     [("notified", "unsubscriptions_processed"), ("informed", "link_activated"), ("path", "path_done")],
 )
 @pytest.mark.extended_after(1)
-def test_exchanges_and_repairs_overlap_without_loss(reconcile, evidence, flush, histories):
-    counts = sweep(range(histories), "repairs", reconcile=reconcile, flush=flush)
-    assert counts["done"] > histories
+def test_exchanges_and_repairs_overlap_without_loss(reconcile, evidence, flush):
+    counts = sweep(range(HISTORIES), "repairs", reconcile=reconcile, flush=flush)
+    assert counts["done"] > HISTORIES
     assert counts[evidence]
 
 
-@pytest.mark.slow
+@pytest.mark.seeds(expensive=1)
 @pytest.mark.parametrize("faults", REGRESSION_SEEDS)
-def test_a_thousand_histories(faults):
-    assert sweep(range(1000), faults)["done"]
+def test_a_random_history(faults, seed):
+    sweep([seed], faults)
+
+
+@pytest.mark.seeds(expensive=1)
+@pytest.mark.parametrize("recovery", sorted(RECOVERIES))
+def test_a_random_history_with_recovery(recovery, seed):
+    sweep([seed], recovery=recovery, gossip_interval=FAST_GOSSIP)
+    sweep_without_backfill([seed], recovery)
+
+
+@pytest.mark.seeds(expensive=1)
+@pytest.mark.parametrize("flush", ["broadcast", "piggyback", "path"])
+@pytest.mark.parametrize("reconcile", ["notified", "informed", "path"])
+def test_a_random_history_with_repairs(reconcile, flush, seed):
+    sweep([seed], "repairs", reconcile=reconcile, flush=flush)

@@ -129,7 +129,8 @@ def as_filter(kind, area):
     return restrict(parse("*" if kind is None else f'kind = "{kind}"'), area)
 
 
-def check_tables(seeds: range) -> None:
+def check_tables(seeds) -> int:
+    """Run the histories, and return the number of deliveries."""
     deliveries = 0
     for seed in seeds:
         choose = random.Random(f"settings {seed}").choice
@@ -144,18 +145,18 @@ def check_tables(seeds: range) -> None:
         )
         assert isinstance(history.world.brokers[0].routing, LocationForwarding)
         deliveries += history.run()
-    assert deliveries > 10 * len(seeds)
+    return deliveries
 
 
-@pytest.mark.extended_after(1)
+@pytest.mark.expensive_after(1)
 @pytest.mark.parametrize("seeds", [range(8), range(8, 100)])
 def test_location_tables(seeds):
-    check_tables(seeds)
+    assert check_tables(seeds) > 10 * len(seeds)
 
 
-@pytest.mark.slow
-def test_location_tables_in_1000_histories():
-    check_tables(range(1000))
+@pytest.mark.seeds(expensive=1)
+def test_location_tables_in_a_random_history(seed):
+    check_tables([seed])
 
 
 @pytest.mark.extended_after(2)

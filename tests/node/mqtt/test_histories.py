@@ -9,7 +9,7 @@ from tests.node.support.mqtt_histories import MODES, VICTIMS, Fault, network, pl
 from tests.support.netns import needs_netns
 
 pytestmark = [
-    pytest.mark.slow,
+    pytest.mark.expensive,
     pytest.mark.needs("mosquitto", "ip"),
     pytest.mark.skipif(os.geteuid() != 0, reason="needs root"),
     needs_netns,

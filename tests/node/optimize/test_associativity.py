@@ -192,30 +192,42 @@ def test_a_search_that_is_never_answered_ends():
 
 
 # ---- random networks
+def check_exchanges(metric, drop, seed):
+    """Optimize a random tree, check each exchange, and return their number."""
+    rng = random.Random(seed)
+    tree = {(rng.randrange(node), node) for node in range(1, 14)}
+    zones = {node: (low := rng.randrange(40), low + rng.randint(1, 12)) for node in range(1, 14)}
+    possible = tree | {pair for pair in combinations(range(14), 2) if rng.random() < (0.4 if seed % 2 else 1)}
+    network = Network(tree, zones, metric, drop, possible, seed, delay=rng.choice((0.01, 0.3))).settle()
+    for cycle, before, after in network.steps:
+        (removed,) = before - after
+        assert is_tree(after, 14), seed
+        assert after <= possible, seed
+        assert network.associativity(after, cycle[0]) > network.associativity(before, cycle[0]), seed
+        assert network.shared(cycle[0], cycle[-1]) > network.shared(*removed), seed
+        least = min(pairwise(cycle), key=lambda link: network.shared(*link))
+        allowed = [cycle[:2]] if drop == "first" else [least] if metric == "intersection" else [least, cycle[:2]]
+        assert removed in [edge(*link) for link in allowed], seed
+    # An exchange can loop a request back to a broker (seed 83), which must not forward it again.
+    visits = [(message.route[0], message.number, near) for near, _, message in network.of(wire.Dreq)]
+    assert len(set(visits)) == len(visits), seed
+    return len(network.steps)
+
+
 @pytest.mark.parametrize("metric, drop", VARIANTS)
-@pytest.mark.parametrize("seeds", [range(4), pytest.param(range(4, 250), marks=pytest.mark.slow)], ids=["few", "many"])
-def test_every_exchange_keeps_a_tree_and_raises_associativity(metric, drop, seeds):
-    steps = 0
-    for seed in seeds:
-        rng = random.Random(seed)
-        tree = {(rng.randrange(node), node) for node in range(1, 14)}
-        zones = {node: (low := rng.randrange(40), low + rng.randint(1, 12)) for node in range(1, 14)}
-        possible = tree | {pair for pair in combinations(range(14), 2) if rng.random() < (0.4 if seed % 2 else 1)}
-        network = Network(tree, zones, metric, drop, possible, seed, delay=rng.choice((0.01, 0.3))).settle()
-        for cycle, before, after in network.steps:
-            (removed,) = before - after
-            assert is_tree(after, 14), seed
-            assert after <= possible, seed
-            assert network.associativity(after, cycle[0]) > network.associativity(before, cycle[0]), seed
-            assert network.shared(cycle[0], cycle[-1]) > network.shared(*removed), seed
-            least = min(pairwise(cycle), key=lambda link: network.shared(*link))
-            allowed = [cycle[:2]] if drop == "first" else [least] if metric == "intersection" else [least, cycle[:2]]
-            assert removed in [edge(*link) for link in allowed], seed
-        # An exchange can loop a request back to a broker (seed 83), which must not forward it again.
-        visits = [(message.route[0], message.number, near) for near, _, message in network.of(wire.Dreq)]
-        assert len(set(visits)) == len(visits), seed
-        steps += len(network.steps)
-    assert steps > 2 * len(seeds)
+def test_every_exchange_keeps_a_tree_and_raises_associativity(metric, drop):
+    assert sum(check_exchanges(metric, drop, seed) for seed in range(4)) > 8
+
+
+@pytest.mark.parametrize("metric, drop", VARIANTS)
+def test_a_request_that_loops_back_is_not_forwarded_again(metric, drop):
+    check_exchanges(metric, drop, 83)
+
+
+@pytest.mark.seeds(expensive=1)
+@pytest.mark.parametrize("metric, drop", VARIANTS)
+def test_the_exchanges_in_a_random_tree(metric, drop, seed):
+    check_exchanges(metric, drop, seed)
 
 
 @pytest.mark.parametrize("seed", range(5))

@@ -16,7 +16,6 @@ from tests.node.support.radio_world import RadioWorld
 BROKERS = 12
 GROUPS = 3
 SETTINGS = {"optimize": "associativity", "optimize_interval": 1.0}
-SEEDS = [1, 2, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(3, 30))]
 
 
 class OptimizedCore(Core):
@@ -55,7 +54,7 @@ def publish(world, clients, rng, check=lambda: None):
     return expected
 
 
-@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.seeds(3)
 def test_on_the_scripted_tree_each_group_ends_up_connected_and_no_event_is_lost(seed):
     rng = random.Random(seed)
     edges = [(rng.randrange(node), node) for node in range(1, BROKERS)]
@@ -74,8 +73,8 @@ def test_on_the_scripted_tree_each_group_ends_up_connected_and_no_event_is_lost(
     assert world.drops.keys() <= {"exchanged", "late"}  # in flight on a link that an exchange removed
 
 
-@pytest.mark.parametrize("seed", SEEDS)
-@pytest.mark.extended
+@pytest.mark.seeds(3)
+@pytest.mark.expensive
 def test_over_radio_similar_neighbors_link_up_and_no_event_is_lost(seed):
     rng = random.Random(seed)
     world = RadioWorld(BROKERS, seed, **SETTINGS)

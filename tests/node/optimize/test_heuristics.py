@@ -93,7 +93,7 @@ def warmed(heuristic, problem, tree, seed, **settings):
 
 
 @pytest.mark.parametrize("heuristic", HEURISTICS)
-@pytest.mark.parametrize("seed", [*range(4), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(4, 334))])
+@pytest.mark.seeds(4)
 def test_each_exchange_keeps_a_tree_and_lowers_the_cost_that_the_heuristic_sees(heuristic, seed):
     """The cost is the sum of link costs for mst, the negated common traffic for mit, and equation 5.13 for ci.
 

@@ -24,10 +24,6 @@ HEURISTICS = "ci", "mst", "mit"
 BROKERS = 12
 
 
-def seeds(quick, every):
-    return [*range(quick), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(quick, every))]
-
-
 def edges(links):
     return {link[:2] for link in links}
 
@@ -46,7 +42,7 @@ class FixedCosts:
 
 
 @pytest.mark.parametrize("heuristic", HEURISTICS)
-@pytest.mark.parametrize("seed", seeds(1, 50))
+@pytest.mark.seeds(1)
 def test_the_scripted_tree_stays_a_tree_and_delivers_every_event_once(heuristic, seed):
     (problem, tree) = random_problem(seed, BROKERS)
     rng = random.Random(seed)
@@ -148,7 +144,7 @@ class DenseLine(RadioWorld):
 
 
 @pytest.mark.parametrize("heuristic", HEURISTICS)
-@pytest.mark.parametrize("seed", seeds(1, 30))
+@pytest.mark.seeds(1)
 @pytest.mark.extended_after(1)
 def test_the_maodv_tree_stays_a_tree_and_delivers_every_event_once(heuristic, seed):
     world = DenseLine(heuristic, seed, lossy={(1, 2), (4, 5)} if heuristic == "mst" else ())
@@ -163,7 +159,7 @@ def test_the_maodv_tree_stays_a_tree_and_delivers_every_event_once(heuristic, se
 
 
 @pytest.mark.parametrize("heuristic", ["ci", "mit"])
-@pytest.mark.parametrize("seed", seeds(1, 30))
+@pytest.mark.seeds(1)
 @pytest.mark.extended
 def test_the_maodv_tree_has_no_cycle_while_links_break_and_recovers_afterwards(heuristic, seed):
     world = DenseLine(heuristic, seed, loss=0.05)

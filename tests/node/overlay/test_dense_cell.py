@@ -95,12 +95,12 @@ def test_a_leader_backs_off_only_among_many_trees(trees, maximum):
     assert statistics.mean(pauses) == pytest.approx(0.25 + maximum / 2, rel=0.4)
 
 
-@pytest.mark.slow
+@pytest.mark.expensive
 def test_a_cell_of_80_forms_a_tree_and_replaces_its_leader():
     assert None not in settling(80, 2)
 
 
-@pytest.mark.slow
+@pytest.mark.expensive
 def test_default_nodes_in_a_cell_of_80_deliver_while_they_lose_their_leader():
     runs = [measure_scenario(cell(80, seed))["numbers"] for seed in (1, 2, 3)]
     assert not any(run["twice"] or run["unpublished"] or run["unsubscribed"] for run in runs)

@@ -116,22 +116,13 @@ def meet(seed):
 HISTORIES = {"walk": walk, "fail": fail, "meet": meet}
 
 
-@pytest.mark.parametrize("block", [0, *(pytest.param(block, marks=pytest.mark.extended) for block in range(1, 6))])
+@pytest.mark.seeds(12, expensive=72)
 @pytest.mark.parametrize("kind", HISTORIES)
-def test_no_cycle_forms_and_the_tree_converges(kind, block):
-    for seed in range(block * 12, block * 12 + 12):
-        HISTORIES[kind](seed)
+def test_no_cycle_forms_and_the_tree_converges(kind, seed):
+    HISTORIES[kind](seed)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("block", range(25))
-@pytest.mark.parametrize("kind", HISTORIES)
-def test_thousands_of_histories(kind, block):
-    for seed in range(10_000 + block * 40, 10_000 + block * 40 + 40):
-        HISTORIES[kind](seed)
-
-
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_moving_hosts_exercise_the_transition_tables(monkeypatch):
     seen = set()
     modules = (tree, repair, merge)

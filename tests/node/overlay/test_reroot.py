@@ -94,11 +94,10 @@ def test_exchanges_during_faults_create_no_cycle_and_leave_correct_tables():
     assert found["link_lost"]
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("block", range(10))
+@pytest.mark.seeds(expensive=1)
 @pytest.mark.parametrize("history", [fault_free, faulty])
-def test_many_histories(history, block):
-    outcomes(history, range(1000 + 100 * block, 1100 + 100 * block))
+def test_a_random_history(history, seed):
+    history(seed)
 
 
 # ---- the rules, one by one: the chain 0 - 1 - 2 - 3 - 4 led by 0, where 4 also hears 0

@@ -123,18 +123,7 @@ def history(protocol, seed):
     world.compare()
 
 
+@pytest.mark.seeds(60)
 @pytest.mark.parametrize("protocol", FIGURES)
-def test_messages_equal_those_of_the_pseudocode(protocol):
-    for seed in range(60):
-        try:
-            history(protocol, seed)
-        except AssertionError as error:
-            error.add_note(f"history({protocol!r}, {seed})")
-            raise
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("protocol", FIGURES)
-def test_messages_in_a_thousand_histories(protocol):
-    for seed in range(1000, 2000):
-        history(protocol, seed)
+def test_messages_equal_those_of_the_pseudocode(protocol, seed):
+    history(protocol, seed)

@@ -13,7 +13,7 @@ RARE = {"PathThatLosesTheIgnoreTable": (histories.races, 3000)}
 
 
 @pytest.mark.parametrize(
-    "name", [pytest.param(name, marks=pytest.mark.slow) if name in RARE else name for name in MUTANTS]
+    "name", [pytest.param(name, marks=pytest.mark.expensive) if name in RARE else name for name in MUTANTS]
 )
 @pytest.mark.extended_after(6)
 def test_oracle_detects_the_mutant(name):

@@ -59,11 +59,11 @@ def test_an_abandoned_repair_withdraws_the_filters_of_the_lost_link(protocol):
     history.check_tables()
 
 
-@pytest.mark.slow
+@pytest.mark.seeds(expensive=1)
 @pytest.mark.parametrize("forwarding", ["identity", "covering"])
 @pytest.mark.parametrize("protocol", list(RECONCILERS)[::-1])
-def test_a_thousand_histories(protocol, forwarding):
-    """Shrinks the first history that fails."""
+def test_a_random_history(protocol, forwarding, seed):
+    """Shrinks the history if it fails."""
 
     def fails(history):
         try:
@@ -72,10 +72,9 @@ def test_a_thousand_histories(protocol, forwarding):
             return True
         return False
 
-    for seed in range(1000):
-        history = histories.drawn(random.Random(f"{protocol} {forwarding} {seed}"))
-        if fails(history):
-            histories.run(histories.smaller(history, fails), RECONCILERS[protocol], forwarding, events=False)
+    history = histories.drawn(random.Random(f"{protocol} {forwarding} {seed}"))
+    if fails(history):
+        histories.run(histories.smaller(history, fails), RECONCILERS[protocol], forwarding, events=False)
 
 
 def test_counterexample_prints_as_a_replayable_history():

@@ -202,7 +202,7 @@ def test_handoffs_lose_nothing_with_other_routing(config):
     assert len(world.kinds("handoff")) >= 3
 
 
-@pytest.mark.slow
+@pytest.mark.expensive
 @pytest.mark.parametrize("config", ROUTINGS, ids=str)
 @given(walks, histories, st.integers(0, 3))
 @SETTINGS
@@ -272,7 +272,7 @@ TO_AND_FRO = [
 
 
 @pytest.mark.parametrize("mutate", MUTANTS)
-@pytest.mark.extended_after(1)
+@pytest.mark.expensive_after(1)
 def test_the_oracle_finds_a_seeded_bug(mutate, monkeypatch):
     """One of a dozen walks with different pauses must detect the bug. All of them pass without the bug."""
 
@@ -284,14 +284,14 @@ def test_the_oracle_finds_a_seeded_bug(mutate, monkeypatch):
     assert any(map(found, range(12)))
 
 
-@pytest.mark.slow
+@pytest.mark.expensive
 @given(walks, st.integers(0, 100))
 @settings(SETTINGS, max_examples=500)
 def test_many_walks(history, seed):
     assert violations(play(history, seed), whole_tree=True) == []
 
 
-@pytest.mark.slow
+@pytest.mark.expensive
 @given(histories, st.integers(0, 100))
 @settings(SETTINGS, max_examples=500)
 def test_many_histories(history, seed):

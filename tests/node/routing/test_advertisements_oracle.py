@@ -10,19 +10,18 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.core import RECONCILERS
 from tests.node.support import histories
 from tests.node.support.advertised_histories import AdvertisedHistory, drawn
-from tests.support.examples import history_counts
 
 FORWARDINGS = ("simple", "identity", "covering", "merging")
 
 
-def check(forwarding, count, events):
-    """Run histories with each permitted reconciler in turn, and shrink the first that fails."""
+def check(forwarding, seed):
+    """Run a history with one of the permitted reconcilers, and shrink it if it fails."""
     reconcilers = [
         made
         for name, made in RECONCILERS.items()
         if not list(NodeConfig(advertisements="on", forwarding=forwarding, reconcile=name).conflicts())
     ]
-    run = partial(histories.run, forwarding=forwarding, events=events, make=AdvertisedHistory)
+    run = partial(histories.run, forwarding=forwarding, events=True, make=AdvertisedHistory)
 
     def fails(history, reconciler):
         try:
@@ -31,14 +30,13 @@ def check(forwarding, count, events):
             return True
         return False
 
-    for seed in range(count):
-        history = drawn(f"{forwarding} {seed}")
-        reconciler = reconcilers[seed % len(reconcilers)]
-        if fails(history, reconciler):
-            run(histories.smaller(history, partial(fails, reconciler=reconciler)), reconciler)
+    history = drawn(f"{forwarding} {seed}")
+    reconciler = reconcilers[seed % len(reconcilers)]
+    if fails(history, reconciler):
+        run(histories.smaller(history, partial(fails, reconciler=reconciler)), reconciler)
 
 
 @pytest.mark.parametrize("forwarding", FORWARDINGS)
-@history_counts(8, 40)
-def test_both_tables_match_the_oracle(forwarding, count):
-    check(forwarding, count, events=count < 1000)
+@pytest.mark.seeds(8, expensive=40)
+def test_both_tables_match_the_oracle(forwarding, seed):
+    check(forwarding, seed)

@@ -17,7 +17,6 @@ from roamcast.node.routing.advertisements import AdvertisedForwarding
 from roamcast.node.routing.overrides import ALL_FILTERS
 from roamcast.node.types import LinkId
 from tests.node.support.tree_world import TICK, TreeWorld
-from tests.support.examples import history_counts
 
 NARROW = parse("x = 1")
 WIDE = parse("x in [0, 1, 2]")
@@ -141,11 +140,10 @@ def play(seed: int, forwarding: str, kind: str, patch) -> None:
 CASES = [*itertools.product(("identity", "covering"), MOVES), ("merging", "timed"), ("merging", "advertised")]
 
 
-@history_counts(3, 30)
+@pytest.mark.seeds(3, extended=30)
 @pytest.mark.parametrize(("forwarding", "kind"), CASES)
-def test_an_idle_link_has_all_needed_filters(forwarding, kind, count, monkeypatch):
-    for seed in range(count):
-        play(seed, forwarding, kind, monkeypatch.setattr)
+def test_an_idle_link_has_all_needed_filters(forwarding, kind, seed, monkeypatch):
+    play(seed, forwarding, kind, monkeypatch.setattr)
 
 
 def full_link(monkeypatch, held=()) -> tuple[History, LinkId, LinkId]:

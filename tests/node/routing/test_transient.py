@@ -17,25 +17,22 @@ from tests.node.support.faulty_reconcilers import MUTANTS
 from tests.node.support.transient_oracle import (
     exchange,
 )
-from tests.support.examples import history_counts
 
 FLUSHES = ("broadcast", "piggyback", "path")
 
 
 @pytest.mark.parametrize("forwarding", ["identity", "covering"])
 @pytest.mark.parametrize("protocol", RECONCILERS)
-@history_counts(3, 25, 500)
-def test_subscribers_stay_reachable_at_every_step(protocol, forwarding, count):
-    for seed in range(count):
-        exchange(RECONCILERS[protocol], seed, forwarding, FLUSHES[seed % 3])
+@pytest.mark.seeds(3, expensive=25)
+def test_subscribers_stay_reachable_at_every_step(protocol, forwarding, seed):
+    exchange(RECONCILERS[protocol], seed, forwarding, FLUSHES[seed % 3])
 
 
 @pytest.mark.parametrize("forwarding", ["identity", "covering"])
 @pytest.mark.parametrize("protocol", RECONCILERS)
-@history_counts(1, 25, 500)
-def test_events_published_during_a_repair_arrive(protocol, forwarding, count):
-    for seed in range(count):
-        exchange(RECONCILERS[protocol], seed, forwarding, FLUSHES[seed % 3], publish=True)
+@pytest.mark.seeds(1, expensive=25)
+def test_events_published_during_a_repair_arrive(protocol, forwarding, seed):
+    exchange(RECONCILERS[protocol], seed, forwarding, FLUSHES[seed % 3], publish=True)
 
 
 # ---- injected bugs that the oracle must detect

@@ -14,7 +14,7 @@ NON_DEFAULT = [(name, value) for name, value in fuzzer.setting_choices() if valu
 
 @pytest.mark.parametrize("seed", [1, 5])
 @pytest.mark.parametrize("role", fuzzer.ROLES)
-@pytest.mark.extended_after(1)
+@pytest.mark.expensive_after(1)
 def test_round_finds_no_violation(role, seed):
     result = fuzzer.run_round(seed, role, datagrams=2000, seconds=2.0)
     assert result.datagrams == 2000
@@ -22,7 +22,7 @@ def test_round_finds_no_violation(role, seed):
     assert role == "outsider" or result.accepted > 400
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_round_detects_a_missing_mac_check(monkeypatch):
     monkeypatch.setattr("roamcast.node.wire.datagram.compare_digest", lambda *_: True)
     accepted, records, *_ = fuzzer.run_round(1, "outsider", datagrams=500, seconds=1.0).violations
@@ -45,13 +45,13 @@ def test_round_detects_a_leak_and_a_lasting_fault(monkeypatch):
     assert delivery.startswith("wrong")
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_random_settings_cover_every_choice():
     seen = {pair for seed in range(400) for pair in fuzzer.random_settings(seed, keyed=True).items()}
     assert seen == {*NON_DEFAULT, ("secret", SECRET)}
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("role", fuzzer.ROLES)
 def test_round_on_an_encrypted_fixed_network(role, monkeypatch):
     settings = {"tree": "fixed", "max_degree": 3} | ({} if role == "no key" else {"secret": SECRET, "encryption": True})
@@ -59,7 +59,7 @@ def test_round_on_an_encrypted_fixed_network(role, monkeypatch):
     assert not fuzzer.run_round(1, role, 4000, 10.0).violations
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("strategy", ["structureless", "semi_probabilistic", "mpl", "shortest_path"])
 def test_round_with_devices_and_without_a_tree(strategy, monkeypatch):
     monkeypatch.setitem(fuzzer.TIMERS, "tree", "none")
@@ -67,7 +67,7 @@ def test_round_with_devices_and_without_a_tree(strategy, monkeypatch):
     assert not fuzzer.run_round(1, "no key", 4000, 10.0).violations
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("seed", [1, 2])
 def test_round_with_devices_and_forged_changes_of_mode(seed, monkeypatch):
     monkeypatch.setattr(fuzzer, "random_settings", lambda seed, keyed: {"strategy": "adaptive"})
@@ -75,11 +75,11 @@ def test_round_with_devices_and_forged_changes_of_mode(seed, monkeypatch):
 
 
 def valid_pairs():
-    """Yield all valid pairs of settings. The pair that is not marked as slow once crashed."""
+    """Yield all valid pairs of settings. The pair in the default tier once crashed."""
     for pair in map(dict, combinations(NON_DEFAULT, 2)):
         if len(pair) == 2 and not any(NodeConfig(**fuzzer.TIMERS | pair).conflicts()):
             regression = pair == {"forwarding": "simple", "optimize": "associativity"}
-            yield pytest.param(pair, id=str(pair), marks=() if regression else pytest.mark.slow)
+            yield pytest.param(pair, id=str(pair), marks=() if regression else pytest.mark.extended)
 
 
 @pytest.mark.parametrize("pair", list(valid_pairs()))

@@ -18,7 +18,6 @@ from roamcast.emulation.reproduction.thesis.layered import (
     corrupt,
     settled,
 )
-from tests.support.examples import history_counts
 
 FLAWLESS = dict.fromkeys(("lost", "twice", "unwanted", "timeouts", "unasked"), 0)
 # The rule for FIFO keeps causal order too: a path without a new link is also a path of the old tree.
@@ -55,10 +54,15 @@ def heal(seed):
     return share
 
 
-@history_counts(6, 50)
+@pytest.mark.parametrize("count", [6, pytest.param(50, marks=pytest.mark.expensive)])
 def test_any_state_becomes_legal_within_the_bound(count):
     slowest = max(map(heal, range(count)))
     assert count < 50 or slowest > 0.6, "the histories should come close to the bound"
+
+
+@pytest.mark.seeds(expensive=1)
+def test_a_random_state_becomes_legal_within_the_bound(seed):
+    heal(seed)
 
 
 def exchange(seed, order):
@@ -74,12 +78,18 @@ def exchange(seed, order):
 
 
 @pytest.mark.parametrize("order", KEPT)
-@history_counts(3, 14, 334)
+@pytest.mark.parametrize("count", [3, pytest.param(14, marks=pytest.mark.expensive)])
 def test_exchanges_keep_exactly_once_delivery_and_order(order, count):
     results = [exchange(seed, order) for seed in range(count)]
     assert sum(one["exchanges"] for one in results) >= 1.5 * count
     if order == "none" and count > 3:  # so the histories can show a violation
         assert sum(one["fifo"] for one in results)
+
+
+@pytest.mark.seeds(expensive=1)
+@pytest.mark.parametrize("order", KEPT)
+def test_a_random_history_of_exchanges(order, seed):
+    exchange(seed, order)
 
 
 def test_the_state_stays_legal_throughout_exchanges():

@@ -17,7 +17,6 @@ from roamcast.node.stabilizing.renewals import Renewals
 from tests.node.support import lease_oracle
 from tests.node.support.lease_histories import ONE, untouched_history
 from tests.node.support.lease_oracle import ALGORITHMS, EPSILON, FAST, REFRESH, SLOW, World
-from tests.support.examples import history_counts
 
 TWO = parse("x = 2")
 WIDE = parse("x > 0")
@@ -256,29 +255,26 @@ def test_a_merger_is_not_withdrawn_before_the_corrupt_entry_that_covers_it_is_an
 
 
 @each_algorithm
-@history_counts(4, 20)
-def test_an_untouched_subscription_misses_nothing(forwarding, variant, count):
+@pytest.mark.seeds(4, extended=20)
+def test_an_untouched_subscription_misses_nothing(forwarding, variant, seed):
     """Variant 1 promises this during a repair, variant 2 only without faults."""
-    for seed in range(count):
-        untouched_history(seed, faults=variant == 1, forwarding=forwarding, variant=variant)
+    untouched_history(seed, faults=variant == 1, forwarding=forwarding, variant=variant)
 
 
 @each_algorithm
-@history_counts(4, 20)
-def test_without_faults_changes_do_not_wait_for_lease_expiry(forwarding, variant, count):
-    for seed in range(count):
-        world = lease_oracle.drawn(seed, forwarding=forwarding, variant=variant)
-        for _ in range(8):
-            world.happen([world.toggle_subscription, world.toggle_subscription, world.exchange_link])
-            world.run(world.crossing + EPSILON)
-            world.assert_correct_for(2 * world.rng.random())
+@pytest.mark.seeds(4, extended=20)
+def test_without_faults_changes_do_not_wait_for_lease_expiry(forwarding, variant, seed):
+    world = lease_oracle.drawn(seed, forwarding=forwarding, variant=variant)
+    for _ in range(8):
+        world.happen([world.toggle_subscription, world.toggle_subscription, world.exchange_link])
+        world.run(world.crossing + EPSILON)
+        world.assert_correct_for(2 * world.rng.random())
 
 
 @each_algorithm
-@history_counts(20, 100)
-def test_any_damage_heals_within_the_bound(forwarding, variant, count):
-    for seed in range(count):
-        lease_oracle.history(seed, forwarding=forwarding, variant=variant)
+@pytest.mark.seeds(20, expensive=100)
+def test_any_damage_heals_within_the_bound(forwarding, variant, seed):
+    lease_oracle.history(seed, forwarding=forwarding, variant=variant)
 
 
 @pytest.mark.parametrize(("field", "factor"), [("lease", 0.5), ("diameter", 0)])

@@ -17,7 +17,6 @@ from tests.node.support import lease_oracle, wrapper_oracle
 from tests.node.support.lease_oracle import FAST, REFRESH, SLOW, VALUES
 from tests.node.support.radio_world import RadioWorld
 from tests.node.support.wrapper_oracle import FORWARDINGS, SHAPES, World
-from tests.support.examples import history_counts
 
 ONE = parse("x = 1")
 WIDE = parse("x > 0")
@@ -217,7 +216,7 @@ TREES = [[0], [0, 1], [0, 1, 2], [0, 0, 0], [0, 1, 2, 3], [0, 0, 0, 0], [0, 0, 0
 @pytest.mark.parametrize("shape", SHAPES, ids=str)
 @pytest.mark.parametrize(
     "forwarding",
-    ["identity", *(pytest.param(name, marks=pytest.mark.slow) for name in FORWARDINGS if name != "identity")],
+    ["identity", *(pytest.param(name, marks=pytest.mark.expensive) for name in FORWARDINGS if name != "identity")],
 )
 def test_every_tree_heals_with_every_broker_as_the_root(forwarding, shape):
     for parents, root in ((parents, root) for parents in TREES for root in range(len(parents) + 1)):
@@ -242,36 +241,34 @@ def test_every_tree_heals_with_every_broker_as_the_root(forwarding, shape):
 
 # ---- random histories
 @pytest.mark.parametrize("forwarding", FORWARDINGS)
-@history_counts(6, 30)
-def test_any_corruption_heals_within_the_bound(forwarding, count):
-    for seed in range(count):
-        wrapper_oracle.history(seed, forwarding)
+@pytest.mark.seeds(6, extended=30)
+def test_any_corruption_heals_within_the_bound(forwarding, seed):
+    wrapper_oracle.history(seed, forwarding)
 
 
 @pytest.mark.parametrize("forwarding", FORWARDINGS)
-@history_counts(3, 9, 250)
-def test_an_untouched_subscription_gets_every_event_once_while_tables_switch(forwarding, count):
+@pytest.mark.seeds(3, extended=9)
+def test_an_untouched_subscription_gets_every_event_once_while_tables_switch(forwarding, seed):
     """Other subscriptions and advertisements come and go all the time."""
-    for seed in range(count):
-        world = lease_oracle.drawn(seed, World, forwarding=forwarding, **SHAPES[seed % len(SHAPES)])
-        rng = world.rng
-        due = []
-        publisher, subscriber = rng.sample(world.brokers, 2)
-        subscriber.subscribe("untouched", subscription := rng.choice(lease_oracle.FILTERS))
-        world.advertise(publisher, parse("x in [0, 1, 2, 3, 4]"))
-        world.run(2 * world.crossing + MS)
-        while world.time < 4 * world.config.lease:
-            if rng.random() < 0.3:
-                world.happen([world.toggle_subscription])
-            x = rng.choice([x for x in VALUES if subscription.matches({"x": x})])
-            due += [one for one in world.publish(publisher.node, x) if one[2] == "untouched"]
-            world.run(rng.uniform(0, 2 * SLOW))
-        world.run(world.crossing + MS)
-        assert due, seed
-        assert set(due) <= world.delivered.keys(), seed
-        assert set(world.delivered.values()) == {1}, seed
-        crossings = Counter((to, one.sequence) for _, to, one in world.sent if type(one) is wire.Event)
-        assert set(crossings.values()) == {1}, seed
+    world = lease_oracle.drawn(seed, World, forwarding=forwarding, **SHAPES[seed % len(SHAPES)])
+    rng = world.rng
+    due = []
+    publisher, subscriber = rng.sample(world.brokers, 2)
+    subscriber.subscribe("untouched", subscription := rng.choice(lease_oracle.FILTERS))
+    world.advertise(publisher, parse("x in [0, 1, 2, 3, 4]"))
+    world.run(2 * world.crossing + MS)
+    while world.time < 4 * world.config.lease:
+        if rng.random() < 0.3:
+            world.happen([world.toggle_subscription])
+        x = rng.choice([x for x in VALUES if subscription.matches({"x": x})])
+        due += [one for one in world.publish(publisher.node, x) if one[2] == "untouched"]
+        world.run(rng.uniform(0, 2 * SLOW))
+    world.run(world.crossing + MS)
+    assert due, seed
+    assert set(due) <= world.delivered.keys(), seed
+    assert set(world.delivered.values()) == {1}, seed
+    crossings = Counter((to, one.sequence) for _, to, one in world.sent if type(one) is wire.Event)
+    assert set(crossings.values()) == {1}, seed
 
 
 # ---- whole brokers on the MAODV tree

@@ -134,19 +134,19 @@ class ComputingWorld(RadioWorld):
             self._handle(node)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize(
     "config",
     [
         {"forwarding": "identity"},
         {"forwarding": "covering"},
-        pytest.param({"forwarding": "merging"}, marks=pytest.mark.slow),
-        pytest.param({"strategy": "leased", "diameter": 2}, marks=pytest.mark.slow),
-        pytest.param({"strategy": "wrapped", "diameter": 2}, marks=pytest.mark.slow),
+        {"forwarding": "merging"},
+        {"strategy": "leased", "diameter": 2},
+        {"strategy": "wrapped", "diameter": 2},
     ],
     ids=lambda config: next(iter(config.values())),
 )
-@pytest.mark.parametrize("timed", [False, pytest.param(True, marks=pytest.mark.slow)], ids=["instant", "timed"])
+@pytest.mark.parametrize("timed", [False, True], ids=["instant", "timed"])
 def test_the_largest_documented_workload_causes_no_link_timeout(config, timed, request):
     """A broker with the maximum number of client filters joins a tree, receives an event, and leaves.
 

@@ -111,19 +111,28 @@ def test_error_bounds_hold_during_intermittent_contacts(seed):
             assert abs(apart) <= clocks[a].error + clocks[b].error < 0.015
 
 
-@pytest.mark.extended
-@pytest.mark.parametrize("seeds", [range(40), pytest.param(range(40, 1000), marks=pytest.mark.slow)])
-def test_latency_errors_are_within_the_bounds_of_both_clocks(seeds):
+def check_latency_errors(seed):
+    """Compare the error of each latency in a random walk with the bounds of both clocks, and return those bounds."""
     bounds = []
-    for seed in seeds:
-        incarnations, events = random_walk(seed)
-        clocks = align(incarnations).clocks
-        for a, b, published, came, delay in events:
-            if {a, b} <= clocks.keys() and {clocks[a].method, clocks[b].method} <= {REFERENCE, DATAGRAMS}:
-                bounds.append(clocks[a].error + clocks[b].error)
-                assert abs(clocks[b].run_time(came) - clocks[a].run_time(published) - delay) <= bounds[-1], seed
+    incarnations, events = random_walk(seed)
+    clocks = align(incarnations).clocks
+    for a, b, published, came, delay in events:
+        if {a, b} <= clocks.keys() and {clocks[a].method, clocks[b].method} <= {REFERENCE, DATAGRAMS}:
+            bounds.append(clocks[a].error + clocks[b].error)
+            assert abs(clocks[b].run_time(came) - clocks[a].run_time(published) - delay) <= bounds[-1], seed
+    return bounds
+
+
+@pytest.mark.expensive
+def test_latency_errors_are_within_the_bounds_of_both_clocks():
+    bounds = [bound for seed in range(40) for bound in check_latency_errors(seed)]
     assert len(bounds) > 1000
     assert sorted(bounds)[len(bounds) // 2] < 0.02  # and not because the bounds are useless
+
+
+@pytest.mark.seeds(expensive=1)
+def test_the_latency_errors_of_a_random_walk(seed):
+    check_latency_errors(seed)
 
 
 def test_an_event_that_comes_long_after_the_last_meeting_widens_the_bound():

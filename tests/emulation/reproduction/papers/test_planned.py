@@ -206,7 +206,7 @@ def test_real_runs_become_points_and_verdicts(tmp_path):
     assert (tmp_path / "figure.csv").read_text().startswith("series,length,mean")
 
 
-@pytest.mark.slow
+@pytest.mark.expensive
 def test_the_evaluation_resumes(tmp_path):
     outcomes = [reproduce(small_evaluation(), tmp_path, seeds=seeds) for seeds in (1, 2, 2)]
     assert [(one.done, one.tables.runs, one.tables.wrong) for one in outcomes] == [(6, 6, 0), (6, 12, 0), (0, 12, 0)]

@@ -131,7 +131,7 @@ def test_curves_keep_their_labels_and_end_at_their_maximum_degree(ideal):
     assert [line.get_xdata()[-1] for line in axes.lines] == [21, 19, 18, 2]
 
 
-@pytest.mark.slow
+@pytest.mark.expensive
 def test_the_evaluation_resumes(tmp_path):
     small = {"brokers": 12, "jobs": 3, "subscribers": 3}
     panels = tuple(panel._replace(base=panel.base | small) for panel in EVALUATION.panels_of(("5.8",)))

@@ -49,7 +49,7 @@ def differing(points):
     return {one.says: one.measured for one in verdicts.judge(EVALUATION.claims, points) if one.verdict != "agrees"}
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_the_leased_strategy_sends_what_the_analysis_predicts():
     _, found = measured(Parameters(100_000, lifetime=200, refresh=60, classes=30, events=100, seed=1))
     tree = CompleteTree(100_000, rate=1, lifetime=200, refresh=60)
@@ -59,7 +59,7 @@ def test_the_leased_strategy_sends_what_the_analysis_predicts():
     assert found["wrong"] == 0
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_only_short_lived_entries_need_fewer_renewals_than_equation_3_26():
     hierarchy, lasting = measured(SMALL._replace(lifetime=1e12, classes=10))
     entries = sum(len(one.routing.table.filters_of(link)) for one in hierarchy.brokers for link in one.neighbors)
@@ -129,7 +129,7 @@ def test_points_are_drawn_with_their_intervals():
     assert axes.containers[-1][2][0].get_segments()[0][:, 1] == approx([0.9 * 11_600, 1.1 * 11_600])
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_figure_of_the_analysis_needs_no_runs(tmp_path):
     done = here("reproduce", "self-stabilizing", "--figure", "3.10", "--out", "out", cwd=tmp_path)
     assert done.returncode == 0
@@ -160,7 +160,7 @@ def test_the_index_maps_every_equation_and_figure_to_tests_that_exist():
             assert f"def {name}(" in source
 
 
-@pytest.mark.slow
+@pytest.mark.expensive
 def test_the_evaluation_resumes(tmp_path):
     small = replace(EVALUATION, panels=(EVALUATION.panels[0]._replace(sweep=("subscriptions", (0, 5000))),))
     outcomes = [reproduce(small, tmp_path, seeds=seeds) for seeds in (1, 2, 2)]

@@ -7,7 +7,7 @@ import pytest
 from tests.support import runs
 from tests.support.netns import LIMITS, NETNS_MARKS
 
-pytestmark = [*NETNS_MARKS, pytest.mark.slow]
+pytestmark = [*NETNS_MARKS, pytest.mark.expensive]
 
 PROGRAM = """
 import sys, time

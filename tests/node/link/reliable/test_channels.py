@@ -61,15 +61,14 @@ def test_messages_arrive_once_and_in_order_or_the_link_fails(seed, loss, duplica
     assert loss > 0 or not (a.failed or b.failed)
 
 
-@pytest.mark.slow
-def test_a_thousand_histories_deliver_once_in_order():
+@pytest.mark.seeds(expensive=1)
+def test_a_random_history_delivers_once_in_order(seed):
     check = test_messages_arrive_once_and_in_order_or_the_link_fails.hypothesis.inner_test
-    for seed in range(1000):
-        rng = random.Random(seed)
-        loss = rng.uniform(0, 0.6)
-        duplication = rng.uniform(0, 0.5)
-        slowest = rng.choice([0.002, 0.02, 0.2])
-        check(seed, loss, duplication, slowest, burst=rng.randint(1, 40), large=rng.randint(0, 9000))
+    rng = random.Random(seed)
+    loss = rng.uniform(0, 0.6)
+    duplication = rng.uniform(0, 0.5)
+    slowest = rng.choice([0.002, 0.02, 0.2])
+    check(seed, loss, duplication, slowest, burst=rng.randint(1, 40), large=rng.randint(0, 9000))
 
 
 def test_an_acknowledgement_of_an_unsent_message_fails_the_link():
@@ -96,7 +95,7 @@ def test_a_gap_that_the_sender_never_fills_fails_the_link():
     assert [failure[-1] for failure in b.failed] == ["out_of_sync"]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_links_seldom_fail_at_ten_percent_loss():
     failed = [seed for seed in range(20) for host in exchange(seed, 0.1, 0.0, 0.02, 10, 2000)[:2] if host.failed]
     assert len(set(failed)) <= 1
@@ -259,7 +258,7 @@ def test_resets_are_rate_limited_with_bounded_state():
     assert len(b.links._resets) <= MAX_RECENT_RESETS
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_hostile_peer_cannot_grow_memory_or_crash():
     air = Air()
     a, b, link = pair(air)

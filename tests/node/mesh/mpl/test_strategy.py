@@ -300,15 +300,12 @@ def check_history(seed):
         assert due <= set(numbers), (seed, host)
 
 
-@pytest.mark.parametrize(
-    "histories", [3, pytest.param(100, marks=pytest.mark.extended), pytest.param(1000, marks=pytest.mark.slow)]
-)
-def test_random_histories_lose_and_repeat_nothing(histories):
-    for seed in range(histories):
-        check_history(seed)
+@pytest.mark.seeds(3, expensive=100)
+def test_random_histories_lose_and_repeat_nothing(seed):
+    check_history(seed)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_memory_levels_off_under_forged_events_and_summaries():
     network = Network(2, cache_bytes=2000)
     rng = random.Random(1)

@@ -296,15 +296,12 @@ def check_history(seed):
         assert due <= set(world.delivered[host]), (seed, host)
 
 
-@pytest.mark.parametrize(
-    "histories", [2, pytest.param(100, marks=pytest.mark.extended), pytest.param(1000, marks=pytest.mark.slow)]
-)
-def test_random_histories_lose_and_repeat_nothing(histories):
-    for seed in range(histories):
-        check_history(seed)
+@pytest.mark.seeds(2, expensive=100)
+def test_random_histories_lose_and_repeat_nothing(seed):
+    check_history(seed)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_memory_levels_off_under_forged_tables_and_routed_events():
     world = MeshWorld(2, (0, 1), subscribers={1: A}, cache_bytes=2000)
     broker = world.brokers[0]

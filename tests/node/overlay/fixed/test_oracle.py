@@ -10,7 +10,6 @@ from roamcast.node.core import RECONCILERS
 from roamcast.node.overlay.fixed.adoption import Adoption, BoundedJoin
 from roamcast.node.overlay.fixed.repair import Repair
 from tests.node.support.fixed_world import FixedWorld, components
-from tests.support.examples import history_counts
 
 
 def know_each_other(world: FixedWorld) -> bool:
@@ -52,14 +51,9 @@ def run_history(seed: int) -> None:
     assert world.is_one_tree()
 
 
-@history_counts(2, 40)
-def test_several_brokers_die_with_the_root(count):
-    for seed in range(count):
-        try:
-            run_history(seed)
-        except Exception as error:
-            error.add_note(f"in history {seed}")
-            raise
+@pytest.mark.seeds(2, expensive=40)
+def test_several_brokers_die_with_the_root(seed):
+    run_history(seed)
 
 
 def test_the_oracle_detects_a_missing_degree_bound(monkeypatch):

@@ -88,7 +88,7 @@ def test_a_restarted_publisher_learns_the_patterns_from_its_neighbor():
     assert world.missing() == []
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_pattern_is_renewed_while_subscribed_and_expires_afterwards():
     world = chain(cache_lifetime=30.0)
     world.run(covered.LEASE + 30)
@@ -110,10 +110,15 @@ def test_the_set_of_patterns_is_bounded(monkeypatch):
 
 
 @PULLS
-@pytest.mark.parametrize("histories", [6, pytest.param(1000, marks=pytest.mark.slow)])
-@pytest.mark.extended_after(1)
-def test_random_histories_deliver_every_lost_event_once(recovery, histories):
-    assert sum(check_history(NestedRangesWorld, recovery, seed) for seed in range(histories)) > histories
+@pytest.mark.expensive_after(1)
+def test_random_histories_deliver_every_lost_event_once(recovery):
+    assert sum(check_history(NestedRangesWorld, recovery, seed) for seed in range(6)) > 6
+
+
+@PULLS
+@pytest.mark.seeds(expensive=1)
+def test_a_random_history(recovery, seed):
+    check_history(NestedRangesWorld, recovery, seed)
 
 
 def test_the_sequence_numbers_of_a_recovered_event_reach_the_other_subscribers():

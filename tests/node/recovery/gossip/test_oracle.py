@@ -57,10 +57,10 @@ def test_lost_events_are_delivered_exactly_once(recovery, retransmission):
     run()
 
 
-@pytest.mark.slow
+@pytest.mark.seeds(expensive=1)
 @pytest.mark.parametrize("recovery", ALGORITHMS)
-def test_a_thousand_histories(recovery):
-    assert sum(check_history(RecoveryWorld, recovery, seed) for seed in range(1000)) > 1000
+def test_a_random_history(recovery, seed):
+    check_history(RecoveryWorld, recovery, seed)
 
 
 @pytest.mark.parametrize(

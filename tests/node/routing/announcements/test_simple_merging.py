@@ -14,7 +14,6 @@ from tests.node.support import histories
 from tests.node.support.radio_world import RadioWorld
 from tests.node.support.transient_oracle import exchange
 from tests.node.support.tree_world import TreeWorld
-from tests.support.examples import history_counts
 
 BOTH = pytest.mark.parametrize("forwarding", ["simple", "merging"])
 PROTOCOLS = pytest.mark.parametrize("protocol", ["strawman", "timed"])
@@ -72,13 +71,12 @@ def test_adding_a_filter_recomputes_only_its_own_merger():
 
 @BOTH
 @PROTOCOLS
-@history_counts(4, 20)
-def test_tables_match_the_oracle(protocol, forwarding, count, monkeypatch):
+@pytest.mark.seeds(4, extended=20)
+def test_tables_match_the_oracle(protocol, forwarding, seed, monkeypatch):
     pools = histories.FILTERS, SIMILAR
-    for seed in range(count):
-        monkeypatch.setattr(histories, "FILTERS", pools[seed % 2])
-        history = histories.drawn(random.Random(f"{protocol} {forwarding} {seed}"))
-        histories.run(history, RECONCILERS[protocol], forwarding, events=seed % 5 == 0)
+    monkeypatch.setattr(histories, "FILTERS", pools[seed % 2])
+    history = histories.drawn(random.Random(f"{protocol} {forwarding} {seed}"))
+    histories.run(history, RECONCILERS[protocol], forwarding, events=seed % 5 == 0)
 
 
 @BOTH

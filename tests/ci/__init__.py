@@ -1,1 +1,0 @@
-"""Chooses the expensive tests for one run of `roamcast test --ci` (docs/development/testing.md)."""
