@@ -43,7 +43,7 @@ def test_commands_in_a_scenario_need_consent(calm, tmp_path):
     assert not list(tmp_path.iterdir())
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_runs_of_several_settings_share_a_warehouse(calm, tmp_path, spark):
     seeds = roamcast.run(calm, tmp_path / "runs/calm", seeds=range(1, 3))
     churn = roamcast.run(calm.replace(churn=CHURN), tmp_path / "runs/churn/s1")
@@ -68,7 +68,7 @@ def test_runs_of_several_settings_share_a_warehouse(calm, tmp_path, spark):
     assert "<pre" in results.compare()._repr_html_()
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_sweep_keeps_tables_and_on_request_records_and_captures(calm, tmp_path, spark):
     def sweep(label="mine", **options):
         settings = [{"label": label, "churn": CHURN}]

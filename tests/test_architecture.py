@@ -168,7 +168,7 @@ def private_uses(tree: ast.AST) -> Iterator[ast.Attribute]:
     yield from (item for item in ast.walk(tree) if isinstance(item, ast.Attribute) and is_private(item.attr))
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_no_module_uses_the_private_names_of_others():
     """Flags `other._name` if a class in another module defines that name, and no class in this module does."""
     paths = [path for package in PACKAGES for path in modules(package)]

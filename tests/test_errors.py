@@ -68,12 +68,12 @@ def flags():
     }
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_no_message_of_the_api_names_a_flag(api_messages, flags):
     assert [(path, text) for path, text in api_messages if flags.intersection(FLAG.findall(text))] == []
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_every_argument_in_a_message_becomes_an_existing_flag(api_messages, flags):
     printed = {flag for _, text in api_messages for flag in FLAG.findall(with_flags(text)) if flag not in text}
     assert {"--out", "--world", "--virtual-time", "--with"} <= printed <= flags

@@ -39,7 +39,7 @@ def test_a_modules_own_tests_run_first_and_extra_ones_last(monkeypatch):
     assert (tests[0], tests[-1]) == ("test_relay.py", "test_api.py")
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_failures_and_endless_loops_are_caught_and_survivors_are_shown(tmp_path, monkeypatch):
     monkeypatch.delenv("PYTHONSAFEPATH", raising=False)  # set once Spark has started; the copy must be imported
     copy_checkout(tmp_path, "tests", "docs")

@@ -88,7 +88,7 @@ EXPECTED = {
 }
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("workers", ["0", "2"])
 def test_only_timing_failures_during_a_stall_are_repeated(tmp_path, workers):
     (tmp_path / "test_suite.py").write_text(SUITE)

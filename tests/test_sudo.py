@@ -56,7 +56,7 @@ def test_an_output_folder_hands_over_only_the_files_that_have_changed(home):
     assert of_root(home.parent) == {"home/data/old", "x"}
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_run_in_a_folder_of_all_users_belongs_to_the_user(home):
     home.parent.chmod(0o1777)
     scenario = runs.scenario_file(home, runs.CHAIN)
@@ -69,7 +69,7 @@ def test_a_killed_command_leaves_a_folder_that_the_user_can_write_to(home):
     assert (home / "runs").stat().st_uid == NOBODY
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_run_and_its_analysis_belong_to_the_user(home):
     scenario = runs.scenario_file(home.parent, runs.CHAIN)
     assert command.roamcast("run", scenario, "--no-analysis", "--out=runs/a", cwd=home).returncode == 0

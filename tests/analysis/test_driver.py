@@ -24,14 +24,14 @@ def warnings(result) -> str:
     return "\n".join(result.tables.read("warnings")["message"].to_pylist())
 
 
-@pytest.mark.extended_after(1)
+@pytest.mark.expensive_after(1)
 @pytest.mark.parametrize("name", reference.NAMES)
 def test_outcomes_and_metrics_equal_those_of_the_previous_code(tmp_path, name):
     path = reference.extract(name, tmp_path)
     reference.assert_reproduced(path, analyse_run(path).tables)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")
 @pytest.mark.parametrize("after", ["uptime", "outcomes", "runs"])
 def test_a_killed_analysis_leaves_no_partial_run_and_a_rerun_completes_it(tmp_path, after):
@@ -66,7 +66,7 @@ def test_a_study_keeps_derived_tables_with_typed_settings(tmp_path):
     assert set(path.rglob("*")) == files
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_an_interrupted_run_with_a_torn_line_and_a_missing_file(tmp_path):
     path = tiny_run(tmp_path / "run")
     (path / "manifest.json").write_text(json.dumps({"outcome": "interrupted", "ended": 18.0}))
@@ -125,7 +125,7 @@ def test_publications_without_a_record_are_counted(tmp_path, file_lost, unrecord
     assert f"{unrecorded} publications are not on record" in warnings(result)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("seed", [1, 2])
 def test_randomly_damaged_records_still_give_a_report(tmp_path, seed):
     rng = random.Random(seed)
@@ -144,7 +144,7 @@ def test_randomly_damaged_records_still_give_a_report(tmp_path, seed):
     assert "are not records" in warnings(result)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_markup_in_names_and_records_is_escaped_in_the_report(tmp_path):
     markup = "</script><script>alert(1)</script><img src=x>"
     log = network(6, 60.0, 3, name=markup)

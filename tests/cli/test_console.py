@@ -29,7 +29,7 @@ def run(*words: str, **streams: object) -> subprocess.CompletedProcess:
     )
 
 
-@pytest.mark.extended_after(3)
+@pytest.mark.expensive_after(3)
 @pytest.mark.parametrize(
     "words",
     [
@@ -111,7 +111,7 @@ def closed(*numbers: int):
     return lambda: [os.close(number) for number in numbers]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("numbers", [(1,), (2,), (0, 1, 2)], ids=str)
 def test_output_for_a_closed_stream_does_not_go_to_another_stream(numbers, tmp_path):
     scenario = str(ROOT / "topologies" / "chain-5.toml")
@@ -133,7 +133,7 @@ def test_output_for_a_closed_stream_does_not_go_to_another_stream(numbers, tmp_p
     assert ("no such command" in wrong.stderr) == (2 not in numbers)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_full_log_does_not_end_the_run(tmp_path):
     with open("/dev/full", "w") as full:
         done = run(

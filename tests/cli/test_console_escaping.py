@@ -30,7 +30,7 @@ def harmless(text: str) -> bool:
     return all(c.isprintable() or c == "\n" for c in text)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_unprintable_characters_are_escaped_as_in_json():
     assert escape(EVIL) == SHOWN
     assert json.loads(f'"{SHOWN}"') == EVIL
@@ -92,7 +92,7 @@ def test_capture_contents_are_escaped(tmp_path):
     assert result.stdout.count("\n") == 2
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_published_events_are_escaped(tmp_path):
     """Runs `pub` and `sub` at a local node without neighbors."""
     node = start(

@@ -59,7 +59,7 @@ COMMANDS = {
 }
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("name", COMMANDS)
 def test_quiet_hides_progress_and_verbose_shows_the_stages(name, folder):
     words, progress, stages = COMMANDS[name]

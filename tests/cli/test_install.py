@@ -25,7 +25,7 @@ from roamcast.cli.main import commands
 from tests.node.support.field_hosts import own_port
 from tests.support.checkout import PACKAGES, ROOT, copy_checkout, lose_symlinks, relative, tracked_files
 
-pytestmark = pytest.mark.extended
+pytestmark = pytest.mark.expensive
 
 BASE_COMMANDS = {"node", "pub", "sub", "radio", "journal", "exec"}  # these work with the base install
 TIMEOUT = 300.0  # s; generous, for a busy machine

@@ -34,7 +34,7 @@ from tests.support.guest import NOBODY
 from tests.support.java import fake_java
 from tests.support.mounts import own_mounts
 
-pytestmark = pytest.mark.extended
+pytestmark = pytest.mark.expensive
 
 ECHO = """'Says.'
 import argparse

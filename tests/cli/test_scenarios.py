@@ -117,7 +117,7 @@ def test_run_also_refuses_per_host_commands(scenario):
     assert "hosts 0" not in result.stderr
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_run_starts_commands_with_allow_commands(scenario):
     from roamcast.emulation.worlds.netns.world import BACKEND
 

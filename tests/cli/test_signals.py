@@ -68,7 +68,7 @@ def test_an_interrupt_while_libraries_are_loading(tmp_path, name, outcome):
     assert not (tmp_path / "runs").exists()
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 def test_an_interrupt_during_the_analysis_after_a_run(tmp_path, number):
     """The run is complete, its path is printed, and Spark exits with the command."""
@@ -95,7 +95,7 @@ def test_an_interrupt_during_the_analysis_after_a_run(tmp_path, number):
         time.sleep(0.05)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_an_interrupt_while_tasks_read_frames(tmp_path):
     """The command is waiting for the JVM, where Py4J would print a traceback. The frames stay uncommitted."""
     (tmp_path / "two.toml").write_text(SCENARIO)
@@ -135,7 +135,7 @@ def children(pid: int) -> list[int]:
     return found
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_two_runs_into_one_directory_at_once(tmp_path):
     processes = [start(tmp_path, "run", "two.toml", "--no-analysis", "--out", "run") for _ in range(3)]
     ended = [(*process.communicate(timeout=600), process.returncode) for process in processes]

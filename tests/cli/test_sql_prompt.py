@@ -31,7 +31,7 @@ def test_a_semicolon_ends_a_statement_unless_it_is_quoted_or_in_a_comment(text, 
     assert list(sql_prompt.statements(lambda prompt: next(lines, ""))) == expected
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_terminal_session_survives_errors_and_ctrl_c_but_not_sigterm(tmp_path):
     analyse_run(tiny_run(tmp_path / "run"))
     terminal, device = pty.openpty()

@@ -14,7 +14,7 @@ from tests.support.checkout import ROOT
 from tests.support.vagrant import FILE, TEXT, scripts
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.needs("ruby")
 def test_the_vagrantfile_is_valid_ruby():
     done = subprocess.run(["ruby", "-wc", FILE], capture_output=True, text=True)
@@ -48,7 +48,7 @@ load ARGV[0]
 """
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.needs("ruby")
 @pytest.mark.parametrize("platform", ["x86_64-linux", "x64-mingw-ucrt", "aarch64-linux", "arm64-darwin23"])
 def test_the_providers_are_configured_and_arm_gets_no_x86_option(platform):

@@ -16,7 +16,7 @@ from tests.support import command, pages
 from tests.support.checkout import ROOT, copy_checkout
 from tests.support.netns import needs_netns
 
-pytestmark = pytest.mark.extended
+pytestmark = pytest.mark.expensive
 ADDED = ("tests/mobility/test_places.py", "tests/analysis/test_latency_p90.py")
 
 

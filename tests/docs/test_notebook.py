@@ -10,7 +10,7 @@ import pytest
 from roamcast.cli.commands.serve import COPY, TUTORIAL
 from tests.support.command import ENVIRONMENT, start
 
-pytestmark = pytest.mark.extended
+pytestmark = pytest.mark.expensive
 
 
 def test_every_cell_displays_a_table_or_a_figure(tmp_path):

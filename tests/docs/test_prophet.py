@@ -89,7 +89,7 @@ def installed(tmp_path_factory):
     return folder, roamcast
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_the_installed_package_is_swept_and_plotted(installed):
     folder, roamcast = installed
     (folder / "study.toml").write_text((folder / "study.toml").read_text().replace('"1-5"', '"1"'))
@@ -103,7 +103,7 @@ def test_the_installed_package_is_swept_and_plotted(installed):
     assert done.returncode == 0, done.stderr  # without the plug-in
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @needs_netns
 def test_the_installed_package_runs_on_real_nodes_and_replays(installed):
     folder, roamcast = installed

@@ -7,7 +7,7 @@ import pytest
 from tests.support import pages, runs
 from tests.support.guest import require_mininet
 
-pytestmark = [pytest.mark.extended, pytest.mark.usefixtures("spark")]
+pytestmark = [pytest.mark.expensive, pytest.mark.usefixtures("spark")]
 
 
 def with_two_seeds(name: str) -> str:

@@ -10,7 +10,7 @@ from roamcast.node import schema
 from roamcast.node.host.recording.journal_replay import replay
 from tests.support import runs
 
-pytestmark = pytest.mark.extended
+pytestmark = pytest.mark.expensive
 
 
 @pytest.fixture(scope="module")

@@ -145,7 +145,7 @@ def is_compatible(
     )
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_validation_of_every_combination_matches_the_design():
     """The other keys are covered in pairs; their product would take hours."""
     parts = "tree", "reconcile", "strategy", "forwarding", "recovery", "advertisements"
@@ -172,8 +172,7 @@ def test_both_files_and_the_node_validate_every_pair_alike(one, other, tmp_path)
                 Broker(1, 1, NodeConfig(**table), None)
 
 
-@pytest.mark.extended
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_suggested_alternatives_resolve_a_mismatch():
     offered = 0
     for names in product(*(CHOICES[key] for key in ("tree", "reconcile", "strategy", "forwarding", "recovery"))):

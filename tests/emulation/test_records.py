@@ -24,7 +24,7 @@ VALUES = st.recursive(
 )
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @given(
     st.dictionaries(
         st.text(min_size=1, max_size=8).filter(lambda name: name not in ("t", "node", "kind")), VALUES, max_size=4

@@ -144,7 +144,7 @@ def test_an_invalid_model_is_refused(parts, text, message):
     plugins.load.cache_clear()
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_metric_from_a_file_is_measured_and_a_bad_one_is_refused(parts):
     def measure(metrics: str):
         env = os.environ | {"ROAMCAST_METRIC_PLUGINS": metrics, "PYTHONPATH": f"{ROOT}/src:{ROOT}"}

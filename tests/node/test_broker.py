@@ -141,7 +141,7 @@ def test_stopping_resets_all_links():
     assert world.tree_links() == {0: set(), 2: set()}
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_lossy_tree_link_does_not_flap():
     """30 % of the datagrams are lost in each direction, without MAC retries."""
     world = RadioWorld(2, seed=5, loss=0.3, tries=1)
@@ -218,7 +218,7 @@ def expected_filters(world, subscribed, node, to):
 
 @pytest.mark.parametrize("forwarding", ["identity", "covering"])
 @pytest.mark.parametrize("seed", range(3))
-@pytest.mark.extended_after(2)
+@pytest.mark.expensive_after(2)
 def test_tables_match_the_oracle_after_random_movement(seed, forwarding):
     """Ten hosts move, subscribe, unsubscribe and publish, with 10 % loss and no table digests."""
     world = RadioWorld(10, seed=seed, loss=0.1, forwarding=forwarding, digest=False)
@@ -344,7 +344,7 @@ class MessageFuzzer:
 
 
 @pytest.mark.parametrize("seed", range(4))
-@pytest.mark.extended_after(1)
+@pytest.mark.expensive_after(1)
 def test_a_hostile_tree_neighbor_neither_crashes_a_node_nor_keeps_it_from_healing(seed):
     world = RadioWorld(4, seed=seed)
     world.link(0, 1, 2, 3, 0)

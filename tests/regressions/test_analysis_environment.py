@@ -14,7 +14,7 @@ from tests.analysis.support.rundirs import network
 from tests.support.command import ENVIRONMENT, ROOT
 from tests.support.mounts import own_mounts
 
-pytestmark = pytest.mark.extended
+pytestmark = pytest.mark.expensive
 
 PARK = (ROOT / "topologies" / "park-12.toml").read_text()
 

@@ -11,7 +11,7 @@ from roamcast.emulation.studies.backends import measure_scenario
 from tests.support.runs import run
 
 TWO_FLOWS = Path(__file__).parents[1] / "data" / "cases" / "two-flows.toml"
-pytestmark = pytest.mark.extended
+pytestmark = pytest.mark.expensive
 
 
 @pytest.fixture(scope="module")

@@ -14,7 +14,7 @@ from tests.support import field_logs
 from tests.support.field_logs import WALK, node_records
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize(
     ("back", "client", "expected", "down"), [(30.0, "local-2", 29, 25), (30.0, "local-1", 29, 25), (None, "", 4, 51)]
 )
@@ -51,7 +51,7 @@ def test_case_02_an_isolated_host_with_a_wrong_clock_is_left_out(tmp_path, wall)
     assert result.duration == pytest.approx(75.0, abs=0.1)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_case_03_only_hosts_with_records_are_counted(tmp_path):
     ids = [101, 102, 103]
     log = field(104, 40.0, ids)  # the host count in the scenario of older collections

@@ -14,7 +14,7 @@ from tests.support.netns import (
     deliveries,
 )
 
-pytestmark = [pytest.mark.extended, *NETNS_MARKS, pytest.mark.needs("ip")]
+pytestmark = [pytest.mark.expensive, *NETNS_MARKS, pytest.mark.needs("ip")]
 NEW_MAC = "02:00:00:00:99:99"
 
 

@@ -25,13 +25,13 @@ def measure(path, overrides=()):
     return measure_scenario(topologies.load(CASES / path, dict(overrides)))
 
 
-@pytest.mark.extended_after(1)
+@pytest.mark.expensive_after(1)
 @pytest.mark.parametrize("duration", [150, 600])
 def test_cars_that_have_left_the_trace_are_no_subscribers(duration):
     assert measure("road.toml", {"run.duration": duration})["numbers"]["ratio_all"] > 0.95
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_measured_churn_runs_and_its_run_directory_repeats_it(tmp_path):
     directory = runs.run(CASES / "sessions.toml", tmp_path / "run")
     assert topologies.load(directory / "scenario.toml").churn.trace == str(directory / "sessions.csv")
@@ -47,7 +47,7 @@ def test_churn_from_rows_of_time_host_and_state():
     assert numbers["host_churn"] == pytest.approx(0.28, abs=0.005)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_the_messages_of_the_one_are_delivered(tmp_path):
     directory = runs.run(CASES / "mail.toml", tmp_path / "run")
     numbers = analyse_run(directory).numbers
@@ -90,7 +90,7 @@ def test_the_routing_load_counts_all_packets_but_the_copies_of_events(strategy, 
     assert (numbers["routing_load"] == 0) == (strategy == "flood")
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_with_the_default_payload_the_tree_sends_fewer_bytes_than_flooding():
     tree, flooding = (measure(PARK, {"node.strategy": name})["numbers"] for name in ("subscription", "flood"))
     assert tree["bytes_per_delivery"] < flooding["bytes_per_delivery"]
@@ -125,7 +125,7 @@ def churn_run(tmp_path_factory):
     return analyse_run(runner.run(topologies.load(PARK, overrides), tmp_path_factory.mktemp("churn") / "run"))
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_bytes_and_airtime_under_crashes_equal_those_of_the_captures(churn_run, tmp_path):
     sent = [
         frame
@@ -141,7 +141,7 @@ def test_bytes_and_airtime_under_crashes_equal_those_of_the_captures(churn_run, 
     assert numbers["airtime_share"] > 1.02 * captured_share
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_churn_run_leads_with_the_protocol_the_churn_and_both_ratios(churn_run):
     summary = Summary.of_run(churn_run)
     assert summary.setup == ["strategy subscription", "512 B payload", "churn 30 s up, 5 s down"]

@@ -20,6 +20,7 @@ def test_round4_case_06_path_loss_cuts_the_link_also_when_the_run_is_repeated(tm
     assert [numbers[key] for key in ("expected", "ratio", "bound", "lost_partitioned")] == [40, 0.5, 0.5, 20]
 
 
+@pytest.mark.expensive
 @pytest.mark.parametrize(
     "text",
     [

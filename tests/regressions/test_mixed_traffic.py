@@ -11,7 +11,7 @@ from roamcast import topologies
 from roamcast.emulation.observe import observe
 from tests.support.air import Air, line
 
-pytestmark = pytest.mark.extended
+pytestmark = pytest.mark.expensive
 
 CASES = Path(__file__).parents[1] / "data" / "cases"
 PAYLOAD = 1470  # bytes, in iperf.toml

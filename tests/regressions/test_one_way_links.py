@@ -19,6 +19,7 @@ def measure(overrides):
     return result["numbers"]["ratio"], [one for one in result["diagnostics"] if one["code"] == "one-way-links"]
 
 
+@pytest.mark.expensive
 def test_round4_case_04_the_summary_names_the_listener_and_a_strategy_that_works(tmp_path):
     ratio, [warning] = measure({})
     assert ratio == 0

@@ -19,7 +19,7 @@ from tests.node.support.loopback_node import node, nodes, roamcast
 __all__ = ["hosts", "node", "nodes", "three"]  # fixtures
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_case_14_a_slow_reader_learns_how_many_events_it_missed(node):
     journal = node.records.with_suffix(".journal")
     node.start("--journal", str(journal))

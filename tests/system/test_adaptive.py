@@ -8,7 +8,7 @@ import pytest
 
 from tests.support import changing_speeds
 
-pytestmark = pytest.mark.extended
+pytestmark = pytest.mark.expensive
 
 
 def test_hosts_broadcast_while_they_drive_and_then_return_to_the_tree(tmp_path):

@@ -66,6 +66,7 @@ def test_a_copy_runs_as_a_plug_in(tmp_path, monkeypatch, strategy):
     assert sent(tmp_path / "run") == PACKETS[strategy]
 
 
+@pytest.mark.expensive
 @needs_netns
 @pytest.mark.real_time
 @pytest.mark.parametrize("secret", ["", "emulated"])

@@ -31,7 +31,7 @@ def records(path: Path) -> dict[str, bytes]:
     return {name: content for name, content in runs.contents(path).items() if name.endswith(".jsonl")}
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_run_over_contacts_equals_the_run_over_their_movement(tmp_path):
     walk = mobility.random_waypoint(7, (350, 350), (10, 20), (0, 1), 30, 1)
     first, *others = walk.trajectories
@@ -98,7 +98,7 @@ def test_notes_are_about_contacts_and_not_about_movement(tmp_path):
     assert (warning.code, warning.key) == ("ineffective-fault", "faults[1]")
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 class TestInNamespaces:
     pytestmark = netns.NETNS_MARKS
 
@@ -120,7 +120,7 @@ class TestInNamespaces:
         assert len(runs.of_kind(path, "node_started")) == 2
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("carry", ["epidemic", "none"])
 def test_waiting_events_use_the_whole_contact(tmp_path, carry):
     """A bus stops for 30 s at a kiosk with 16 files, which take about 20 s at 2 Mbit/s."""
@@ -136,7 +136,7 @@ def test_waiting_events_use_the_whole_contact(tmp_path, carry):
     assert backends.measure_scenario(scenario)["records"]["delivered"] == 16
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_the_rare_reports_of_isolated_carriers_cause_no_warning(tmp_path):
     def warnings(backoff: bool) -> set[str]:
         node = {"carry": "epidemic", "beacon_backoff": backoff}

@@ -58,7 +58,7 @@ def write_table(*rows):
     )
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_one_damaged_run_does_not_break_a_list(run):
     [marker] = run.glob("tables/_commits/*.json")
     marker.write_text(marker.read_text()[:100])
@@ -67,7 +67,7 @@ def test_one_damaged_run_does_not_break_a_list(run):
     assert len(server.list_runs(run.parent)) == 1
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_figure_of_runs_notes_what_it_does_not_show(run, cli):
     change(run / "manifest.json", fidelity={"valid": False, "invalid_because": ["late"]})
     with (run / "nodes" / "0.jsonl").open("a") as log:
@@ -78,7 +78,7 @@ def test_a_figure_of_runs_notes_what_it_does_not_show(run, cli):
     assert "1 seeds each" in text
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("out", ["run/manifest.json", "runs.csv"])
 def test_no_output_replaces_a_file_of_a_run_or_study(run, cli, out):
     write_table(("a", 1), ("b", 1))

@@ -19,7 +19,7 @@ from roamcast.node.client import Client
 from tests.node.support.field_hosts import Host, as_root, bridged, environment
 from tests.support import walks
 
-pytestmark = [pytest.mark.extended, pytest.mark.needs("ip", "nsenter"), pytest.mark.real_time, as_root]
+pytestmark = [pytest.mark.expensive, pytest.mark.needs("ip", "nsenter"), pytest.mark.real_time, as_root]
 HOUR = 3600.0
 LAG = 0.03  # s by which node 1 is told to start late
 

@@ -89,7 +89,7 @@ def test_wireshark_shows_the_header(folder):
     assert "malformed" not in shown
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_the_analysis_decrypts_only_with_the_key(spark, folder):
     result = here("capture", "frames", "private", cwd=folder)
     assert "ENCRYPTED" in result.stdout, result.stderr

@@ -101,7 +101,7 @@ def exchange_events(a: Device, b: Device, least: float, most: float = 120.0) -> 
                     pass
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
 @as_root

@@ -38,7 +38,7 @@ def test_coinciding_actions_in_the_simulator(tmp_path):
     assert sorted((node, t) for kind, node, t in records if kind == "published") == [(0, 0), (1, 2), (2, 1)]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.real_time
 @needs_netns
 def test_coinciding_actions_in_real_time(tmp_path):
@@ -49,7 +49,7 @@ def test_coinciding_actions_in_real_time(tmp_path):
     assert published[2] >= 1.5
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.real_time
 @needs_netns
 def test_an_instant_restart_repeats_no_event_and_loses_no_freeze(tmp_path):
@@ -63,7 +63,7 @@ def test_an_instant_restart_repeats_no_event_and_loses_no_freeze(tmp_path):
     assert [one["event"] for one in runs.of_kind(run, "published") if one["node"] == 1] == ["1.2.1", "1.2.2"]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.real_time
 @needs_netns
 def test_faults_also_affect_the_child_processes_of_a_command(tmp_path):

@@ -61,7 +61,7 @@ def test_a_delivery_outside_the_area_violates_safety(monkeypatch):
     assert run(chain(SHORT | flow(area=EAST, at=10)))[0]["unsubscribed"] == 6
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_deliveries_to_moving_hosts_agree_with_the_trace():
     scenario = topologies.build(
         {

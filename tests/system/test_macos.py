@@ -11,7 +11,7 @@ import pytest
 
 from tests.support.command import MACOS_ENVIRONMENT, ROOT
 
-pytestmark = pytest.mark.extended
+pytestmark = pytest.mark.expensive
 
 SCENARIO = """
 run = { duration = 8, warm_up = 3, grace = 1, deadline = 1 }

@@ -40,7 +40,7 @@ def test_a_run_ends_with_its_table_and_its_report(tmp_path):
     assert json.loads((tmp_path / "run" / "summary.json").read_text())["correct"] is True
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_run_interrupted_by_ctrl_c_is_analysed(tmp_path):
     (tmp_path / "long.toml").write_text(
         (LIBRARY / "chain-5.toml").read_text().replace("duration = 60", "duration = 36000")

@@ -16,7 +16,7 @@ from tests.support.module_shadowing import as_installed, poisoned
 ROOT = Path(__file__).resolve().parents[2]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("way", ["launcher", "pip"])
 def test_files_in_a_run_directory_are_not_imported(tmp_path, way):
     """Run `analyse` and `compare`, which start Spark's Python workers, inside the run directory."""
@@ -41,7 +41,7 @@ def test_files_in_a_run_directory_are_not_imported(tmp_path, way):
     assert not marker.exists(), marker.read_text()
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_files_in_a_sweep_folder_are_not_imported(tmp_path):
     """A sweep that is started in the folder of its results."""
     folder = tmp_path / "results"

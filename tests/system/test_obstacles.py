@@ -164,7 +164,7 @@ def test_a_contact_trace_is_refused(example):
     assert "contact trace" in topologies.load(example).obstacles.problem(contacts)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 class TestInNamespaces:
     pytestmark = netns.NETNS_MARKS
 

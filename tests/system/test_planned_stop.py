@@ -12,7 +12,7 @@ from tests.node.support.loopback_node import roamcast
 from tests.support import runs
 from tests.support.netns import LIMITS, NETNS_MARKS
 
-pytestmark = pytest.mark.extended
+pytestmark = pytest.mark.expensive
 
 # The center is the only way between the publisher and the subscriber, until the hosts 3 to 5 start.
 GRID = """

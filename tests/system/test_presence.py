@@ -96,7 +96,7 @@ def test_presence_from_3d_gps_tracks_applies_to_the_run_its_rerun_and_its_map(tm
     assert playback_data(analyse_run(analysed.read(path))).data["presence"] == [None, [[500, 1500]], []]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 class TestInNamespaces:
     pytestmark = netns.NETNS_MARKS
 

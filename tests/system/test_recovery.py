@@ -26,7 +26,7 @@ def cross_partition_deliveries(directory) -> tuple[int, int, list[dict]]:
     return len(due), len({(record["event"], record["node"]) for record in made}), made
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_events_missed_during_a_one_minute_partition_are_recovered(tmp_path):
     found = {}
     for recovery in ("none", "combined"):

@@ -10,7 +10,7 @@ from tests.support import runs
 from tests.system import repairs
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_at_walking_speed_the_tree_is_repaired_within_two_seconds(tmp_path):
     """Pool two runs: one has only about 60 repairs, of which three make the difference between 95 % and 90 %."""
     seconds = []

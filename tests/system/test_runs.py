@@ -148,7 +148,7 @@ def test_a_run_repeats_byte_for_byte_whatever_the_hash_seed(tmp_path):
     assert one["world.jsonl"] != other["world.jsonl"]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_run_repeats_from_its_own_directory(tmp_path, park):
     again = run(park / "scenario.toml", tmp_path / "again")
     assert contents(again) == contents(park)
@@ -162,7 +162,7 @@ def test_a_node_replays_from_its_journal(park):
         )
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_different_protocols_get_the_same_channel_and_workload(tmp_path):
     """Shadowing has its own random stream, so links change at the same times regardless of the traffic."""
     path = scenario_file(

@@ -68,7 +68,7 @@ def outcome(path) -> list[str]:
     return []
 
 
-@pytest.mark.extended_after(1)
+@pytest.mark.expensive_after(1)
 @pytest.mark.parametrize("heading", TABLES)
 def test_any_value_at_any_key(tmp_path, heading):
     (tmp_path / "t.movements").write_text("0 1 1 60 2 2\n0 3 3 60 4 4\n0 3 3 60 4 4\n")
@@ -215,7 +215,7 @@ MANY = 30_000
 ENTRIES = ", ".join(f'"n{k}"' for k in range(MANY))
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("text", [
     "".join(f"k{k} = 1\n" for k in range(MANY)),
     "".join(f"[k{k}]\n" for k in range(MANY)),
@@ -242,7 +242,7 @@ def test_detecting_a_study_reads_the_file_once(monkeypatch):
     assert len(read) == 1
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_duplicate_among_many_names_is_found_without_a_quadratic_search(tmp_path):
     names = ", ".join(f'"n{k}"' for k in range(90_000))
     (tmp_path / "x.toml").write_text(GOOD.replace("count = 3", f'names = [{names}, "n89999"]'))
@@ -251,7 +251,7 @@ def test_a_duplicate_among_many_names_is_found_without_a_quadratic_search(tmp_pa
     ]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_huge_key_is_not_echoed_in_the_error(tmp_path):
     (tmp_path / "x.toml").write_text(f'{GOOD}"{"a" * 5_000_000}" = 1\n')
     assert outcome(tmp_path / "x.toml")

@@ -61,7 +61,7 @@ def test_park_30_has_the_documented_settings():
     assert (work.kinds, work.subscriptions, work.publish_interval) == (20, 2, 5.0)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_rwp50_ped_replays_the_bonnmotion_trace():
     for ending in (".movements.gz", ".params"):
         copy = (FOLDER / f"traces/rwp50_ped{ending}").read_bytes()

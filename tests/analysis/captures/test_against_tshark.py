@@ -41,7 +41,7 @@ class Frame(NamedTuple):
 @pytest.fixture(
     scope="module",
     params=[
-        pytest.param("sim", marks=pytest.mark.extended),
+        pytest.param("sim", marks=pytest.mark.expensive),
         pytest.param("mininet", marks=pytest.mark.wifi),
     ],
 )

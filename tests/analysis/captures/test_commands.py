@@ -58,7 +58,7 @@ def output(ingested, folder):
     return lambda run, table: pd.read_parquet(next(folder.glob(f"out/{run}*/{table}.parquet")))
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("run", ["plain", "keyed", "dsss"])
 def test_frames_agree_with_the_records_of_a_chain(folder, output, run):
     def records(kind):
@@ -84,7 +84,7 @@ def test_frames_agree_with_the_records_of_a_chain(folder, output, run):
     assert set(map(tuple, events.reached)) == {(1, 2, 3, 4)}
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_missing_frames_are_reported(ingested, output):
     assert set(output("damaged", "disagreements").node) == {4}
     for warning in ("datagrams sent (nodes 4)", "events delivered from other hosts (nodes 4)", "frames are malformed"):
@@ -97,12 +97,12 @@ def test_frames_sent_after_the_last_traffic_record_give_no_warning(frames, warni
     assert len(list(checks.check_disagreements(table))) == warnings
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_numbered_file_outside_a_run_is_treated_as_a_sniffer_capture(output):
     assert output("captures", "hearing").receiver.tolist() == ["capture 1"]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_frames_are_stored_until_a_capture_changes(ingested, folder, tmp_path):
     run = shutil.copytree(folder / "damaged", tmp_path / "damaged")
     status, *warnings = commands.ingest([run], lambda: pytest.fail("needs no Spark"))
@@ -113,7 +113,7 @@ def test_frames_are_stored_until_a_capture_changes(ingested, folder, tmp_path):
     assert store.read_marker(*commands.find_capture_sets([run])) is None
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_the_airtime_view_equals_the_full_analysis(spark, folder, output):
     ids = {
         captures.run.path.name: captures.run_id
@@ -125,7 +125,7 @@ def test_the_airtime_view_equals_the_full_analysis(spark, folder, output):
         pd.testing.assert_frame_equal(actual, output(run, "airtime").set_index("type"), check_like=True)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_the_number_of_jobs_does_not_grow_with_the_runs(spark, folder):
     context = spark.sparkContext
     jobs = []

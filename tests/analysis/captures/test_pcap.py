@@ -138,7 +138,7 @@ def test_trailing_zeros_and_unknown_link_types_are_malformed(tmp_path):
     assert len(actual) == len(BEATS)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("form", [build.pcap, build.pcapng])
 def test_splits_have_the_same_rows_as_the_file(tmp_path, form):
     rng = random.Random(5)

@@ -19,7 +19,7 @@ from tests.analysis.support import captures as build
 from tests.analysis.support.captures import message, patched, transmit_report
 from tests.node.support.mac import MAC_CONTEXT
 
-pytestmark = pytest.mark.extended
+pytestmark = pytest.mark.expensive
 
 
 def frame(sender, counter, *messages, to=None, **radio):

@@ -77,7 +77,7 @@ def outcomes(run):
     return pairs[~pairs.local & ~pairs.node_down]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_latencies_below_the_clock_error_are_kept_and_the_error_is_stated(tmp_path):
     collect([write_logs(tmp_path / "cards")], tmp_path / "run", NodeConfig())
     errors = {

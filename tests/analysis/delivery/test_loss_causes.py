@@ -243,7 +243,7 @@ def test_delivered_pairs_have_no_cause(outcomes):
     assert outcomes[outcomes["in_time"]]["reason"].isna().all()
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_every_drop_reason_of_the_node_has_a_cause():
     calls = [
         call

@@ -43,7 +43,7 @@ def test_counts_after_the_source_sent_over_link_a(forwarded, dropped, duplicates
     assert count_messages(Event("0.1.1", records), interested) == expected
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_events_buffered_for_a_detached_client_are_not_misrouted(tmp_path):
     scenario = topologies.build(
         {

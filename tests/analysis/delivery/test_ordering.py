@@ -55,7 +55,7 @@ def by_definition(required: str, steps: list[Step]) -> dict[tuple[float, str], s
     return result
 
 
-@pytest.mark.parametrize("histories", [12, pytest.param(150, marks=pytest.mark.extended)])
+@pytest.mark.parametrize("histories", [12, pytest.param(150, marks=pytest.mark.expensive)])
 @pytest.mark.parametrize("required", ["fifo", "causal"])
 def test_exactly_the_real_violations_are_reported(required, histories):
     total = 0
@@ -106,7 +106,7 @@ def answer_before_question(tmp_path, order):
     return result, summary.table(), html.render(result)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_violation_reaches_the_verdict_the_report_and_a_table(tmp_path):
     result, table, page = answer_before_question(tmp_path, "causal")
     reported = "event 0.1.1 at client app of host 2, t = 5.000 s, came after 1.1.1"
@@ -117,7 +117,7 @@ def test_a_violation_reaches_the_verdict_the_report_and_a_table(tmp_path):
     assert rows.to_numpy().tolist() == [[5.0, 2, "app", "0.1.1", "1.1.1", "causal", False]]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_causal_violation_still_satisfies_fifo_order(tmp_path):
     result, table, page = answer_before_question(tmp_path, "fifo")
     assert (result.numbers["order_checked"], result.numbers["misordered"]) == (5, 0)
@@ -125,7 +125,7 @@ def test_a_causal_violation_still_satisfies_fifo_order(tmp_path):
     assert "FIFO-publisher order, and it holds" in page
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_no_verdict_without_a_check(tmp_path):
     result, table, page = answer_before_question(tmp_path, "none")
     assert math.isnan(result.numbers["misordered"])

@@ -272,7 +272,7 @@ def matching(records, kind: str) -> set:
     return result
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_every_outcome_equals_the_recomputation(analysed):
     records, window, pairs = analysed
     oracle = Oracle(records)

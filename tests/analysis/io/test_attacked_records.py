@@ -80,7 +80,7 @@ def test_world_records_with_unknown_host_ids_are_rejected(kind):
     assert read([{"kind": kind, **small}, {"kind": kind, **fields(kind)}], -1) == [kind, None]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_unknown_node_ids_affect_neither_deliveries_nor_table_sizes(tmp_path):
     log = Log(3, 20.0, deadline=5.0)
     log.up(0, 1, 2)

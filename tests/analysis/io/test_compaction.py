@@ -124,7 +124,7 @@ def test_a_full_disk_leaves_no_partial_file(warehouse, monkeypatch):
     assert files(warehouse, ".") == before
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_spark_reads_only_the_current_rows_of_the_selected_runs(warehouse, spark):
     from roamcast.analysis.spark.parquet import read_parquet
 

@@ -17,7 +17,7 @@ def bucket(tmp_path_factory):
         yield as_path(uri)
 
 
-@pytest.fixture(params=["local", pytest.param("s3", marks=pytest.mark.extended)])
+@pytest.fixture(params=["local", pytest.param("s3", marks=pytest.mark.expensive)])
 def folder(request, tmp_path):
     return tmp_path if request.param == "local" else request.getfixturevalue("bucket") / tmp_path.name
 

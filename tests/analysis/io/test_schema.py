@@ -13,7 +13,7 @@ from roamcast.analysis.io.schema import TABLES, arrow_schema, record_fields
 from tests.analysis.support import reference
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_every_stored_table_has_its_documented_schema(tmp_path):
     for name in ("roaming", "order"):
         analyse_run(reference.extract(name, tmp_path))

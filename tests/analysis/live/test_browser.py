@@ -18,7 +18,7 @@ from tests.analysis.support.browser import chromium
 from tests.analysis.support.devices import device
 from tests.support import netns, walks
 
-pytestmark = [pytest.mark.extended, *netns.NETNS_MARKS]
+pytestmark = [pytest.mark.expensive, *netns.NETNS_MARKS]
 # Keeps the colors that the map has stroked, because a ring lasts only a second.
 SPY = """
 const ctx = document.getElementById("map").getContext("2d"), stroke = ctx.stroke.bind(ctx);

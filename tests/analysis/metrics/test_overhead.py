@@ -25,7 +25,7 @@ def test_misrouted_events_cost_the_same_whatever_carried_them(carrier):
     assert overhead.cost(sent.assign(cost=overhead.normalized(sent, 2)), treeless=False) == 4
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_the_cost_of_a_run(tmp_path):
     log = Log(3, 30.0, deadline=5.0, world="hwsim")
     log.up(0, 1, 2)
@@ -59,7 +59,7 @@ def test_the_cost_of_a_run(tmp_path):
     assert "Radio traffic was not recorded" in report
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("payload, fragments", [(0, 0), (2000, 40)])
 def test_a_misrouted_event_costs_the_same_in_fragments(tmp_path, payload, fragments):
     tables = scenario(1, ROW[:3], [burst(15, 16, every=0.1) | {"payload": payload}], [1], node={"strategy": "event"})

@@ -63,7 +63,7 @@ def test_the_list_of_suppliers_is_not_truncated():
     assert len(recovery.by_supplier(frame([(1, 0, received_from, 1, 0.5) for received_from in range(30)]))) == 30
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_recovered_events_count_as_timely_or_late_deliveries(tmp_path):
     log = Log(4, 40.0, deadline=5.0)
     log.scenario.setdefault("node", {})["retransmission"] = False

@@ -56,7 +56,7 @@ ROAM = WALK | {
 NARROW = {"run": {"duration": 30, "warm_up": 5, "deadline": 2, "capture": False, "window": [6, 29]}}
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize(
     "tables",
     [

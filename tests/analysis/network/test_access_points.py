@@ -36,7 +36,7 @@ def test_each_change_has_its_interruption_and_the_attachment_at_the_new_access_p
     ]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_the_report_lists_the_changes(result):
     page = render(result)
     assert "<td>10.0</td><td>a</td><td>b</td><td>4.00\u00a0s</td>" in page

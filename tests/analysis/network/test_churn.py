@@ -87,7 +87,7 @@ def test_measured_metrics_match_a_recount(tmp_path, capsys):
     assert {key: metrics[key] for key in expected} == pytest.approx(expected)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("world, tolerance", [("sim", 1e-6), pytest.param("netns", 0.1, marks=netns.NETNS_MARKS)])
 def test_analysed_metrics_match_a_recount(tmp_path, world, tolerance):
     tables = tomllib.loads(CLIQUE + netns.LIMITS)

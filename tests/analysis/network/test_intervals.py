@@ -66,7 +66,7 @@ def test_a_link_that_is_cut_and_restored_in_one_instant_is_one_outage():
     assert outages["outcome"].tolist() == ["returned"]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_memory_is_not_quadratic_in_the_number_of_restarts():
     restarts = 2000
     log = Log(2, 10.0 * restarts)

@@ -193,7 +193,7 @@ def test_the_report_has_a_section_of_moves_by_speed(result):
     assert "250 ms" in page
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_run_without_devices_has_no_roaming_section(tmp_path):
     log = Log(2, 60.0)
     log.up(0, 1)

@@ -12,7 +12,7 @@ from tests.analysis.support.field_runs import WANTED, field, power_cut, publish,
 from tests.analysis.support.rundirs import Log, network
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_truncated_node_log_gets_a_warning(tmp_path):
     log = network(3, 40.0, 5, deadline=5.0)
     path = log.write(tmp_path / "run")
@@ -23,7 +23,7 @@ def test_a_truncated_node_log_gets_a_warning(tmp_path):
     assert "s of 40.0 s;" in warning
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize(("tree", "cut"), [("maodv", 20.0), ("none", 20.0), ("maodv", 0.5)])
 def test_a_truncated_world_log_gets_a_warning(tmp_path, tree, cut):
     log = network(3, 40.0, 5, deadline=5.0)
@@ -50,7 +50,7 @@ def served(log: Log, until: int) -> Log:
     return log
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_killed_run_expects_nothing_after_a_hosts_last_record(tmp_path):
     log = served(Log(2, 90.0, deadline=5.0), 20)
     log.manifest = {"outcome": "running", "ended": 0.0}
@@ -61,14 +61,14 @@ def test_a_killed_run_expects_nothing_after_a_hosts_last_record(tmp_path):
     assert any("host 1's records end at 19.0 s" in note for note in result.notes)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_complete_run_expects_events_at_a_silent_host(tmp_path):
     result = analyse_run(write(served(Log(2, 60.0, deadline=5.0), 20), tmp_path / "run"))
     assert (result.numbers["expected"], result.numbers["delivered"], result.numbers["node_down"]) == (40, 19, 0)
     assert not any("without a recorded end" in note for note in result.notes)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize(
     ("how", "down", "stopped", "up", "lives"),
     [
@@ -107,7 +107,7 @@ def test_hosts_and_notes_of_the_collection_are_kept(tmp_path):
     assert result.run.missing_hosts == (5,)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("interval", [1.0, 30.0])
 def test_a_power_cut_is_detected_at_any_traffic_interval(tmp_path, interval):
     log = power_cut(None, "")

@@ -81,7 +81,7 @@ def test_normal_protocol_events_are_metrics(result):
     assert (result.numbers["links_abandoned"], result.numbers["tables_repaired"]) == (1, 2)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_the_report_shows_the_warnings_after_the_headline_numbers(result):
     page = html.render(result)
     assert all(f"<li>{warning}</li>" in unescape(page) for warning in result.diagnostics)

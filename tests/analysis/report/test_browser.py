@@ -21,7 +21,7 @@ from tests.analysis.support.simulated import lossy_flood
 from tests.support.command import here
 from tests.support.scenarios import chain, flow
 
-pytestmark = pytest.mark.extended
+pytestmark = pytest.mark.expensive
 
 
 @pytest.fixture(scope="module")

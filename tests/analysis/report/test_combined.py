@@ -19,7 +19,7 @@ from roamcast.analysis.report.text import format_estimate
 from roamcast.cli.main import main
 from tests.analysis.support.rundirs import network
 
-pytestmark = pytest.mark.extended
+pytestmark = pytest.mark.expensive
 
 
 def cells(page: str, table: str) -> list[list[str]]:

@@ -44,7 +44,7 @@ def test_the_summary_counts_the_notices_and_the_pairs_of_hosts_that_were_down(sc
         assert not summary.warnings
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_the_report_names_the_publisher_and_the_span(result):
     first_delivered = result.tables.read("delivered")["event"][0].as_py()
     cells = [result.run.hosts[1], "app", result.run.hosts[0], "start of the subscription", first_delivered, "overflow"]

@@ -95,7 +95,7 @@ def test_the_slowest_deliveries_come_slowest_first(result):
     assert all("actions" in data["events"][pair["event"]] for pair in data["slow"])
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_an_abridged_trace_keeps_first_copies_and_failures_at_hosts_without_one(tmp_path, monkeypatch):
     result = analyse_run(lossy_flood(tmp_path))
     complete = trace_events(result)[0]["events"]

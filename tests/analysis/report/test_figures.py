@@ -113,7 +113,7 @@ def test_error_bars_end_at_100_percent_unless_the_mean_is_higher(values, length)
     assert math.dist(*axes.collections[0].get_segments()[0]) == pytest.approx(length, abs=0.1)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_saved_files_are_reproducible(tmp_path):
     chart = summarize(RUNS.assign(pace=RUNS["pace"] + 2.0**20), x="pace", by="reconcile")
     first, second = (list(figures.export([chart], tmp_path / name, ["a, note"]).values()) for name in "ab")

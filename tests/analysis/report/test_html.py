@@ -16,7 +16,7 @@ def playback_data(text: str) -> dict:
     return json.loads(re.search(r'id="run-data">(.*?)</script>', text, re.S)[1])
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_field_run_has_no_map_bound_or_partitions(tmp_path):
     log = network(6, 60.0, 4, radius=200.0, side=400.0, kinds=3, loss=0.1, deadline=5.0, world="field")
     log.movement = None
@@ -43,7 +43,7 @@ def test_a_field_run_has_no_map_bound_or_partitions(tmp_path):
     assert all(loss["path"] is None or loss["path"][-1] == loss["node"] for loss in playback["losses"])
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_missing_trace_is_explained(tmp_path):
     log = network(3, 30.0, 4, deadline=5.0)
     log.movement = None
@@ -54,7 +54,7 @@ def test_a_missing_trace_is_explained(tmp_path):
     assert "There is no map, because the movement cannot be read" in html.render(analyse_run(tmp_path / "run"))
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_flooding_shows_no_tree(tmp_path):
     log = network(4, 40.0, 4, kinds=2, loss=0.2, deadline=5.0)
     log.scenario["node"] |= {"tree": "none", "strategy": "flood"}
@@ -91,7 +91,7 @@ def test_recorded_text_is_escaped(tmp_path):
     assert playback_data(text)["losses"][0]["client"] == "</script><b>"
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_the_colored_tree_has_no_elections(tmp_path):
     log = network(4, 40.0, 4, kinds=2, loss=0.2, deadline=5.0)
     log.scenario["node"] |= {"tree": "colored", "strategy": "colored"}
@@ -101,7 +101,7 @@ def test_the_colored_tree_has_no_elections(tmp_path):
     assert re.search(r"\d+ links opened\.", text)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("world", ["field", "sim"])
 @pytest.mark.parametrize("node, reason", [({}, "separate_trees"), ({"tree": "none", "strategy": "flood"}, "radio")])
 def test_field_losses_may_mean_that_hosts_were_out_of_range(tmp_path, world, node, reason):

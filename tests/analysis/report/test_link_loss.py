@@ -22,7 +22,7 @@ workload.flows = { pairs = [[0, 2]], every = 5 }
 """
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_poor_link_is_not_overrated_while_other_traffic_keeps_its_contact_up(tmp_path):
     (tmp_path / "true.csv").write_text("src,dst,pdr\n0,1,0.15\n1,0,0.15\n")
     flood = {"node": {"strategy": "flood", "tree": "none", "force_beacons": True}, "workload.flows.every": 0.1}
@@ -32,7 +32,7 @@ def test_a_poor_link_is_not_overrated_while_other_traffic_keeps_its_contact_up(t
     assert loss.by_link.set_index("sender")["loss"]["0"] == pytest.approx(0.85, abs=0.08)  # 3 sigma of 200 beacons
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_walk_measures_the_true_ratios_for_its_replay_and_its_report(tmp_path):
     (tmp_path / "true.csv").write_text("src,dst,pdr\n" + "".join(f"{a},{b},{q}\n" for (a, b), q in RATIOS.items()))
     path = collect([walks.write_logs(walks.scenario(tmp_path, text=WALK), tmp_path / "logs")], tmp_path / "walk").path

@@ -123,7 +123,7 @@ def test_errors(tmp_path, folder, capsys):
     )
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 def test_the_command_serves_on_loopback_and_ends_with_ctrl_c(folder, number):
     process = start("serve", "runs", "--port", "0", cwd=folder.parent)

@@ -15,7 +15,7 @@ from tests.analysis.support import servers
 from tests.support.command import ENVIRONMENT, here, roamcast
 from tests.support.study import BASE, write_study
 
-pytestmark = pytest.mark.extended
+pytestmark = pytest.mark.expensive
 
 SCENARIO = BASE + "[churn]\nuptime = 15\ndowntime = 2\n"
 COUNT = "SELECT count(*) AS pairs FROM outcomes JOIN runs USING (run_id)"

@@ -17,7 +17,7 @@ from tests.analysis.support.rundirs import Log
 from tests.analysis.support.simulated import hidden_terminals
 from tests.support.command import ENVIRONMENT, ROOT
 
-pytestmark = pytest.mark.extended
+pytestmark = pytest.mark.expensive
 
 
 @pytest.mark.parametrize("name", reference.NAMES)

@@ -10,7 +10,7 @@ import pytest
 
 from tests.support.command import ENVIRONMENT
 
-pytestmark = pytest.mark.extended
+pytestmark = pytest.mark.expensive
 
 IMPORT = "from roamcast.analysis.spark.session import get_session"
 VARIABLES = {name: value for name, value in ENVIRONMENT.items() if not name.startswith("SPARK_LOCAL")}

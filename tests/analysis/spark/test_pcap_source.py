@@ -17,7 +17,7 @@ def reader(**options):
     return source.reader(source.schema())
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_spark_reads_a_folder(spark, tmp_path):
     (tmp_path / "0.pcap").write_bytes(build.pcap([build.ethernet(1, build.hello(1, 1))]))
     (tmp_path / "roof.pcapng.gz").write_bytes(gzip.compress(build.pcapng([build.radiotap(2, build.hello(2, 1))], 127)))

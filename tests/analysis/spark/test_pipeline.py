@@ -31,7 +31,7 @@ def job_count(spark) -> int:
     return spark.sparkContext._jsc.sc().dagScheduler().numTotalJobs()
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("count", [10, 100])
 def test_one_job_analyses_all_runs_but_the_damaged_one(spark, tmp_path, capsys, count):
     runs = tiny_runs(tmp_path, count)
@@ -61,7 +61,7 @@ def test_only_new_runs_are_analysed(spark, tmp_path):
     assert "absent" in statuses[2].error
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_changed_run_replaces_its_earlier_analysis(spark, tmp_path):
     run = tiny_run(tmp_path / "run")
     warehouse = Warehouse(tmp_path / "warehouse")
@@ -72,7 +72,7 @@ def test_a_changed_run_replaces_its_earlier_analysis(spark, tmp_path):
     assert warehouse.read("runs")["ratio"].to_pylist() == [0.0]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_report_is_added_on_request(spark, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)  # the workers have another working directory
     name = "glob[1]*{a,b}? %20c#d\\fé漢"
@@ -81,7 +81,7 @@ def test_a_report_is_added_on_request(spark, tmp_path, monkeypatch):
     assert analyse_runs(spark, [name], reports=True)[0].report.samefile(tmp_path / name / "report.html")
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_killed_worker_leaves_no_partial_run_and_a_rerun_completes_it(spark, tmp_path):
     class CrashingWarehouse(Warehouse):
         def partition(self, run_id):
@@ -98,7 +98,7 @@ def test_a_killed_worker_leaves_no_partial_run_and_a_rerun_completes_it(spark, t
     assert len(warehouse.read("outcomes")) == 4
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_small_and_large_runs_show_progress(spark, tmp_path, monkeypatch, caplog):
     monkeypatch.setattr(pipeline, "MAX_SMALL_RUN", 1_000_000)
     monkeypatch.setattr(session, "running_jobs", functools.partial(session.running_jobs, progress_interval=0.1))

@@ -62,7 +62,7 @@ def test_a_terminal_shows_progress(spark, capsys, monkeypatch, quiet):
     assert ("0 of 1 tasks done" in capsys.readouterr().err) != quiet
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_cancel_spares_other_jobs(spark):
     def job(tag, seconds):
         with translate_errors(), tagged(spark, tag):

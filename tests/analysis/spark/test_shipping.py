@@ -17,7 +17,7 @@ from roamcast.analysis.spark import shipping
 from tests.analysis.support import servers
 from tests.support.command import ENVIRONMENT, ROOT, roamcast, start
 
-pytestmark = pytest.mark.extended
+pytestmark = pytest.mark.expensive
 
 FILES = {
     "plugins/gossip.py": """

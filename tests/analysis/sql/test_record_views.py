@@ -70,7 +70,7 @@ def assert_same_rows(view, kernels, key):
     pd.testing.assert_frame_equal(view, kernels, check_dtype=False, rtol=1e-9, atol=1e-12)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_the_views_equal_the_kernels(results, request):
     request.addfinalizer(results.table("expected_pairs").cache().unpersist)  # two more views read it
     pairs = results.to_pandas("expected_pairs")
@@ -96,7 +96,7 @@ def slow_run(tmp_path_factory, spark):
     return path
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_other_views_follow_a_replaced_view(slow_run, tmp_path):
     shorter = "SELECT run_id, window_start, window_end, grace, 2 AS deadline FROM measurement"
     (tmp_path / "measurement.sql").write_text(shorter)
@@ -105,20 +105,20 @@ def test_other_views_follow_a_replaced_view(slow_run, tmp_path):
     assert result.stdout == "expected,ratio\n2,0.5\n"
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_missing_view_file_gives_a_one_line_error(slow_run, tmp_path):
     result = here("sql", slow_run, "SELECT 1", "--view", "mine.sql", cwd=tmp_path)
     assert (result.returncode, result.stderr.count("\n")) == (2, 1)
     assert "mine.sql: No such file" in result.stderr
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_any_query_can_match_filters(slow_run):
     query = "SELECT event, filter_matches(constraints, attributes) FROM published JOIN subscribed USING (run_id)"
     assert dict(load(slow_run).sql(query).collect()) == {"0.1.1": True, "0.1.2": True, "0.1.3": False}
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_with_clause_may_use_the_name_of_an_unavailable_view(slow_run):
     assert load(slow_run).sql("WITH airtime AS (SELECT 7) SELECT * FROM airtime").collect() == [(7,)]
 

@@ -74,7 +74,7 @@ def test_the_last_time_bin_includes_the_end_of_the_window():
     assert (rows[-1]["bin"], rows[-1]["high"]) == ("10.3 to 10.4", math.inf)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize(
     "dimension, column, expected",
     [
@@ -101,7 +101,7 @@ def test_charts_over_bins_have_intervals_over_seeds(results):
         results.chart("bytes", over="speed")
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_loss_causes_equal_the_metrics_and_include_zeros(results):
     causes = results.to_pandas("loss_causes")
     metrics = results.metrics().set_index("run_id")
@@ -111,7 +111,7 @@ def test_loss_causes_equal_the_metrics_and_include_zeros(results):
     assert causes.groupby("run_id").share.sum().to_dict() == pytest.approx((1 - metrics.ratio).to_dict())
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_queries_keep_their_own_runs_and_leave_the_callers_views_alone(results, folder):
     query = "WITH few AS (SELECT seed, '{}' FROM runs) SELECT seed FROM few ORDER BY seed DESC -- from frames"
     single = load(folder / "s2").sql(query)
@@ -124,7 +124,7 @@ def test_queries_keep_their_own_runs_and_leave_the_callers_views_alone(results, 
         results.spark.catalog.dropTempView("runs")
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_the_command_prints_a_table_csv_or_json(results, folder):
     query = "SELECT world, count(*) AS n FROM published p, runs r WHERE p.run_id = r.run_id GROUP BY ALL;"
     table, csv, lines = (
@@ -147,7 +147,7 @@ def test_a_misplaced_query_is_refused(tmp_path, arguments, advice):
     assert advice in result.stderr
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_piped_queries_go_on_after_an_error(results, folder):
     script = """
         CREATE VIEW mine AS SELECT seed FROM runs;  -- s1 and s2

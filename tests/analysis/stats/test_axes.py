@@ -40,7 +40,7 @@ def test_runs_without_churn_are_drawn_at_zero_churn():
     assert list(Results(runs[:1]).chart().points.x) == ["park"]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_the_command_writes_into_the_studys_folder(results, tmp_path):
     result = here("plot", tmp_path, cwd=tmp_path.parent)
     assert "6 points, 3 seeds each" in result.stdout, result.stderr
@@ -134,7 +134,7 @@ def test_labels_and_log_scales_in_the_users_own_axes():
     assert axes.get_xlim()[0] < 0  # the pause time 0 is drawn
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_the_command_writes_each_metric_and_all_panels(results, tmp_path):
     options = "--metric ratio --metric host_churn --panels label --ylabel PDR --ylabel Churn --title Mine"
     assert here("plot", ".", *options.split(), cwd=tmp_path).returncode == 0

@@ -9,7 +9,7 @@ from roamcast.analysis.tracing.trace import read_trace
 from tests.support import runs
 from tests.support.netns import CHAIN, NETNS_MARKS
 
-pytestmark = [*NETNS_MARKS, pytest.mark.extended]
+pytestmark = [*NETNS_MARKS, pytest.mark.expensive]
 WORKLOAD = """
 strategy = "subscription"
 [radio]

@@ -18,7 +18,7 @@ def test_an_invalid_until_time_is_refused(tmp_path, until):
     assert re.search(r"--until.*(a number|invalid float)", done.stderr)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_journaled_run_replays_and_its_captures_are_shown(tmp_path):
     (tmp_path / "walk.toml").write_text(
         PARK.replace("duration = 120", "duration = 40") + '\n[[faults]]\nat = 20\naction = "start"\nhost = 4\n'

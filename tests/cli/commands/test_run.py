@@ -66,7 +66,7 @@ def test_a_missing_scenario_is_reported(tmp_path):
     assert list(tmp_path.iterdir()) == []
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_run_prints_its_directory_and_progress(tmp_path):
     (tmp_path / "walk.toml").write_text(PARK)
     shown = roamcast("run", "walk.toml", "--seed", 5, "--no-analysis", cwd=tmp_path)
@@ -81,7 +81,7 @@ def test_a_run_prints_its_directory_and_progress(tmp_path):
     assert "exists already" in again.stderr
 
 
-@pytest.mark.extended_after(1)
+@pytest.mark.expensive_after(1)
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 def test_ctrl_c_keeps_what_was_recorded(tmp_path, number):
     (tmp_path / "long.toml").write_text(PARK.replace("duration = 120", "duration = 36000"))
@@ -120,7 +120,7 @@ def small_disk(tmp_path):
     subprocess.run(["umount", place], check=True)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_full_disk_ends_the_run_and_keeps_what_was_written(tmp_path, small_disk):
     (tmp_path / "walk.toml").write_text(PARK)
     shown = roamcast("run", "walk.toml", "--out", small_disk / "run", cwd=tmp_path)
@@ -140,7 +140,7 @@ def test_a_full_disk_ends_the_run_and_keeps_what_was_written(tmp_path, small_dis
             list(pcap.read(file))
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.usefixtures("no_bytecode")
 def test_the_file_size_limit_ends_the_run_in_the_same_way(tmp_path):
     import resource
@@ -160,7 +160,7 @@ def test_the_file_size_limit_ends_the_run_in_the_same_way(tmp_path):
     assert json.loads((tmp_path / "run" / "manifest.json").read_text())["outcome"] == "disk_full"
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("limit", [1_000, 20_000])
 @pytest.mark.usefixtures("no_bytecode")
 def test_a_disk_too_full_for_the_run_directory_leaves_nothing_behind(tmp_path, limit):
@@ -219,7 +219,7 @@ def test_measure_prints_a_brief_table_and_writes_nothing(tmp_path):
     assert not list(tmp_path.iterdir())
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.usefixtures("spark")
 @pytest.mark.parametrize("options", [[], ["--measure"], ["--seeds", "1-2"]], ids=str)
 def test_the_output_fits_a_screen_and_has_each_warning_once(tmp_path, options):

@@ -45,7 +45,7 @@ def test_a_satisfiable_filter_is_not_reported(text, event):
         assert not why_unsatisfiable(parse(text))
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_sub_prints_the_warning(tmp_path):
     node = Node(tmp_path)
     node.start()

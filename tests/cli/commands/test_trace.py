@@ -176,7 +176,7 @@ def test_bad_input_gives_a_one_line_error_and_writes_nothing(trace, tmp_path, wo
     assert [path.name for path in tmp_path.iterdir()] == ["late.csv"]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_plot_writes_three_figures_in_three_formats(trace, tmp_path):
     (tmp_path / "late.csv").write_text(
         LATE.replace("17000000", "") + "-20,cy,0,0\n0,cy,0,0\n100,cy,0,90\n110,cy,0,90\n"

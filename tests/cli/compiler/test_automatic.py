@@ -79,7 +79,7 @@ def test_a_sweep_counts_its_missing_runs_and_its_workers(planned, jobs, builds, 
     assert reports == [(0, planned, 0), (1, planned, 0)]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_run_builds_once_and_an_unrelated_edit_keeps_the_build(checkout):
     assert roamcast(checkout, *RUN, "first").count("compiling") == 1
     with (checkout / "node/baselines/aodv.py").open("a") as file:
@@ -89,13 +89,13 @@ def test_a_run_builds_once_and_an_unrelated_edit_keeps_the_build(checkout):
     assert was_compiled(checkout / "second")
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_the_workers_of_a_sweep_use_the_new_build(checkout):
     assert "compiling" in roamcast(checkout, "run", "topologies/chain-5.toml", "--seeds", "1-2", "--out", "study")
     assert [was_compiled(run) for run in checkout.glob("study/runs/*")] == [True, True]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_build_that_changes_the_records_is_rejected_and_not_repeated(checkout):
     source = checkout / "emulation/scheduler.py"
     delay = "self.time + delay if"
@@ -111,7 +111,7 @@ def test_a_build_that_changes_the_records_is_rejected_and_not_repeated(checkout)
     assert "other records" in roamcast(checkout, "compile", status=1)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("ending", [signal.SIGINT, signal.SIGKILL], ids=["interrupted", "killed"])
 def test_the_next_command_completes_an_interrupted_build(checkout, ending):
     with start_build(checkout) as process:
@@ -122,7 +122,7 @@ def test_the_next_command_completes_an_interrupted_build(checkout, ending):
     assert sorted(path.name for path in checkout.glob("build/*")) == ["compiled", "compiled.lock"]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_two_commands_share_one_build(checkout):
     with start_build(checkout) as process:
         assert "waiting for the build" in roamcast(checkout, *RUN, "run")

@@ -20,7 +20,7 @@ from roamcast.cli.compiler.build import missing_tools
 from tests.cli.compiler.commands import PLAIN, environment, is_compiled, python, roamcast
 from tests.support.checkout import copy_checkout
 
-pytestmark = pytest.mark.extended
+pytestmark = pytest.mark.expensive
 
 # mypyc refuses an undeclared subclass only when it is instantiated.
 INSTANTIATE_SUBCLASSES = """

@@ -254,7 +254,7 @@ def test_scapy_preserves_an_undecodable_payload(payload):
 # ---- Wireshark -------------------------------------------------------------------------------------
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.needs("tshark")
 @pytest.mark.parametrize("mac", [None, MAC_CONTEXT])
 def test_tshark_shows_messages_and_fields(capture, mac):
@@ -282,7 +282,7 @@ def test_tshark_shows_messages_and_fields(capture, mac):
     assert any(line.startswith("tag: ") for line in shown) == bool(mac)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.needs("tshark")
 def test_tshark_filters_by_fields(capture):
     files = capture(wire.encode(ME, 1, [HELLO]), wire.encode(ME, 2, [wire.Data((), EVENT)]), wire.encode(ME, 3, [ACK]))

@@ -146,7 +146,7 @@ def test_an_unusable_interface_is_refused(tmp_path):
         pass
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.needs("ip")
 def test_the_capture_command(tmp_path):
     def command(*words: str) -> subprocess.CompletedProcess:

@@ -249,7 +249,7 @@ def test_an_explicitly_given_subfolder_is_not_reported_as_unread(tmp_path):
     assert not collect([cards, write(cards / "more", n1=node_records(1, 0))], tmp_path / "run", NodeConfig()).notes
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.usefixtures("no_bytecode")
 def test_a_full_disk_leaves_no_directory(tmp_path):
     cards = write(tmp_path / "in", n0=node_records(0, 1)[:-1], n1=node_records(1, 0))
@@ -316,7 +316,7 @@ def two_days() -> tuple[list[dict], list[dict]]:
     return days(0, 1), days(1, 0)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_one_of_several_walks_can_be_selected(tmp_path):
     zero, one = two_days()
     cards = write(tmp_path / "in", n0=zero, n1=one)
@@ -339,7 +339,7 @@ def test_one_of_several_walks_can_be_selected(tmp_path):
     assert "75.0 s; 2023-11-15 22:13:20 to 22:14:35 UTC" in done.stdout.splitlines()[0]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_undated_walks_come_last_and_can_be_selected(tmp_path):
     zero, one = ([r for r in day if r["kind"] != "clock" or r["unix_time"] > WALK + 1] for day in two_days())
     cards = write(tmp_path / "in", n0=zero, n1=one)

@@ -114,7 +114,7 @@ def test_the_missing_log_of_a_device_that_others_heard_is_reported(tmp_path):
     assert not notes_with_config(tmp_path / "c", **both, n2=with_neighbor(with_traffic(node_records(2, None)), 0))
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_device_heard_only_on_another_walk_is_not_reported_missing(tmp_path):
     def days(node: int, other: int) -> list[dict]:
         return with_neighbor(node_records(node, other), 2) + node_records(

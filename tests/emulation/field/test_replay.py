@@ -70,7 +70,7 @@ def test_publications_keep_their_attributes_sizes_and_options(tmp_path):
     assert replayed == planned
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_walk_and_its_replays_agree_with_the_ground_truth(tmp_path):
     settings = {"faults": POWER_CUT, "node.secret": "emulated"}
     scenario = walks.scenario(tmp_path, settings)
@@ -100,7 +100,7 @@ def test_a_walk_and_its_replays_agree_with_the_ground_truth(tmp_path):
     assert predicted["ratio"] == pytest.approx(actual["ratio"], abs=0.03)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_relay_whose_log_is_missing_stays_in_the_bound_and_the_replay(tmp_path):
     text = "[run]\nduration = 30\n[mobility]\npositions = [[0, 0], [200, 0], [100, 0]]\n[workload]\nkinds = 2"
     logs = walks.write_logs(walks.scenario(tmp_path, text=text), tmp_path / "logs")

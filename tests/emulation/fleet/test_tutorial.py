@@ -21,7 +21,7 @@ def test_the_tutorial_has_six_commands():
     assert [words[1] for words in COMMANDS] == ["wheels", "deploy", "start", "status", "stop", "collect"]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.needs(*testbed.PROGRAMS, "gpsd", "gpsfake", "mosquitto", "mosquitto_pub")
 def test_from_fresh_devices_to_an_analysed_walk(tmp_path, monkeypatch, container_platform, spark):
     wheels, deploy, start, status, stop, collect = COMMANDS

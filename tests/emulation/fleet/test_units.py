@@ -21,7 +21,7 @@ def units(tmp_path_factory) -> dict[str, str]:
     return texts | bundle.manager(fleet, fleet.devices[0])["units"]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.needs("systemd-analyze")
 def test_every_service_with_input_from_the_radio_has_an_exposure_of_at_most_three(units, tmp_path):
     exposed = sorted(units.keys() - {agent.EXECUTOR_UNIT})

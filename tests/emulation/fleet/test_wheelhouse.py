@@ -12,7 +12,7 @@ def fleet_file(tmp_path):
         (tmp_path / name).write_text(text)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_the_default_wheels_fit_both_releases_of_raspberry_pi_os(tmp_path):
     result = here("fleet", "wheels", "fleet.toml", cwd=tmp_path)
     assert result.returncode == 0, result.stderr
@@ -23,7 +23,7 @@ def test_the_default_wheels_fit_both_releases_of_raspberry_pi_os(tmp_path):
         assert f"cp3{minor}" in names["cffi"]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_wheels_for_a_32_bit_system(tmp_path):
     result = here("fleet", "wheels", "fleet.toml", "--arch", "armhf", "--python", "3.11", cwd=tmp_path)
     assert result.returncode == 0, result.stderr

@@ -10,7 +10,7 @@ from tests.support import guest, runs
 from tests.support.netns import LIMITS, NETNS_MARKS
 from tests.support.real_time import safety
 
-pytestmark = [*NETNS_MARKS, pytest.mark.extended]
+pytestmark = [*NETNS_MARKS, pytest.mark.expensive]
 CHAIN = f"""
 [run]
 duration = 25

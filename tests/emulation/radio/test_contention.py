@@ -13,7 +13,7 @@ from tests.support.contention import in_the_standard, on_the_medium
 NANOSECOND = 1e-9
 
 
-@pytest.mark.extended_after(6)
+@pytest.mark.expensive_after(6)
 @pytest.mark.parametrize("start", [0.0, 1e6])  # late in a run, times are rounded more coarsely
 @pytest.mark.parametrize("senders", [1, 2, 5, 20])
 def test_saturation_throughput_matches_the_standard(senders, start):

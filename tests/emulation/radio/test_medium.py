@@ -194,7 +194,7 @@ def test_a_host_that_leaves_sends_what_it_has_queued_and_no_more():
     assert air.links() == {(0, 1), (1, 0)}
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @settings(max_examples=examples(20), deadline=None)
 @given(st.integers(0, 2**32), st.integers(2, 12), st.floats(30.0, 200.0))
 def test_unit_disk_link_records_equal_the_contacts(seed, hosts, reach):

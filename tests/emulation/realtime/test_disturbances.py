@@ -25,7 +25,7 @@ from tests.support.netns import (
 pytestmark = NETNS_MARKS
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.needs("ip")
 def test_a_node_that_receives_nothing_invalidates_the_run(tmp_path):
     ours = runs.run(
@@ -55,7 +55,7 @@ with socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as end:
 """
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.needs("ip")
 def test_host_misbehavior_is_reported_per_host_and_not_as_lateness(tmp_path):
     """Hosts send frames of an unknown protocol, or flap their interface while frames are in flight."""
@@ -90,7 +90,7 @@ def test_host_misbehavior_is_reported_per_host_and_not_as_lateness(tmp_path):
 STRICT = LIMITS.replace("stall = 60", "stall = 1.5")
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("goes_on", [True, False])
 def test_a_node_that_stalls_is_named(tmp_path, goes_on):
     out = tmp_path / "run"
@@ -109,7 +109,7 @@ def test_a_node_that_stalls_is_named(tmp_path, goes_on):
     assert runs.manifest(out)["fidelity"]["latest_node"] == 4
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_host_frozen_by_the_scenario_is_not_a_stall(tmp_path):
     faults = "".join(
         f'[[faults]]\nat = {at}\nhost = {host}\naction = "{action}"\n'
@@ -119,7 +119,7 @@ def test_a_host_frozen_by_the_scenario_is_not_a_stall(tmp_path):
     assert not [reason for reason in fidelity["invalid_because"] if "host 4" in reason or "host 5" in reason]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_supervisor_or_a_command_that_stalls_is_named(tmp_path):
     out = tmp_path / "run"
     with running(
@@ -139,7 +139,7 @@ def test_a_supervisor_or_a_command_that_stalls_is_named(tmp_path):
     assert "host 1" not in stderr
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_captures_end_at_their_cap_and_the_run_goes_on(tmp_path):
     out = tmp_path / "run"
     with running(clique(tmp_path, {}, duration=4), out, "--capture-limit", "2000") as process:

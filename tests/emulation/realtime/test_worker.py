@@ -16,7 +16,7 @@ from tests.support import runs
 from tests.support.netns import NETNS_MARKS, clique, deliveries
 from tests.support.real_time import safety
 
-pytestmark = [*NETNS_MARKS, pytest.mark.extended]
+pytestmark = [*NETNS_MARKS, pytest.mark.expensive]
 
 
 @pytest.fixture

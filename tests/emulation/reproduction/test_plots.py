@@ -11,7 +11,7 @@ from roamcast.emulation.reproduction.papers.mobile import MOBILE
 from roamcast.emulation.reproduction.points import Point, Tables
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("evaluation", [DYNAMIC_TOPOLOGY, EPIDEMIC, MOBILE], ids=lambda one: one.name)
 def test_the_legend_covers_nothing_and_no_word_is_cut_off(evaluation):
     """For each axis label, check the panel with the longest title, with all its curves."""

@@ -39,7 +39,7 @@ def found_page(out: Path) -> str:
     return re.sub(r"\s+", " ", (out / "reproduction.html").read_text())
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_resumed_sweep_repeats_runs_with_damaged_results(tmp_path):
     first = reproduce(SMALL_ONE, tmp_path, (14,), seeds=2)
     assert (first.done, first.damaged, first.tables.runs, first.tables.wrong) == (8, 0, 8, 0)
@@ -82,7 +82,7 @@ def test_a_resumed_sweep_repeats_runs_with_damaged_results(tmp_path):
     assert (tmp_path / "figure-14b.png").stat().st_size > 5000
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_run_that_fails_is_one_missing_point(tmp_path):
     bad = (TINY[0]._replace(series=(*TINY[0].series, Series("path", {"protocol": "path", "degree": 2}))), TINY[1])
     evaluation = dataclasses.replace(DYNAMIC_TOPOLOGY, panels=bad)
@@ -96,7 +96,7 @@ def test_a_run_that_fails_is_one_missing_point(tmp_path):
     assert reproduce(evaluation, tmp_path, (14,), seeds=1).retried == 2
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_unwritable_results_end_the_sweep_with_a_one_line_error(tmp_path, monkeypatch):
     """As on a full disk: no run is marked as failed, and the remaining runs are not started."""
     (tmp_path / "results").mkdir()
@@ -140,7 +140,7 @@ def slow():
     )
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_an_interrupted_sweep_keeps_finished_runs(tmp_path):
     out = tmp_path / "out"
     program = f"""

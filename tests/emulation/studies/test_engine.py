@@ -36,7 +36,7 @@ def forever(given: dict) -> dict:
         return {}
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("at_once", [1, 3])
 def test_a_run_that_kills_its_worker_fails_alone(at_once):
     """The other runs continue in other processes."""
@@ -74,7 +74,7 @@ def descendants(pid: int | str) -> list[str]:
     return own + [one for child in own for one in descendants(child)]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_sweep_processes_exit_when_their_caller_ends(tmp_path):
     """No orphan remains, however the caller ends."""
     program = (

@@ -58,7 +58,7 @@ def shell(tmp_path):
     return lambda line: subprocess.run(line, shell=True, cwd=tmp_path, env=env, capture_output=True, text=True)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_sweep_locates_an_exception_and_repeats_the_affected_runs_after_the_fix(shell, tmp_path):
     first = shell(f"{PLUGIN} roamcast sweep k.toml -j 1")
     assert first.returncode == 1, first.stderr
@@ -84,7 +84,7 @@ def test_a_sweep_locates_an_exception_and_repeats_the_affected_runs_after_the_fi
     assert re.search(r"Counters +heard +3\.00\n +unused +0\.00", gossip.where(k=2).summary().table(brief=True))
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_an_exception_in_a_timer_names_its_host(shell, tmp_path):
     (tmp_path / "degree.py").write_text(
         STRATEGY.replace('self.count("heard", 0.5)', "self.call_later(1, lambda: [][0])")

@@ -12,7 +12,7 @@ from tests.support.command import here
 from tests.support.study import BASE
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_seeds_are_a_resumable_sweep_whose_runs_equal_single_runs(tmp_path):
     (tmp_path / "below.toml").write_text(BASE + "until = 15")
     (tmp_path / "base.toml").write_text('base = "below.toml"\nrun.duration = 21')

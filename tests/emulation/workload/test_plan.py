@@ -49,7 +49,7 @@ def test_the_generator_can_be_limited_in_hosts_and_time_and_add_attributes():
 PUBLISH = "[[workload.publish]]\nevent = {{ a = {} }}\n{}\n"
 
 
-@pytest.mark.extended_after(5)
+@pytest.mark.expensive_after(5)
 @pytest.mark.parametrize(
     "keys",
     [

@@ -29,7 +29,7 @@ def near(count: float, mean: float) -> bool:
     return abs(count - mean) <= SIGMAS * math.sqrt(mean)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_values_follow_their_distributions():
     whole = values({"uniform": [1, 6]})
     assert all(type(value) is int for value in whole)

@@ -69,7 +69,7 @@ def test_bursts_have_their_size_and_gap():
     assert len(drawn) == pytest.approx(6000, rel=0.05)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_nothing_is_published_during_off_periods():
     found = times(every=1.0, on=10.0, off=20.0, end=300.0)
     assert len(found) == 100
@@ -99,14 +99,14 @@ def test_as_many_hosts_are_on_at_the_start_as_later(on, off, share):
         assert near(sum(one.begin <= time < (one.until or math.inf) for one in held), share * hosts)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_the_first_minute_of_hosts_that_pause_has_the_mean_rate():
     keys = {"every": 10.0, "on": {"exponential": 30}, "off": {"exponential": 120}}
     count = sum(len(times(60.0, 3000, host, **keys)) for host in range(3000))
     assert count == pytest.approx(3000 * 60 / 10 / 5, rel=0.1)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_day_has_its_highest_rate_at_noon():
     row = {"process": "poisson", "every": 1.0, "day": 1000.0, "night": 0.25}
     found = times(end=20_000.0, **row)

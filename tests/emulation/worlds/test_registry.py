@@ -17,7 +17,7 @@ def test_every_world_that_a_scenario_may_name_is_in_the_table():
     assert set(worlds.WORLDS) == set(get_args(Run.model_fields["world"].annotation))
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("name", worlds.WORLDS)
 def test_a_world_imports_no_unrelated_world(name):
     code = "import sys; from roamcast.emulation import worlds; worlds.named(sys.argv[1]); print(*sys.modules)"

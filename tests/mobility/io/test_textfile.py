@@ -59,7 +59,7 @@ def _zip(text: bytes) -> bytes:
     return file.getvalue()
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize(
     ("name", "unit", "problem"),
     [

@@ -199,7 +199,7 @@ def test_group_steady_state_matches_bonnmotion():
     assert to_partner(ours).max() <= 100
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_hosts_change_group_at_the_given_share_of_encounters():
     def moved(chance):
         return pairs(area=(2000, 2000), maxdist=5, ignore=0, pGroupChange=chance).movement(600, 200, seed=1)

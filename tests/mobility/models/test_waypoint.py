@@ -181,7 +181,7 @@ def _link_changes(pause, start):
     return ((contacts["up"] > 0).sum() + (contacts["down"] < 300).sum()) / 40
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize(("pause", "mean", "error"), [(0, 719.75, 10.5), (60, 374.2, 5.8)])
 def test_link_changes_match_those_of_setdest(pause, mean, error):
     """The mean and standard error are of 40 runs of ns-2.35's `setdest -v 1 -n 20 -M 20 -t 300 -x 1500 -y 300`."""

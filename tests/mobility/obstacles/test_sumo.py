@@ -75,7 +75,7 @@ def test_a_file_that_does_not_fit_is_refused(read, elements, origin, message):
         read(*elements, origin=origin)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_building_cuts_a_link_without_an_origin_and_the_run_can_be_repeated(read, tmp_path):
     read(poly())
     scenario = topologies.build(

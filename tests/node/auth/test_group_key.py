@@ -106,7 +106,7 @@ def forge(
 # ---- replays ---------------------------------------------------------------------------------------
 @pytest.mark.parametrize("origin", [None, ELSEWHERE], ids=["original address", "another address"])
 @pytest.mark.parametrize("when", ["at once", "after restarts", "after 600 s", "on the next day"])
-@pytest.mark.extended_after(4)
+@pytest.mark.expensive_after(4)
 def test_replayed_datagrams_are_rejected(when, origin):
     world = KeyedWorld()
     assert world.delivers()
@@ -128,7 +128,7 @@ def test_replayed_datagrams_are_rejected(when, origin):
     assert world.delivers()
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_replayed_beacons_do_not_revive_a_neighbor():
     """The beacons list the receiver, and look new to a node that has forgotten their sender."""
     world = KeyedWorld()
@@ -357,7 +357,7 @@ def test_verification_is_renewed_on_beacons_without_a_gap():
 
 
 @pytest.mark.parametrize("more", [{"loss": 0.3}, {"hello_interval": 4.0}, {"hello_interval": 40.0}], ids=str)
-@pytest.mark.extended_after(1)
+@pytest.mark.expensive_after(1)
 def test_verification_survives_loss_and_slow_beacons(more):
     world = KeyedWorld(**more)
     interval = more.get("hello_interval", 0.5)
@@ -567,7 +567,7 @@ def test_keys_rotate_without_loss():
     assert world.drops() - before == {"key": 1}
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_nonces_after_a_change_of_key_depend_on_the_new_key():
     """A former member knows the old key, and can work out a node's random stream from the numbers on the air."""
 

@@ -146,7 +146,7 @@ def test_no_secret_goes_into_arguments_or_the_table_of_a_study(tmp_path):
 
 @as_root
 @pytest.mark.real_time
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_three_real_nodes_change_their_key_and_lose_no_event(three, tmp_path):  # noqa: F811
     path = tmp_path / "keys"
     keyfile.add(path)
@@ -183,7 +183,7 @@ def test_three_real_nodes_change_their_key_and_lose_no_event(three, tmp_path):  
 
 @as_root
 @pytest.mark.real_time
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_node_without_a_key_warns(three, tmp_path):  # noqa: F811
     (tmp_path / "quick.toml").write_text("")
     three[0].start()

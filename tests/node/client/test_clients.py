@@ -168,7 +168,7 @@ def test_pub_refuses_bad_payloads(tmp_path):
         assert error in result.stderr
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_sub_and_status_survive_a_restart_and_files_arrive_unchanged(node, tmp_path):
     (tmp_path / "photo").write_bytes(LARGEST)
     control = "--control", node.socket

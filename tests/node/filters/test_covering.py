@@ -81,7 +81,7 @@ CASES = {
 }
 
 
-@pytest.mark.extended_after(2)
+@pytest.mark.expensive_after(2)
 @pytest.mark.parametrize("case", list(reversed(CASES)))
 def test_covering_of_single_constraints_is_exact(case):
     domain, constraints = CASES[case]
@@ -94,7 +94,7 @@ def test_covering_of_single_constraints_is_exact(case):
     assert wrong == []
 
 
-@pytest.mark.extended_after(2)
+@pytest.mark.expensive_after(2)
 @pytest.mark.parametrize("case", list(reversed(CASES)))
 def test_contradiction_is_exact_for_two_constraints(case):
     domain, constraints = CASES[case]

@@ -244,7 +244,7 @@ def test_a_block_keeps_bitmaps_only_for_few_hops():
     assert index.match({"x": 2}) == {"a", 0, 1}
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_more_filters_than_a_block_holds():
     index = Index()
     for number in range(BLOCK_SIZE + 100):

@@ -44,7 +44,7 @@ __all__ = ["hosts", "three"]  # fixtures
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
 @as_root
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_three_hosts_publish_subscribe_and_restart(three):
     for host in three:
         host.start()
@@ -88,7 +88,7 @@ def test_three_hosts_publish_subscribe_and_restart(three):
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
 @as_root
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_pub_advertises_and_its_only_event_arrives(three, tmp_path):
     (tmp_path / "quick.toml").write_text(QUICK + "advertisements = 'on'\n")
     a, b, _ = three
@@ -118,7 +118,7 @@ def test_pub_advertises_and_its_only_event_arrives(three, tmp_path):
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
 @as_root
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_the_commands_pub_and_sub(three):
     a, b, _ = three
     for host in (a, b):
@@ -159,7 +159,7 @@ def test_the_commands_pub_and_sub(three):
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
 @as_root
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_an_interface_that_goes_down_and_comes_back(three):
     a, b, _ = three
     for host in (a, b):
@@ -180,7 +180,7 @@ def test_an_interface_that_goes_down_and_comes_back(three):
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
 @as_root
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_garbage_on_both_sockets_changes_nothing(three):
     a, b, c = three
     for host in (a, b):
@@ -240,7 +240,7 @@ def test_garbage_on_both_sockets_changes_nothing(three):
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
 @as_root
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_the_journal_of_a_real_node_replays(three):
     a, b, _ = three
     a.start("--journal", str(a.folder / "1.journal"))
@@ -267,7 +267,7 @@ def test_the_journal_of_a_real_node_replays(three):
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
 @as_root
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_slow_reader_loses_events_and_gets_their_count(three):
     a = three[0]
     a.start()
@@ -290,7 +290,7 @@ def test_a_slow_reader_loses_events_and_gets_their_count(three):
 
 @pytest.mark.needs("ip")
 @as_root
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_startup_errors(three, tmp_path):
     a, b, _ = three
     a.start()

@@ -39,7 +39,7 @@ def plug_in(host, number: int, address: str) -> None:
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
 @as_root
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_replugged_interface_is_used_again(three):
     a, b, _ = three
     for host in (a, b):
@@ -70,7 +70,7 @@ def test_a_replugged_interface_is_used_again(three):
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
 @as_root
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_node_follows_an_address_change(three):
     a, b, _ = three
     for host in (a, b):
@@ -96,7 +96,7 @@ def test_a_node_follows_an_address_change(three):
 @pytest.mark.real_time
 @as_root
 @pytest.mark.parametrize("copied", [False, True], ids=["other-epoch", "copied-card"])
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_both_nodes_detect_a_duplicate_id(three, tmp_path, copied):
     a, b, _ = three
     b.node = a.node
@@ -121,7 +121,7 @@ def test_both_nodes_detect_a_duplicate_id(three, tmp_path, copied):
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
 @as_root
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_nodes_communicate_over_ipv6_without_a_configured_address(three):
     a, b, _ = three
     for host in (a, b):
@@ -144,7 +144,7 @@ def test_nodes_communicate_over_ipv6_without_a_configured_address(three):
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
 @as_root
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_flags_override_the_node_file(three, tmp_path):
     a, _, _ = three
     config = tmp_path / "node.toml"
@@ -250,7 +250,7 @@ def _parsed(*arguments: str):
     return parser.parse_args(arguments)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_missing_file_and_invalid_flags(tmp_path):
     code, said = command("node", "--config", str(tmp_path / "gone.toml"))
     assert code == 2

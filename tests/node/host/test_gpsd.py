@@ -50,7 +50,7 @@ def free_port(kind):
         return probe.getsockname()[1]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.needs("gpsd", "gpsfake")
 def test_a_node_follows_a_gpsd_that_starts_late_and_restarts(tmp_path):
     port = free_port(socket.SOCK_STREAM)

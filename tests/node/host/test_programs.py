@@ -49,7 +49,7 @@ def test_confirmed_publications_survive_a_kill(node, synced):
     assert len(recorded) == len(set(recorded)) <= len(reported) + 4
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_delivery_records_survive_a_kill(node):
     node.start()
     node.ready()
@@ -63,7 +63,7 @@ def test_delivery_records_survive_a_kill(node):
     assert [record["event"] for record in node.kinds("delivered")][:200] == got
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_unrecorded_publications_are_reported(node):
     node.start(records=False)
     node.ready()
@@ -89,7 +89,7 @@ def test_pub_need_not_wait_for_the_disk(node):
     assert node.kinds("published")[0]["event"] == done.stdout.strip()
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_pub_reads_lines_and_sub_exits_after_a_count_or_timeout(node):
     node.start()
     node.ready()
@@ -145,7 +145,7 @@ def test_pub_reads_lines_and_sub_exits_after_a_count_or_timeout(node):
 # ---- slow readers
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_lost_events_are_reported_in_order(node):
     node.start()
     node.ready()
@@ -195,7 +195,7 @@ with Client(sys.argv[1]) as client:
     ("name", "wait"),
     [("SIGTERM", "client.receive()"), ("SIGINT", "client.receive(1e6)"), ("SIGINT", "for _ in client: pass")],
 )
-@pytest.mark.extended_after(1)
+@pytest.mark.expensive_after(1)
 def test_a_signal_interrupts_receive(node, name, wait):
     node.start()
     node.ready()
@@ -209,7 +209,7 @@ def test_a_signal_interrupts_receive(node, name, wait):
     assert (waiting.returncode, waiting.stdout) == (0, "heeded\n")
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_programs_that_start_together_are_all_served(node):
     node.start()
     node.ready()
@@ -249,7 +249,7 @@ def many_files():
     resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_client_waits_for_a_busy_node(node, many_files):
     """The node is suspended, and more clients connect than its listen backlog holds."""
     node.start()
@@ -273,7 +273,7 @@ def test_a_client_waits_for_a_busy_node(node, many_files):
         assert client.publish({"kind": "a"}).startswith("1.")
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_the_connection_limit(node):
     node.start()
     node.ready()
@@ -289,7 +289,7 @@ def test_the_connection_limit(node):
     assert [record["name"] for record in node.kinds("limit_reached")] == ["control_connections"]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_filters_are_bounded_and_withdrawn_in_batches(node):
     node.start()
     node.ready()
@@ -321,7 +321,7 @@ def test_filters_are_bounded_and_withdrawn_in_batches(node):
     assert limits == {capacity.FILTERS_PER_CLIENT, capacity.CLIENT_FILTERS.entries}
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_only_one_node_takes_over_a_stale_socket(nodes, tmp_path):
     for turn in range(3):
         where = tmp_path / f"{turn}.sock"
@@ -350,7 +350,7 @@ def test_only_one_node_takes_over_a_stale_socket(nodes, tmp_path):
 
 
 @pytest.mark.parametrize("option", ["--records", "--journal", "--state"])
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_second_node_on_the_same_files_is_refused(nodes, tmp_path, option):
     one, other = nodes("1", 1), nodes("2", 2)
     shared = str(tmp_path / "shared")
@@ -373,7 +373,7 @@ def test_a_second_node_on_the_same_files_is_refused(nodes, tmp_path, option):
     assert not list(tmp_path.glob("*.lock"))
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_settle_without_neighbors(node):
     node.start()
     node.ready()
@@ -384,7 +384,7 @@ def test_settle_without_neighbors(node):
         assert client.unsubscribe("*") is False
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_log_on_a_full_disk_does_not_stop_the_node(node):
     with open("/dev/full", "wb") as full:
         node.process = subprocess.Popen(
@@ -396,7 +396,7 @@ def test_a_log_on_a_full_disk_does_not_stop_the_node(node):
     assert node.end() == 0
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_sub_warns_of_an_unsatisfiable_filter(node):
     node.start()
     node.ready()
@@ -437,7 +437,7 @@ def test_a_node_without_a_disk_setting_deletes_data_beyond_the_default_budget(no
     assert node.end() == 0
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_programs_set_the_position_and_use_areas(node, tmp_path):
     def pub(*options):
         return here("pub", "--control", node.socket, *options, cwd=tmp_path)

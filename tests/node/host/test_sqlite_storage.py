@@ -86,7 +86,7 @@ def small_disk(tmp_path):
     subprocess.run(["umount", "--lazy", path], check=True)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_full_disk_stops_only_publishing(small_disk, nodes, tmp_path):
     full, left, right = nodes("full", 1), nodes("left", 2), nodes("right", 3)
     (tmp_path / "node.toml").write_text(f'[node]\ntree = "fixed"\nseeds = ["127.0.0.1:{full.bare[-1]}"]\n')

@@ -20,7 +20,7 @@ class Cell(RadioWorld):
         return super().transmit(sender, receiver, datagram)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_most_pairs_of_a_dense_cell_verify_each_other_on_their_beacons():
     cell = Cell(30, strategy="mpl", secret="emulated", base_rate=1e6)
     pairs = list(combinations(range(30), 2))
@@ -32,7 +32,7 @@ def test_most_pairs_of_a_dense_cell_verify_each_other_on_their_beacons():
     assert cell.unicasts < 3 * len(pairs) / 2  # a handshake takes three
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_hundred_moving_hosts_deliver_with_a_key_at_one_megabit():
     result = backends.measure_keys(draw(17).keys | {"node.strategy": "mpl", "node.secret": "emulated"})
     assert result["numbers"]["ratio_to_bound"] > 0.97

@@ -24,7 +24,7 @@ from tests.support.command import ENVIRONMENT, here
 from tests.support.real_time import safety
 
 __all__ = ["node", "nodes"]  # fixtures
-pytestmark = [pytest.mark.extended, pytest.mark.needs("mosquitto", "mosquitto_pub", "mosquitto_sub")]
+pytestmark = [pytest.mark.expensive, pytest.mark.needs("mosquitto", "mosquitto_pub", "mosquitto_sub")]
 
 ROAMCAST = sys.executable, "-P", "-m", "roamcast.cli"
 WAIT = 180.0  # s; only a failing test waits this long

@@ -172,7 +172,7 @@ def test_a_healed_partition_merges():
     assert world.nodes[4].tree.leader == 0
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_repair_at_walking_speed_takes_less_than_two_seconds():
     seconds = []
     for seed in range(4):

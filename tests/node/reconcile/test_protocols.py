@@ -51,7 +51,7 @@ def test_figure_6_ends_with_the_right_tables(reconciler, flush):
 
 
 @pytest.mark.parametrize("reconciler", [Timed, Notified, Informed, ReconfigurationPath])
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_protocol_sends_less_than_the_strawman(reconciler):
     """A small version of figures 14 and 27: 60 brokers, identity forwarding, the same exchanges for each protocol."""
     cost = {}

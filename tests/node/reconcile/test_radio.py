@@ -77,7 +77,7 @@ class Walk:
 
 @pytest.mark.parametrize("flush", ["broadcast", "path"])
 @pytest.mark.parametrize("reconcile", RECONCILERS)
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_tables_are_correct_after_a_random_walk(reconcile, flush):
     walk = Walk(seed=6, reconcile=reconcile, flush=flush)
     walk.run(100)

@@ -9,7 +9,7 @@ from tests.node.support.radio_world import RadioWorld, tree_of
 from tests.node.support.roaming_world import APP, World
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_many_subscriptions_over_a_slow_link(monkeypatch):
     world = tree_of((0, 1))
 
@@ -69,7 +69,7 @@ def test_large_filters_on_a_new_link():
 
 
 @pytest.mark.parametrize(("events", "size"), [(7, 32_000), (100, 1400)])
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_recovery_of_large_events_in_one_cell(events, size):
     hosts = range(8)
     sent = []

@@ -72,14 +72,14 @@ LINK_FLOODS = {
 
 
 @pytest.mark.parametrize(("settings", "message"), HOP_FLOODS.values(), ids=HOP_FLOODS)
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_flood_from_a_neighbor(settings, message):
     network, _ = warmed_up(2, **settings)
     assert_plateau_and_recovery(network, lambda n: network.brokers[1].endpoint.unicast(0, message(n)))
 
 
 @pytest.mark.parametrize(("settings", "message"), LINK_FLOODS.values(), ids=LINK_FLOODS)
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_flood_on_a_tree_link(settings, message):
     network, _ = warmed_up(2, **settings)
     assert_plateau_and_recovery(network, lambda n: send_on_link(network, 1, 0, message(n)))

@@ -241,7 +241,7 @@ def plant_events(recovery: str, **config: object) -> tuple[RadioWorld, Counter]:
 
 
 @pytest.mark.parametrize("recovery", ["push", "subscriber_pull"])
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_cached_forgeries_are_delivered_once(recovery):
     world, got = plant_events(recovery)
     world.run(2 * LIFETIME)
@@ -249,7 +249,7 @@ def test_cached_forgeries_are_delivered_once(recovery):
 
 
 @pytest.mark.parametrize("recovery", ["push", "subscriber_pull"])
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_cached_forgeries_expire(recovery):
     world, _ = plant_events(recovery, cache_bytes=3000)
     world.run(LIFETIME - 5.0)

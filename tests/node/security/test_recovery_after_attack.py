@@ -171,7 +171,7 @@ def early_table_switch(attacker, step):
 @pytest.mark.parametrize("secret", ["", SECRET], ids=["no key", "key holder"])
 @pytest.mark.parametrize(("steps", "idle"), [(1, True), (50, False)], ids=["once", "sustained"])
 @pytest.mark.parametrize(("attack_step", "settings"), ATTACKS)
-@pytest.mark.extended_after(4)
+@pytest.mark.expensive_after(4)
 def test_delivery_is_normal_60_s_after_the_attack(attack_step, settings, steps, idle, secret):
     network, attacker = warmed_up(4, 0 if "tree" in settings else 1, secret=secret, **settings)
     for step in range(1, steps + 1):

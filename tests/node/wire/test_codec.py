@@ -53,7 +53,7 @@ def test_message_encoding_matches_cbor2(message):
     assert wire.encode_message(message) == wire.encode_message(message) == cbor2.dumps(as_cbor(message))
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_every_byte_changed_to_every_value():
     for messages in (
         [wire.Data(((18, 99, 1),), EVENT), wire.Ack(18, 99, 5, 2**64 - 1, 0)],

@@ -60,7 +60,7 @@ def survives(intruder: Intruder, link: LinkId, alive: Callable[[], object], twic
 
 
 @pytest.mark.parametrize("config", CONFIGS, ids=lambda config: " ".join(map(str, config.values())) or "default")
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_no_message_in_any_envelope_crashes_a_broker(config):
     """A MOVE_IN inside FOR_TABLE once crashed any broker, because its field `filters` is a number."""
     intruder = Intruder(RadioWorld(1, **config), 0)

@@ -162,7 +162,7 @@ def test_truncation_at_every_byte():
         assert not any(survives(valid + bytes([byte])) for byte in range(256))
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_every_byte_changed_to_every_value():
     """All datagrams that differ from a valid one in one byte; most are refused, none does harm."""
     taken = 0
@@ -217,7 +217,7 @@ def cost(action) -> float:
     return min(ratios)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_hostile_datagrams_cost_little_time_and_memory():
     datagrams = hostile()
     random.Random(1).shuffle(datagrams)

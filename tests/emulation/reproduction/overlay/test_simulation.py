@@ -51,7 +51,7 @@ def test_a_balanced_tree_has_minimal_depth():
     assert [list(depth.values()).count(level) for level in range(4)] == [1, 4, 12, 36]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @settings(max_examples=examples(40))
 @given(
     seed=st.integers(0, 10**6),
@@ -91,7 +91,7 @@ def test_all_protocols_and_timers_see_the_same_script():
     assert first != write(Parameters(seed=8))
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_tenth_of_the_dispatchers_gets_an_event():
     result = overlay.run(Parameters(publish=10.0, rate=0, duration=4, first=3, last=3))
     span = slice(20, 40)  # all have subscribed
@@ -163,7 +163,7 @@ def test_event_losses_are_independent_of_other_random_draws():
     assert {salt for salt in salts if loses(salt, 3, 0.2)} < often  # a better link loses no other events
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_delivery_over_lossy_links_follows_the_hop_count():
     """Without retransmission, an event crosses d links of error rate 0.1 with probability 0.9 ** d."""
     due = made = said = 0
@@ -194,7 +194,7 @@ def test_a_message_storm_aborts_the_run(monkeypatch):
         overlay.run(Parameters(**SMALL))
 
 
-@pytest.mark.extended_after(2)
+@pytest.mark.expensive_after(2)
 @pytest.mark.parametrize("protocol", ["strawman", "timed", "notified", "informed", "path"])
 @pytest.mark.parametrize("rate", [3.0, 60.0])
 def test_tables_converge_and_delivery_is_complete(protocol, rate):
@@ -217,14 +217,14 @@ def test_a_wrong_table_is_detected():
     assert done.wrong() >= 1
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_the_same_run_gives_the_same_result():
     parameters = Parameters(protocol="informed", publish=5.0, **SMALL)
     first, second = (overlay.run(parameters) for _ in range(2))
     assert {**first, "cpu": 0} == {**second, "cpu": 0}
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_protocol_ranking_with_the_parameters_of_table_one():
     """Figure 14: deferred unsubscription saves much overhead, and the informed and path protocols save more."""
     costs = {}
@@ -273,7 +273,7 @@ LOSSY = {
 }
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("algorithm", RECOVERIES)
 def test_recovery_restores_only_events_lost_on_lossy_links(algorithm):
     alone, result = (overlay.run(Parameters.of(LOSSY | {"recovery": name})) for name in ("none", algorithm))
@@ -293,7 +293,7 @@ def test_recovery_restores_only_events_lost_on_lossy_links(algorithm):
     assert alone["late"] == []
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("algorithm", RECOVERIES)
 def test_recovery_works_across_link_breaks(algorithm):
     given = LOSSY | {"loss": 0.0, "rate": 8.0, "protocol": "timed"}
@@ -305,7 +305,7 @@ def test_recovery_works_across_link_breaks(algorithm):
     assert result["wrong"] == 0
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_without_losses_pull_is_silent_and_push_is_not():
     said = {name: overlay.run(Parameters.of(LOSSY | {"loss": 0.0, "recovery": name})) for name in RECOVERIES}
     for name, result in said.items():

@@ -87,7 +87,7 @@ COMBINATIONS = [
 ]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @settings(max_examples=examples(60))
 @given(
     how=st.sampled_from(COMBINATIONS),
@@ -130,7 +130,7 @@ def test_every_event_is_delivered_after_convergence(protocol, reading):
     assert result["wrong"] == 0
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @given(seed=st.integers(0, 10**6), rate=st.sampled_from([3, 60, 300]), core=st.sampled_from([1.0, 0.5]))
 @settings(max_examples=examples(15))
 def test_strawman_sends_the_same_with_memory_and_without(seed, rate, core):
@@ -169,7 +169,7 @@ def test_random_trees_respect_the_degree_limit_and_are_numbered_from_a_root(coun
     assert far == sorted(far)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("grow, stars", [(labelled, 4 / 16), (scattered, 1 / 3)])
 def test_each_generator_yields_a_star_with_the_expected_probability(grow, stars):
     """Of the 16 labeled trees on four nodes, 4 are stars. For non-uniform generators, the last step decides."""
@@ -178,7 +178,7 @@ def test_each_generator_yields_a_star_with_the_expected_probability(grow, stars)
     assert found[3] / 6000 == pytest.approx(stars, abs=0.025)  # 4 standard deviations
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_labeled_trees_within_the_degree_limit_are_equally_likely():
     chance = random.Random(2)
     found = Counter(max(map(len, Graph(5, 3, labelled(5, 3, chance)).near)) for _ in range(4000))

@@ -170,7 +170,7 @@ def test_delivery_on_lossy_links_is_compared_with_the_analytic_value():
     assert verdict("(1 - e) ^ distance", found).verdict == "differs"
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_runs_of_both_simulators_produce_the_page(tmp_path):
     small = figures.BASE | {"dispatchers": 12, "available": 6}
     names = figures.curves(names=("none", "push"))

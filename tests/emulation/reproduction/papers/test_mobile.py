@@ -48,7 +48,7 @@ def test_every_run_is_a_scenario_and_protocols_differ_in_nothing_else():
     assert MOBILE.baseline(normalize({"run.seed": 1, "protocol": "path"})) == normalize({"run.seed": 1})
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_the_sweep_produces_the_page(tmp_path):
     found = reproduce(SMALL, tmp_path, seeds=2)
     assert (found.done, found.tables.missing, found.tables.runs) == (2 * 2 * 6, [], 24)

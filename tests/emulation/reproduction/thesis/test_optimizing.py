@@ -105,7 +105,7 @@ def test_alpha_splits_a_total_of_twenty_between_the_costs(alpha):
     assert [costs.processing.max(), costs.links.max()] == approx([20 * alpha, 20 * (1 - alpha)], rel=0.1)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("locality", [0, 0.5, 1])
 def test_subscribers_are_placed_by_load_and_by_distance(locality):
     workload = Workload(SMALL._replace(brokers=3, subscribers=1, locality=locality))
@@ -155,7 +155,7 @@ class WithTheNodesCaches(Experiment):
         return [OPTIMIZERS[ctx.endpoint.config.optimize](ctx) for ctx in arounds]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize(
     "settings",
     [Settings(), Settings(cache=100), Settings(cache=300, history=1000), Settings("mit", ttl=5, cache=256)],
@@ -202,7 +202,7 @@ def forwarded(scenario, settings, monkeypatch):
     return sums, real
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_on_a_settled_tree_the_meter_equals_real_forwarding(monkeypatch):
     monkeypatch.setattr(jobs, "ABRUPT", (500, 900))
     sums, real = forwarded(SMALL._replace(reassigned=False, change="abrupt"), Settings("mst"), monkeypatch)
@@ -212,7 +212,7 @@ def test_on_a_settled_tree_the_meter_equals_real_forwarding(monkeypatch):
     assert sums["bound"][-1] < sums["forwarding"][-1] != sums["static forwarding"][-1]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("heuristic", ["ci", "associativity"])
 def test_while_the_tree_and_the_jobs_change_the_meter_stays_close_to_real_forwarding(heuristic, monkeypatch):
     sums, real = forwarded(SMALL._replace(jobs=6), Settings(heuristic), monkeypatch)

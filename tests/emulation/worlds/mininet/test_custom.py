@@ -56,7 +56,7 @@ def test_settings_incompatible_with_a_script_are_refused(scenario, key, value, f
         topologies.load(scenario, {key: value})
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("links", ["intact", "text files"])
 def test_attach_finds_its_driver_and_launcher_with_only_the_standard_library(tmp_path, links):
     checkout = copy_checkout(tmp_path)

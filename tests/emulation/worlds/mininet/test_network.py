@@ -120,7 +120,7 @@ def start(folder: Path, duration: float, more: str = "") -> subprocess.Popen:
     )
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @root
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
@@ -156,7 +156,7 @@ def test_a_run_moves_captures_and_injects_its_faults(tmp_path):
     assert senders >= {addresses.mac(host) for host in range(3)}
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @root
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.parametrize("victim", ["caller", "supervisor", "stations"])

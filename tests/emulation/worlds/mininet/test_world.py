@@ -70,7 +70,7 @@ def _skip_reason() -> str:
 
 
 pytestmark = [
-    pytest.mark.extended,
+    pytest.mark.expensive,
     pytest.mark.skipif(bool(_skip_reason()), reason=_skip_reason() or "it can"),
     pytest.mark.real_time,
 ]

@@ -6,7 +6,7 @@ from roamcast.analysis.driver import analyse_run
 from tests.support import runs
 from tests.support.netns import LIMITS, NETNS_MARKS
 
-pytestmark = [*NETNS_MARKS, pytest.mark.extended]
+pytestmark = [*NETNS_MARKS, pytest.mark.expensive]
 
 SCENARIO = f"""
 faults = [{{ at = 4.5, host = 3, action = "stop" }}, {{ at = 5, host = 3, action = "start" }}]

@@ -70,7 +70,7 @@ def until(condition) -> None:
         time.sleep(0.02)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_real_device_takes_part_like_any_other_host(tmp_path):
     (tmp_path / "node.toml").write_text("[node]\nhello_interval = 0.2\nleader_interval = 0.5\n")
     scenario = runs.scenario_file(tmp_path, SCENARIO.format(port=PORT, duration=9))
@@ -104,7 +104,7 @@ def test_a_real_device_takes_part_like_any_other_host(tmp_path):
     assert {frame[6:12] for frame in at_port} == {bytes.fromhex(address.replace(":", "")), addresses.mac(1)}
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_port_that_goes_down_is_reported_and_the_run_goes_on(tmp_path):
     scenario = runs.scenario_file(tmp_path, SCENARIO.format(port=PORT, duration=5))
     with device():
@@ -124,7 +124,7 @@ def test_a_port_that_goes_down_is_reported_and_the_run_goes_on(tmp_path):
     assert runs.manifest(ours)["outcome"] == "complete"
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_missing_interface_gives_a_one_line_error(tmp_path):
     scenario = runs.scenario_file(tmp_path, SCENARIO.format(port="rc-nothing", duration=3))
     done = subprocess.run(

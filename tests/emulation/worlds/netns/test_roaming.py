@@ -118,7 +118,7 @@ def check(came: list[str], *owed: list[str]) -> None:
         assert [event for event in came if event in set(events)] == events
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_the_host_that_roams_loses_nothing(walk):
     directory, _ = walk
     assert len({r["broker"] for r in runs.of_kind(directory, "device_attached") if r["node"] == 4}) >= 2
@@ -134,7 +134,7 @@ def test_the_host_that_roams_loses_nothing(walk):
         check([r["event"] for r in runs.of_kind(directory, "delivered") if r["node"] == host], owed(directory, 4))
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_program_with_its_own_roaming_client_loses_nothing(walk, program):
     directory, _ = walk
     came, records, began = program

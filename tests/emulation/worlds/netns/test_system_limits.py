@@ -58,7 +58,7 @@ def refused(done: subprocess.CompletedProcess, tmp_path: Path) -> str:
     return sentence.removeprefix("roamcast: ")
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @user_namespaces
 def test_an_ordinary_user_needs_user_namespaces_only(tmp_path):
     done = run_command(tmp_path, preexec_fn=become_unprivileged({}))
@@ -67,7 +67,7 @@ def test_an_ordinary_user_needs_user_namespaces_only(tmp_path):
     assert {record["node"] for record in runs.of_kind(tmp_path / "run", "neighbor_up")} == {0, 1, 2}
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @user_namespaces
 def test_no_user_namespaces(tmp_path):
     sentence = refused(run_command(tmp_path, preexec_fn=become_unprivileged({"max_user_namespaces": 0})), tmp_path)
@@ -77,7 +77,7 @@ def test_no_user_namespaces(tmp_path):
     )
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @user_namespaces
 def test_root_without_capabilities(tmp_path):
     """As in a container."""
@@ -94,21 +94,21 @@ def test_root_without_capabilities(tmp_path):
     )
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @user_namespaces
 def test_no_tun_device(tmp_path):
     sentence = refused(run_command(tmp_path, before=hide_path("/dev/net")), tmp_path)
     assert sentence == "/dev/net/tun does not exist; load it as root (modprobe tun), or use --world sim"
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @user_namespaces
 def test_proc_is_not_mounted(tmp_path):
     sentence = refused(run_command(tmp_path, before=hide_path("/proc")), tmp_path)
     assert sentence == "/proc is not mounted; mount it (mount -t proc proc /proc), or use --world sim"
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @user_namespaces
 def test_more_hosts_than_open_files(tmp_path):
     def few() -> None:
@@ -122,7 +122,7 @@ def test_more_hosts_than_open_files(tmp_path):
     )
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @user_namespaces
 def test_more_hosts_than_network_namespaces(tmp_path):
     sentence = refused(run_command(tmp_path, preexec_fn=become_unprivileged({"max_net_namespaces": 0})), tmp_path)
@@ -157,7 +157,7 @@ def test_more_hosts_than_processes():
     os.waitpid(child, 0)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_command_that_cannot_be_started_or_dies_at_once(tmp_path):
     broken = tmp_path / "broken"
     broken.write_text("neither a program nor a script\n")
@@ -196,7 +196,7 @@ def test_a_command_that_cannot_be_started_or_dies_at_once(tmp_path):
     assert {record["node"] for record in runs.of_kind(tmp_path / "run", "neighbor_up")} == {0, 1, 2}
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @user_namespaces
 def test_a_disk_that_fills(tmp_path):
     """On a small file system; what was recorded is copied off it and analysed."""

@@ -34,7 +34,7 @@ event = { kind = "drawn", value = { walk = [0.0, 1.0] }, place = { zipf = ["a", 
 )
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_hosts_in_namespaces_run_the_same_workload_as_in_the_simulator(tmp_path):
     (tmp_path / "log.csv").write_text("time,host,kind,value\n1.5,2,logged,3\n3.25,0,logged,4.5\n")
     scenario = runs.scenario_file(tmp_path, SCENARIO)
@@ -66,7 +66,7 @@ def test_hosts_in_namespaces_run_the_same_workload_as_in_the_simulator(tmp_path)
     assert (ours / "publications.csv").read_bytes() == (tmp_path / "log.csv").read_bytes()
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.real_time
 def test_advertisements_route_events_in_namespaces_as_in_the_simulator(tmp_path):
     text = SCENARIO.partition("[workload]")[0] + (

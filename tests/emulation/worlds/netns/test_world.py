@@ -122,14 +122,14 @@ def test_a_run_produces_the_same_output_as_the_simulator(tmp_path):
     assert told["workload"] == counted
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_nodes_get_their_positions_from_the_movement(tmp_path):
     workload = "[workload]\nkinds = 1\nsubscriptions = 1\npublish_interval = 0.25\nradius = 120\n"
     ours = run_on_time(runs.scenario_file(tmp_path, CHAIN + workload), tmp_path / "run")
     assert {abs(record["node"] - int(record["event"][0])) for record in runs.of_kind(ours, "delivered")} == {0, 1}
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_captures_hold_whole_frames_and_the_mediums_decisions(tmp_path):
     ours = runs.run(runs.scenario_file(tmp_path, CHAIN + "[radio]\nloss = 0.2\n"), tmp_path / "run")
     seen = [[frame for _, frame in pcap.read(ours / "captures" / f"{host}.pcap")] for host in range(3)]
@@ -155,7 +155,7 @@ def test_captures_hold_whole_frames_and_the_mediums_decisions(tmp_path):
         assert sum(frame[6:12] == addresses.mac(host) for frame in frames) - sent in (0, 1)  # one on the air
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_faults_occur_on_time_and_records_survive_a_crash(tmp_path):
     text = (
         CHAIN.replace("duration = 5", "duration = 6")
@@ -217,7 +217,7 @@ def test_faults_occur_on_time_and_records_survive_a_crash(tmp_path):
     assert cut == [("radio_down", 0, 1), ("radio_down", 1, 0), ("radio_up", 0, 1), ("radio_up", 1, 0)]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("victim", ["caller", "supervisor", "medium"])
 def test_a_killed_run_leaves_nothing_behind(tmp_path, victim):
     out = tmp_path / "run"
@@ -253,7 +253,7 @@ def test_a_killed_run_leaves_nothing_behind(tmp_path, victim):
     assert len(runs.of_kind(out, "node_started")) == 3
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_two_runs_side_by_side_and_ctrl_c(tmp_path):
     scenario = runs.scenario_file(tmp_path, CHAIN.replace("duration = 5", "duration = 300"))
     with running(scenario, tmp_path / "a") as first, running(scenario, tmp_path / "b") as second:
@@ -278,7 +278,7 @@ def test_two_runs_side_by_side_and_ctrl_c(tmp_path):
         assert gone(processes)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_host_killed_from_outside_is_reported(tmp_path):
     out = tmp_path / "run"
     with running(runs.scenario_file(tmp_path, CHAIN), out, "--watch") as process:
@@ -298,7 +298,7 @@ def test_a_host_killed_from_outside_is_reported(tmp_path):
     assert not runs.manifest(out)["fidelity"]["valid"]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.needs("ip")
 def test_exec_pub_and_sub_reach_a_host(tmp_path):
     out = tmp_path / "run"
@@ -378,7 +378,7 @@ with socket.socket(socket.AF_INET6, socket.SOCK_DGRAM) as end:
 """
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("neighbors", ["frames", "permanent"])
 def test_address_resolution_is_dynamic_or_static(tmp_path, neighbors):
     """Both kinds of addresses, between two hosts in range: our node's unicasts by IPv4, a program's by IPv6."""
@@ -401,7 +401,7 @@ def test_address_resolution_is_dynamic_or_static(tmp_path, neighbors):
     assert any(frame[12:14] == b"\x08\x00" and not frame[0] & 1 for frame in frames)  # a unicast by IPv4
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_other_programs_beside_and_instead_of_the_node(tmp_path):
     say = "echo I am $ROAMCAST_HOST at $ROAMCAST_ADDRESS; test -S ${ROAMCAST_CONTROL_SOCKET:-none} || echo no node; "
     text = (
@@ -427,7 +427,7 @@ def test_other_programs_beside_and_instead_of_the_node(tmp_path):
     assert not (tmp_path / "none").exists()
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize(
     "places, told",
     [
@@ -446,7 +446,7 @@ def test_the_self_check_names_a_pair(tmp_path, monkeypatch, places, told):
     assert runs.manifest(tmp_path / "run")["outcome"] == "failed"
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_an_overloaded_run_is_reported(tmp_path):
     """Pause the medium for a while, as an overloaded machine would."""
     out = tmp_path / "run"
@@ -467,7 +467,7 @@ def test_an_overloaded_run_is_reported(tmp_path):
     assert 0.3 < fidelity["medium"]["p99"] <= fidelity["medium"]["worst"]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.usefixtures("no_bytecode")
 def test_a_full_disk_ends_the_run_and_keeps_what_was_written(tmp_path):
     scenario = runs.scenario_file(tmp_path, CHAIN.replace("duration = 5", "duration = 60"))
@@ -490,7 +490,7 @@ def test_a_full_disk_ends_the_run_and_keeps_what_was_written(tmp_path):
     assert len(runs.of_kind(out, "node_started")) == 3
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.needs("ip", "babeld")
 def test_an_unmodified_routing_daemon_over_the_moving_radio(tmp_path):
     """babeld from Debian on a row of hosts whose last one walks up to the first."""
@@ -544,7 +544,7 @@ def test_an_unmodified_routing_daemon_over_the_moving_radio(tmp_path):
     assert runs.of_kind(out, "host_up")
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.needs("iperf3")
 def test_the_radio_rate_limits_tcp_throughput(tmp_path):
     """TCP by iperf3 from Debian. The bound: a segment, the gap before it and the MAC's acknowledgement, no back-off."""

@@ -9,7 +9,7 @@ from roamcast.node import wire
 from tests.cli.compiler.digests import SMALL, VARIANTS, digest
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("variant", [*VARIANTS, {"node.secret": "emulated"}, {"node.recovery": "combined"}])
 def test_records_and_captures_are_those_of_real_decoding(variant, tmp_path, monkeypatch):
     if "node.encryption" in variant:

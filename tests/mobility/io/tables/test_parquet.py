@@ -75,7 +75,7 @@ def test_concatenated_files_and_wrong_checksums_are_refused(tmp_path):
             mobility.read(path)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_a_damaged_footer_does_not_crash_the_reader(tmp_path):
     path = tmp_path / "x.parquet"
     data = _parquet(path, store_schema=False, write_statistics=True)

@@ -174,7 +174,7 @@ def test_capture_readers_accept_signed_and_unsigned_events(signature):
 
 @as_root
 @pytest.mark.real_time
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_real_nodes_load_a_new_roster_and_a_new_key_and_their_journals_replay(three, tmp_path):  # noqa: F811
     path = tmp_path / "roster"
     late = tmp_path / "late"

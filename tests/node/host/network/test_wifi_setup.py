@@ -280,7 +280,7 @@ def test_joining_times_out(radio_command, tmp_path):
     ]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_missing_arguments_and_tools(radio_command, tmp_path):
     for arguments, expected in (
         (("up",), "which interface?"),

@@ -13,7 +13,7 @@ from tests.node.support.field_hosts import Host, as_root, hosts, inside, ip, joi
 from tests.support.real_time import safety
 
 __all__ = ["hosts"]  # a fixture
-pytestmark = [pytest.mark.needs("ip", "nsenter"), pytest.mark.real_time, pytest.mark.extended, as_root]
+pytestmark = [pytest.mark.needs("ip", "nsenter"), pytest.mark.real_time, pytest.mark.expensive, as_root]
 ENCRYPTED = "secret = 'only for these tests'\nencryption = true\n"
 
 

@@ -60,7 +60,7 @@ def write_many_records(path, budget: int = BUDGET, rounds: int = 400) -> list[di
     return reported
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_rotated_records_are_read_back_unchanged(tmp_path):
     path = tmp_path / "3.jsonl"
     reported = write_many_records(path, budget=10**6)
@@ -111,7 +111,7 @@ def test_compaction_precedes_deletion(tmp_path, monkeypatch):
     assert sorted(tmp_path.iterdir()) == sorted([*rotated_files(path), path])
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_each_segment_is_self_contained(tmp_path):
     path = tmp_path / "3.jsonl"
     write_many_records(path)
@@ -179,7 +179,7 @@ def test_a_full_disk_warns_once_and_keeps_earlier_records(small_disk, capsys):
 
 
 @as_root
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_logging_continues_if_rotation_fails(small_disk, capsys):
     path = small_disk / "3.jsonl"
     records = FieldRecordLog(path, 3, BUDGET, None)

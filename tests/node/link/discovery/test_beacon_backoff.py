@@ -22,7 +22,7 @@ def interval(host: Host) -> float:
     return host.sent[-1][0] - host.sent[-2][0]
 
 
-@pytest.mark.parametrize(("count", "rate"), [(4, 5e4), (12, 5e4), pytest.param(50, 1e6, marks=pytest.mark.extended)])
+@pytest.mark.parametrize(("count", "rate"), [(4, 5e4), (12, 5e4), pytest.param(50, 1e6, marks=pytest.mark.expensive)])
 def test_beacons_keep_to_their_share_and_nobody_is_suspected(count, rate):
     air = Air()
     hosts = cell(air, *range(count), base_rate=rate)

@@ -65,7 +65,7 @@ def test_a_lost_link_is_detected_in_about_three_intervals():
     assert max(delays) < 3.4
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_thirty_percent_loss_does_not_flap():
     """Six links lose 30 % in each direction for an hour. A timeout after three misses would cause 800 flaps."""
     for seed in range(6):
@@ -77,7 +77,7 @@ def test_thirty_percent_loss_does_not_flap():
 
 
 @pytest.mark.parametrize("loss", [0.02, 0.1, 0.3])
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_flap_rate(loss):
     """Count false timeouts and failed probes in 100 hours of beacons."""
     draw = random.Random(1)
@@ -190,7 +190,7 @@ def test_a_link_that_becomes_one_way_goes_down_at_both_ends():
     assert b.changes[-1][0] < 107.0
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_partial_lists_keep_all_neighbors_up():
     air = Air()
     cell = hosts(air, *range(68))
@@ -359,7 +359,7 @@ def test_backfill_window_matches_a_set(counters):
 
 @settings(deadline=None, max_examples=examples(30))
 @given(st.integers(0, 10**6))
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_unknown_senders_neither_displace_neighbors_nor_grow_the_table(seed):
     air = Air(seed)
     a, b = hosts(air, 1, 2)

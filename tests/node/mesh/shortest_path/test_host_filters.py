@@ -117,7 +117,7 @@ def test_a_restarted_host_gets_the_announcements_and_passes_none_on():
     assert 0 not in announcers(world)
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_usually_one_neighbor_in_range_of_the_others_answers_a_restarted_host():
     copies = [len(announcers(after_restart(seed))) for seed in range(1, 61)]
     assert mean(copies) <= 2 * 2  # host 5 does not hear the others

@@ -196,7 +196,7 @@ def test_rate_limit_is_per_neighbor():
     assert core.take_sent() == [((LOCAL, 2), wire.GossipRequest(((8, 1, (2,)),)))]
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 def test_counters_and_losses_are_bounded():
     core = RecoveryHarness(Combined).subscribe("c", "a").subscribe(3, "a")
     for k in range(300):

@@ -131,7 +131,7 @@ def restrict(monkeypatch, budget=None, **entries):
 @pytest.mark.parametrize("limit", [4, 4096])
 @pytest.mark.parametrize("ads", [False, True])
 @pytest.mark.parametrize("forwarding", ["identity", "covering", "merging"])
-@pytest.mark.parametrize("seeds", [(0, 9), pytest.param(range(12), marks=pytest.mark.extended)], ids=["few", "all"])
+@pytest.mark.parametrize("seeds", [(0, 9), pytest.param(range(12), marks=pytest.mark.expensive)], ids=["few", "all"])
 def test_deferred_work_loses_no_event_and_converges_to_the_oracle(forwarding, ads, limit, seeds, monkeypatch):
     for seed in seeds:
         restrict(monkeypatch, (15, 60, 300, None)[seed % 4], LINK_FILTERS=limit)
@@ -141,7 +141,7 @@ def test_deferred_work_loses_no_event_and_converges_to_the_oracle(forwarding, ad
 
 
 @pytest.mark.parametrize("reconcile", ["timed", "informed", "path"])
-@pytest.mark.extended_after(1)
+@pytest.mark.expensive_after(1)
 def test_reconcilers_converge_to_the_oracle_with_a_small_budget(reconcile, monkeypatch):
     restrict(monkeypatch, 20)
     for seed in range(30):
