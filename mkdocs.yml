@@ -123,5 +123,6 @@ nav:
       - development/design.md
       - development/testing.md
       - development/extending.md
+      - development/recovery-budget.md
       - development/durable-subscriptions.md
       - development/loop-freedom.md
