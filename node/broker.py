@@ -29,11 +29,13 @@ from roamcast.node.exchange.spare_search import SpareSearch
 from roamcast.node.faults import Injection, Injector
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import Digest, SessionRouter, TreeListener, TreeStatus
+from roamcast.node.link.channel_load import ChannelLoad
 from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.endpoint import Decode
 from roamcast.node.link.fallback import GRAY_ZONE_BEACONS
 from roamcast.node.link.one_hop import OneHopTransport
 from roamcast.node.link.quality import QualityEstimator
+from roamcast.node.link.recovery_budget import RecoveryBudget
 from roamcast.node.link.relay import Relay
 from roamcast.node.link.reliable.channels import ChannelManager
 from roamcast.node.link.source_route import SourceRouter
@@ -103,7 +105,10 @@ class Broker:
         self.neighbors = tree_class.neighbors_class(endpoint, self, monitor, self._is_attached)
         self.signatures = Signatures(endpoint, signing) if config.signatures else None
         self.relay = Relay(endpoint, self.neighbors, monitor)
+        self.load = ChannelLoad(endpoint, self.neighbors, monitor)
+        self.budget = RecoveryBudget(endpoint, self.load)
         self.source_router = SourceRouter(endpoint, self.relay, self)
+        self.source_router.on_recovery = self.load.count_unicast
         self.links = self.channel_manager_class(endpoint, self.neighbors, self, monitor)
         self.relay.on_timeout = self.links.on_timeout = self._unicast_timed_out
         self.qualities = QualityEstimator(endpoint, self.neighbors, self.links)
@@ -120,6 +125,7 @@ class Broker:
             seen=SeenEvents(env.now, config.signatures, endpoint.limiter),
             neighbors=self.neighbors,
             transport=OneHopTransport(endpoint, self.neighbors, self.source_router, self),
+            budget=self.budget,
             is_busy=self.relay.is_busy,
             is_congested=lambda: self.relay.is_congested() or self.source_router.has_backlog(),
             observe=self._observe,
@@ -152,10 +158,17 @@ class Broker:
         # Storage and durable subscriptions
         self.database = Database(env)
         self._durable_router = DurableRouter(
-            endpoint, self.neighbors, self.source_router, self.links, self.sessions.link_of, self._durable_message
+            endpoint,
+            self.neighbors,
+            self.source_router,
+            self.links,
+            self.budget,
+            self.routing.next_hop,
+            self.sessions.link_of,
+            self._durable_message,
         )
         self.durable = DurableParticipant(
-            endpoint, self.database, self.clients, self.signatures, self._durable_router.send, self.relay.slowdown
+            endpoint, self.database, self.clients, self.signatures, self._durable_router.send, self.budget
         )
         self.database.on_open.append(self._restore_carried)
 
@@ -185,7 +198,7 @@ class Broker:
                 endpoint=self.endpoint,
                 neighbors=self.neighbors,
                 channels=self.links,
-                monitor=self._monitor,
+                budget=self.budget,
                 tree=self.tree,
                 store=self.store,
                 database=self.database,
@@ -227,11 +240,12 @@ class Broker:
         """Merge the handlers of the messages that radio neighbors send outside the channels."""
         self.hop_handlers: HopHandlers = {wire.Contact: self._contact_received}
         relay_handlers: HopHandlers = {}
-        link_layer: list[Component] = [self.neighbors, self.links, self.relay, self.source_router]
+        link_layer: list[Component] = [self.neighbors, self.load, self.links, self.relay, self.source_router]
         for component in link_layer + self.core.components:
             self.hop_handlers.update(component.hop_handlers)
             relay_handlers.update(component.relay_handlers)
         self.neighbors.beacon_extensions.append(self.routing.beacon_status)
+        self.neighbors.beacon_extensions.append(self.load.for_beacon)
         self.relay.set_handlers(relay_handlers, self._unhandled)
         self.neighbors.periodic_extensions.append(self.routing.beacon_messages)
         self.neighbors.periodic_extensions.append(self._durable_router.heartbeats.beacon_messages)
@@ -402,6 +416,15 @@ class Broker:
         """Return whether the node is a two-way neighbor or an attached device."""
         session = self.sessions.by_device.get(node)
         return node in self.neighbors.two_way or (session is not None and session.link is not None)
+
+    def is_congested(self) -> bool:
+        """Return whether publishers should slow down: events pile up here, or fill the channel around this node."""
+        return (
+            self.links.is_congested()
+            or self.source_router.has_backlog()
+            or self.routing.has_backlog()
+            or self.load.is_saturated()
+        )
 
     def _subscriptions(self) -> list[tuple[str, Filter]]:
         return self.clients.subscriptions() + self.sessions.subscriptions()

@@ -16,7 +16,10 @@ from roamcast.node.config import implementations
 from roamcast.node.exchange.coordinator import Exchange
 from roamcast.node.exchange.interceptor import Interceptor
 from roamcast.node.interfaces import Broadcaster, Delivery, ManagedChannels, Neighborhood, SourceRouting, TreeListener
+from roamcast.node.link.channel_load import ChannelLoad
+from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.one_hop import OneHopTransport
+from roamcast.node.link.recovery_budget import RecoveryBudget
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.optimize.optimizer import Optimizer
 from roamcast.node.overlay import ExchangeableTree
@@ -86,6 +89,7 @@ class RoutingCore:
         record_events: bool = True,
         neighbors: Neighborhood | None = None,
         transport: OneHopTransport | None = None,
+        budget: RecoveryBudget | None = None,
         is_busy: Callable[[], bool] = lambda: False,
         is_congested: Callable[[], bool] = lambda: False,
         signal: Callable[[NodeId], float | None] = lambda node: None,
@@ -109,6 +113,9 @@ class RoutingCore:
         uses_order = exchanges or "exchanges" in self.features
         order = "fifo" if config.order == "none" and not uses_order else config.order
         interceptor = Interceptor(channels) if uses_order or link_handover else None
+        if budget is None:  # ideal links share no channel
+            monitor = CongestionMonitor(config.data_rate, routed=True)
+            budget = RecoveryBudget(endpoint, ChannelLoad(endpoint, Neighborhood(), monitor))
         ctx = Context(
             endpoint=endpoint,
             channels=interceptor or channels,
@@ -118,7 +125,8 @@ class RoutingCore:
             seen=self.seen,
             store=self.store,
             recovery=self.recovery,
-            create_backfill=partial(Backfill, endpoint.env, self.store),
+            create_backfill=partial(Backfill, endpoint.env, self.store, budget),
+            budget=budget,
             record_events=record_events,
             neighbors=neighbors,
             transport=transport,

@@ -112,7 +112,7 @@ class EventDelivery:
 
         After a prompt handoff, the device comes from this partition and has nearly all. Under load, that must suffice.
         """
-        if session.previous_brokers and not waited and carrier.budget.is_loaded():
+        if session.previous_brokers and not waited and carrier.is_loaded():
             return
         room = self._config.client_buffer // 2 - session.buffer.bytes  # the other half is for fresh events
         for entry in carrier.latest(session.filters.values(), room):

@@ -55,6 +55,17 @@ class LocalNode:
 
 @mypyc_attr(allow_interpreted_subclasses=True)
 class Broadcaster(LocalNode):
+    """A node that can send.
+
+    Attributes:
+        broadcast_time, unicast_time: The airtime (s) of its datagrams so far, at the nominal rates and without retries.
+    """
+
+    def __init__(self, local: Peer, config: NodeConfig, env: Runtime) -> None:
+        super().__init__(local, config, env)
+        self.broadcast_time = 0.0
+        self.unicast_time = 0.0
+
     def broadcast(self, *messages: wire.Message) -> None:
         """Send these messages in one datagram to all hosts in range."""
         raise NotImplementedError
@@ -146,6 +157,9 @@ class SourceRouting(Protocol):
 
 
 class PacedSourceRouting(SourceRouting, Protocol):
+    def extend(self, route: Route, message: wire.Message) -> None:
+        """Pass on a short message that has come along the start of `route`, which goes on from this node."""
+
     def send_paced(self, route: Route, message: wire.Message, on_failure: Callable[[bool], None] | None = None) -> bool:
         """Queue a message like `send`. With `on_failure`, the first hop may be any node in range."""
 
@@ -291,7 +305,7 @@ class BackfillSender(Protocol):
     def start(self, link: LinkId, filters: Collection[Filter], since: float, only: EventTest | None = None) -> None:
         """Offer the matching events that arrived since `since` and have not crossed the link."""
 
-    def request_received(self, link: LinkId, message: wire.BackfillRequest) -> None:
+    def request_received(self, link: LinkId, message: wire.EventRequest) -> None:
         """Send the requested events, and offer the next batch."""
 
     def is_pending(self, link: LinkId) -> bool:

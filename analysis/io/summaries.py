@@ -68,6 +68,7 @@ COUNTED = {
     "limit_reached": (["name", "limit"], [], []),
     "queue_overflow": (["message"], [], []),
     "radio_overflow": (["host", "t"], ["frames"], []),
+    "channel_saturated": ([], ["seconds", "fresh", "recovery"], []),
     "queueing": (["t"], ["dropped"], ["max_delay"]),
     "settings_differ": (["setting"], [], []),
     "diameter_exceeded": ([], [], ["hops"]),

@@ -34,7 +34,15 @@ def check_incidents(counts: Tables, names: Names) -> Iterator[Diagnostic]:
             datagrams by reason, and `event_rejected` has a row per record.
         names: Host names by id.
     """
-    for check in (_check_identities, _check_security, _check_limits, _check_queues, _check_network, _check_storage):
+    for check in (
+        _check_identities,
+        _check_security,
+        _check_limits,
+        _check_channel,
+        _check_queues,
+        _check_network,
+        _check_storage,
+    ):
         yield from check(counts, names)
 
 
@@ -83,6 +91,17 @@ def _check_limits(counts: Tables, names: Names) -> Iterator[Diagnostic]:
             f"{rows['limit'].max()} a second, so the results are not those of unlimited flooding"
         )
         yield Diagnostic("limit-reached", "", message, "raise node.flood_rate")
+
+
+def _check_channel(counts: Tables, names: Names) -> Iterator[Diagnostic]:
+    if len(rows := counts["channel_saturated"]):
+        fresh = rows["fresh"].sum() / (rows["fresh"].sum() + rows["recovery"].sum() or 1.0)
+        seconds = rows.groupby("node")["seconds"].sum().max()
+        message = (
+            f"the channel was saturated around {list_hosts(rows['node'], names)}, for up to {seconds:,.0f} s; "
+            f"fresh events and beacons took {100 * fresh:.0f} % of that airtime, and recovery {100 - 100 * fresh:.0f} %"
+        )
+        yield Diagnostic("saturated-channel", "", message, "publish fewer or smaller events, or use a faster radio")
 
 
 def _check_queues(counts: Tables, names: Names) -> Iterator[Diagnostic]:

@@ -6,5 +6,5 @@ Our addition; docs/concepts/adaptive.md describes it.
     handover      runs `shortest_path`, and sends again the events that the tree may not have delivered
     mode          selects the mode, and exchanges reports with the neighbors
     conditions    the measurements behind that choice
-    offered_load  the bytes that all hosts publish
+    damping       delays the return of a node that keeps leaving the tree
 """

@@ -10,17 +10,23 @@ import math
 from collections.abc import Callable, Collection
 from typing import Final, NamedTuple
 
-from roamcast.node.adaptive.offered_load import OfferedLoad
-from roamcast.node.interfaces import LocalNode, Neighborhood
+from roamcast.node.environment import Runtime
+from roamcast.node.interfaces import Neighborhood
 
 # The values that count as 1 in `Conditions`.
 BREAK_RATE_LIMIT: Final = 0.016  # Breaks per link and second; hosts at about 4 m/s with a range of 150 m.
 LOSS_LIMIT: Final = 0.08  # Share of the beacons that are lost. From there on, the tree takes about twice the airtime.
-LOAD_LIMIT: Final = 0.1  # Share of `base_rate` for one broadcast of every event.
 
+# A break counts twice if the tree takes this share of the time around a node. The weight grows with the square of the
+# load: a break stalls more events, and there is less room to send them again.
+COSTLY_LOAD: Final = 0.1
+# A weighted level counts up to this value, so that a surge of a few seconds cannot decide for minutes.
+MAX_WEIGHTED_LEVEL: Final = 2.5
 MAX_LEVEL: Final = 1.3  # Highest level of an average, which bounds the time until an estimate has decayed.
 REPORT_LEVEL = 0.5  # Level below which a node on the tree does not report its estimate.
 TIME_CONSTANT: Final = 12.0  # Seconds over which the samples are averaged, or the node's uptime if that is shorter.
+# The lasting instability is averaged over this many seconds, which span the lulls among fast hosts.
+LASTING_TIME: Final = 30.0
 MAX_SILENCE: Final = 2.3  # Beacon intervals of silence from which a neighbor's losses do not count: its break will.
 BUSY_MEMORY: Final = 8.0  # Seconds for which the beacon history shows the collisions of a busy moment.
 MIN_DEGREE = 6  # Neighbors up to which a neighborhood is padded with stable links, or a single break would decide.
@@ -31,7 +37,6 @@ class Conditions(NamedTuple):
 
     breaks: float  # the rate at which radio links break
     losses: float  # the share of the neighbors' beacons that are lost
-    load: float  # the airtime of one broadcast of every event
 
     def instability(self) -> float:
         """Return the level of the more frequent kind of link failure."""
@@ -39,8 +44,8 @@ class Conditions(NamedTuple):
 
 
 # A neighbor without a report counts like this node, up to these levels. Breaks come in spikes, which say little about
-# the neighbors, and only the load is the same everywhere.
-UNREPORTED: Final = Conditions(REPORT_LEVEL / 2, REPORT_LEVEL, math.inf)
+# the neighbors.
+UNREPORTED: Final = Conditions(REPORT_LEVEL / 2, REPORT_LEVEL)
 
 
 class ConditionEstimator:
@@ -49,21 +54,18 @@ class ConditionEstimator:
     Attributes:
         estimate: The average to report, with this node's latest sample.
         levels: The average to decide by, in which this node weighs no more than a neighbor.
+        lasting_instability: A slower average of those levels, in which breaks weigh more under load.
     """
 
-    def __init__(
-        self, node: LocalNode, neighbors: Neighborhood, offered_load: OfferedLoad, is_busy: Callable[[], bool]
-    ) -> None:
+    def __init__(self, env: Runtime, neighbors: Neighborhood, is_busy: Callable[[], bool]) -> None:
         self._is_busy = is_busy
-        self._env = node.env
-        self._base_rate = node.config.base_rate
+        self._env = env
         self._neighbors = neighbors
-        self._offered_load = offered_load
         self._busy_at = -math.inf  # s
         self._breaks = 0
-        self._counted_bytes = 0
         self._started_at = self.updated_at = math.inf  # s
-        self.estimate = self.levels = Conditions(0.0, 0.0, 0.0)
+        self.estimate = self.levels = Conditions(0.0, 0.0)
+        self.lasting_instability = 0.0
 
     def start(self) -> None:
         self._started_at = self.updated_at = self._env.now()
@@ -71,8 +73,8 @@ class ConditionEstimator:
     def count_break(self) -> None:
         self._breaks += 1
 
-    def update(self, reported: Collection[Conditions]) -> None:
-        """Add a sample, given the neighbors' estimates."""
+    def update(self, reported: Collection[Conditions], load: float) -> None:
+        """Add a sample, given the neighbors' estimates and the share of the time that the tree takes around here."""
         elapsed = self._env.now() - self.updated_at
         self.updated_at = self._env.now()
         gain = 1 - math.exp(-elapsed / min(self.updated_at - self._started_at, TIME_CONSTANT))
@@ -84,7 +86,10 @@ class ConditionEstimator:
             min((sum(values) + silent * min(values[0], unreported)) / nodes, MAX_LEVEL / weight)
             for unreported, *values in zip(UNREPORTED, self.estimate, *reported, strict=True)
         ]
-        self.levels = Conditions(weight * means[0], weight * means[1], means[2])
+        self.levels = Conditions(weight * means[0], weight * means[1])
+        weighted = self.levels.breaks * (1 + (load / COSTLY_LOAD) ** 2)
+        lasting = min(max(weighted, self.levels.losses), MAX_WEIGHTED_LEVEL)
+        self.lasting_instability += (1 - math.exp(-elapsed / LASTING_TIME)) * (lasting - self.lasting_instability)
         sample = self._sample(elapsed)
         self.estimate = Conditions(*[mean + gain * (new - mean) for mean, new in zip(means, sample, strict=True)])
 
@@ -93,7 +98,6 @@ class ConditionEstimator:
         break_rate = self._breaks / max(len(links) + self._breaks, MIN_DEGREE) / elapsed
         present = [neighbor for neighbor in self._neighbors.heard_within(MAX_SILENCE) if neighbor in links]
         loss = sum([1 - 1 / math.sqrt(self._neighbors.etx(neighbor)) for neighbor in present]) / max(len(present), 1)
-        load = 8 * (self._offered_load.published_bytes - self._counted_bytes) / self._base_rate / elapsed
         if self._is_busy():
             self._busy_at = self._env.now()
         if (
@@ -101,5 +105,4 @@ class ConditionEstimator:
         ):  # collisions hide the quality of the links, so the estimate stays
             loss = self.estimate.losses * LOSS_LIMIT
         self._breaks = 0
-        self._counted_bytes = self._offered_load.published_bytes
-        return Conditions(break_rate / BREAK_RATE_LIMIT, loss / LOSS_LIMIT, load / LOAD_LIMIT)
+        return Conditions(break_rate / BREAK_RATE_LIMIT, loss / LOSS_LIMIT)

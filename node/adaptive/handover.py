@@ -1,27 +1,27 @@
-"""Runs `shortest_path` beside the tree, and hands it the events that the tree may not have delivered.
+"""Runs `shortest_path` beside the tree, and passes each protocol the events that the other may not have delivered.
 
-No node knows which subscribers still lack an event, so a publisher that leaves the tree sends its stored events again.
-It replays them backwards at their original pace: the latest go first, and the load at most doubles. A busy channel
-has no room for that, so most replays are postponed there.
+No node knows which subscribers still lack an event, so a publisher that leaves the tree sends its stored events again,
+latest first and within the recovery budget. The last few seconds may have been stalled by any broken link. Older events
+are missing only in another partition, so their replay is speculative.
 """
 
 from __future__ import annotations
 
-from functools import partial
-
-from roamcast.node.environment import Timer
 from roamcast.node.mesh.event import Event
 from roamcast.node.mesh.mpl.history import tag_of
 from roamcast.node.mesh.mpl.strategy import Deliver
 from roamcast.node.mesh.shortest_path.strategy import ShortestPath
+from roamcast.node.routing.propagation import REPAIR_WINDOW
 from roamcast.node.routing.strategy import Context
-from roamcast.node.types import EventId, NodeId
+from roamcast.node.types import NodeId
 from roamcast.node.wire.events import AnyEvent, id_of, untagged
 
-MIN_DELAY = 0.1  # Seconds before a replay, at least.
-MAX_DELAY = 30.0  # Seconds before a replay, at most, or old events would expire first.
-BUSY_SHARE = 0.2  # Share of the replays that a busy channel does not postpone.
-MAX_REPLAYED = 256  # Latest entries of the store among which a publisher's own events are sent again.
+# The replay starts after this many seconds, in which the neighbors leave the tree too.
+REPLAY_DELAY = 0.1
+# The speculative part starts after this many seconds, in which most announcements and routes arrive.
+SPECULATIVE_DELAY = 3.0
+# Without room for speculation, the replay goes on after this many seconds.
+RETRY_INTERVAL = 1.0
 
 
 class MeshWithHandover(ShortestPath):
@@ -29,11 +29,13 @@ class MeshWithHandover(ShortestPath):
 
     def __init__(self, ctx: Context, started_at: float, deliver: Deliver) -> None:
         super().__init__(ctx, started_at, deliver)
-        self._is_busy = ctx.is_busy
-        self._replays: dict[EventId, Timer] = {}
-        for stored in ctx.store.added_since(self._env.now() - self._summaries.window)[-MAX_REPLAYED:]:
-            if stored.event.hop_count == 0:
-                self._schedule_replay(id_of(stored.event), stored.published_at)
+        self._store = ctx.store
+        now = self._env.now()
+        own = [one for one in ctx.store.added_since(now - self._summaries.window) if one.event.hop_count == 0]
+        self._recent = [id_of(one.event) for one in own if one.published_at >= now - REPAIR_WINDOW]  # oldest first
+        self._older = [id_of(one.event) for one in own if one.published_at < now - REPAIR_WINDOW]  # likewise
+        self._env.call_later(REPLAY_DELAY, lambda: self._budget.request(self._replay_recent))
+        self._env.call_later(SPECULATIVE_DELAY, self._replay_older)
 
     def inject(self, event: AnyEvent, sender: NodeId | None, published_at: float | None) -> None:
         """Spread a new event from a local client or the tree. `published_at` (s) is None unless the event is late."""
@@ -45,19 +47,35 @@ class MeshWithHandover(ShortestPath):
 
     def stop(self) -> None:
         """Cancel the replay."""
-        for timer in self._replays.values():
-            timer.cancel()
+        self._recent.clear()
+        self._older.clear()
 
-    def _schedule_replay(self, event_id: EventId, published_at: float) -> None:
-        """Wait until the event's age has doubled, within limits."""
-        delay = min(max(self._env.now() - published_at, MIN_DELAY), MAX_DELAY)
-        self._replays[event_id] = self._env.call_later(delay, partial(self._replay, event_id))
+    def exclude_from_backfill(self) -> None:
+        """Keep the tree from sending the routed events again. Few nodes have seen those, so all would want them."""
+        unsent = {*self._held, *self._recent, *self._older}
+        for stored in self._store:
+            event = Event(untagged(stored.event), stored.published_at)
+            if event.id not in unsent and tag_of(event) not in self._history.by_tag:
+                stored.links = None
 
-    def _replay(self, event_id: EventId) -> None:
+    def _replay_recent(self) -> None:
+        while self._recent:
+            if event := self._unflooded(self._recent.pop()):
+                self._budget.charge(self._publish(event, is_late=True))
+                if not self._budget.has_credit():
+                    self._budget.request(self._replay_recent)
+                    return
+
+    def _replay_older(self) -> None:
+        while self._older and not self._recent and self._budget.may_speculate():
+            if event := self._unflooded(self._older.pop()):
+                airtime = self._publish(event, is_late=True)
+                self._budget.charge(airtime)
+                self._budget.charge_speculative(airtime * (len(self._neighbors.two_way) + 1))  # they all replay now
+        if self._older:
+            self._env.call_later(RETRY_INTERVAL, self._replay_older)
+
+    def _unflooded(self, event_id: tuple[int, int, int]) -> Event | None:
+        """Return a stored event, unless it has expired or a flood has brought it meanwhile."""
         event = self.stored_event(event_id)
-        if event is None or tag_of(event) in self._history.by_tag:
-            return
-        if self._is_busy() and self._random.random() > BUSY_SHARE:
-            self._schedule_replay(event_id, event.published_at)
-        else:
-            self._publish(event)
+        return None if event is None or tag_of(event) in self._history.by_tag else event

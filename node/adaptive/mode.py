@@ -3,6 +3,9 @@
 A node is *unstable* while its links break or lose too much (conditions.py). Many small regions would cost more than
 either protocol alone, so all nodes within a few hops of an unstable one leave the tree. They learn their distance to
 the nearest one as in RIP (RFC 2453), with a small infinity.
+
+An unstable node stays so until its lasting instability is low, and its flap damping (damping.py) has run out.
+The others wait for it, so a region returns to the tree as a whole. Load can make a node leave, but never return.
 """
 
 from __future__ import annotations
@@ -13,19 +16,32 @@ from enum import IntEnum
 from typing import Final, NamedTuple
 
 from roamcast.node import wire
-from roamcast.node.adaptive.conditions import MAX_LEVEL, REPORT_LEVEL, ConditionEstimator, Conditions
+from roamcast.node.adaptive.conditions import REPORT_LEVEL, ConditionEstimator, Conditions
+from roamcast.node.adaptive.damping import FlapDamping
 from roamcast.node.interfaces import Broadcaster
+from roamcast.node.link.channel_load import ChannelLoad
 from roamcast.node.link.discovery.neighbors import MAX_NEIGHBORS
 from roamcast.node.types import NodeId, Peer
 from roamcast.node.util.containers import BoundedDict
 
-INFINITY: Final = 5  # Hops from which an unstable node does not matter.
-RELEASE_LEVEL: Final = 0.75  # Instability below which a node is stable again. It becomes unstable at level 1.
-HOLD_TIME: Final = 30.0  # Shortest time for which a node leaves the tree, in seconds. Each change costs a replay.
-REPORT_LIFETIME: Final = 5.0  # Seconds after which a neighbor's report expires, unless beacons are rarer.
-UPDATE_INTERVAL: Final = 0.8  # Shortest time between two updates of the mode, in seconds.
-OVERLAP_TIME: Final = 3.0  # Seconds for which a node goes on broadcasting while its tree forms.
-LEVEL_UNIT: Final = 0.01  # Resolution of the levels in the message MODE.
+# An unstable node does not matter from this many hops on.
+INFINITY: Final = 5
+# A node becomes unstable at level 1, and stable again below this lasting level. Walkers stay at about half of that.
+RELEASE_LEVEL: Final = 0.6
+# A node that has only followed its neighbors becomes unstable at this lasting level, since it would soon leave again.
+FOLLOWER_LEVEL: Final = 0.8
+# The tree takes about this multiple of the airtime of `shortest_path`, because its paths are longer.
+TREE_COST: Final = 2.0
+# A node that follows its neighbors leaves the tree for at least this many seconds, because each change costs a replay.
+HOLD_TIME: Final = 30.0
+# A neighbor's report expires after this many seconds, unless beacons are rarer.
+REPORT_LIFETIME: Final = 5.0
+# Two updates of the mode are at least this many seconds apart, so that early beacons add no samples.
+UPDATE_INTERVAL: Final = 0.8
+# A node goes on broadcasting for this many seconds while its tree forms.
+OVERLAP_TIME: Final = 3.0
+# The message MODE gives levels in this unit.
+LEVEL_UNIT: Final = 0.01
 
 
 class Mode(IntEnum):
@@ -46,14 +62,18 @@ class _Report(NamedTuple):
 class ModeSelector:
     """Keeps `mode` and the `distance` to an unstable node, and calls `on_change` with the previous mode."""
 
-    def __init__(self, node: Broadcaster, estimator: ConditionEstimator, on_change: Callable[[Mode], None]) -> None:
+    def __init__(
+        self, node: Broadcaster, estimator: ConditionEstimator, load: ChannelLoad, on_change: Callable[[Mode], None]
+    ) -> None:
         self._node = node
         self._env = node.env
         self._estimator = estimator
+        self._load = load
         self._on_change = on_change
         self._is_unstable = False
         self._reports: BoundedDict[NodeId, _Report] = BoundedDict(MAX_NEIGHBORS)  # oldest first
         self._was_reporting = False
+        self._damping = FlapDamping()
         self._held_until = -math.inf  # in broadcast or dual mode
         self.mode = Mode.TREE
         self.distance = INFINITY
@@ -64,7 +84,7 @@ class ModeSelector:
         return report is not None and report.mode != Mode.TREE
 
     def report_received(self, sender: Peer, message: wire.Mode) -> None:
-        conditions = Conditions(message.breaks * LEVEL_UNIT, message.losses * LEVEL_UNIT, message.load * LEVEL_UNIT)
+        conditions = Conditions(message.breaks * LEVEL_UNIT, message.losses * LEVEL_UNIT)
         self._reports.put(sender.node, _Report(message.mode, message.distance, conditions, self._env.now()))
         if message.mode == Mode.BROADCAST and self.mode is not Mode.BROADCAST:
             self._select()
@@ -87,17 +107,28 @@ class ModeSelector:
         return (self._report(),) if self.distance > previous else ()
 
     def _report(self) -> wire.Mode:
-        breaks, losses, load = [min(round(level / LEVEL_UNIT), 0xFF) for level in self._estimator.estimate]
-        return wire.Mode(self.mode.value, self.distance, breaks, losses, load)
+        breaks, losses = [min(round(level / LEVEL_UNIT), 0xFF) for level in self._estimator.estimate]
+        return wire.Mode(self.mode.value, self.distance, breaks, losses)
 
     def _update(self, now: float) -> None:
         reports = self._reports
         lifetime = max(REPORT_LIFETIME, 3 * (now - self._estimator.updated_at))
         while reports and now - next(iter(reports.values())).received_at > lifetime:
             reports.popitem(last=False)
-        self._estimator.update([report.conditions for report in reports.values()])
-        self._is_unstable = self._estimator.levels.instability() >= (RELEASE_LEVEL if self._is_unstable else 1.0)
+        load = self._load.neighborhood().total() * (TREE_COST if self.mode is Mode.BROADCAST else 1.0)
+        self._estimator.update([report.conditions for report in reports.values()], load)
+        self._is_unstable = self._check_unstable(now)
         self._select()
+
+    def _check_unstable(self, now: float) -> bool:
+        estimator = self._estimator
+        if max(estimator.levels.instability(), estimator.lasting_instability) >= 1.0:
+            return True
+        if self.mode is not Mode.BROADCAST:
+            return False
+        if self._is_unstable:
+            return now < self._damping.suppressed_until or estimator.lasting_instability >= RELEASE_LEVEL
+        return estimator.lasting_instability >= FOLLOWER_LEVEL
 
     def _broadcasting_neighbors(self) -> dict[NodeId, int]:
         """Return their distances."""
@@ -106,14 +137,15 @@ class ModeSelector:
     def _select(self) -> None:
         now = self._env.now()
         neighbors = self._broadcasting_neighbors()
-        load = self._estimator.levels.load
         self.distance = 0 if self._is_unstable else min(1 + min(neighbors.values(), default=INFINITY), INFINITY)
         if self.mode is Mode.BROADCAST:
-            if load >= MAX_LEVEL or (self.distance == INFINITY and now >= self._held_until):
+            if self.distance == INFINITY and now >= self._held_until:
                 self._held_until = now + OVERLAP_TIME
-                self._change(Mode.DUAL, "load" if load >= MAX_LEVEL else "stable")
-        elif self.distance < INFINITY and load < 1 and now >= self._held_until:
+                self._estimator.lasting_instability = 0.0  # or the load of the return itself could undo the return
+                self._change(Mode.DUAL, "stable")
+        elif self.distance < INFINITY and now >= self._held_until:
             self._held_until = now + HOLD_TIME
+            self._damping.flap(now)
             self._change(Mode.BROADCAST, self._cause())
         elif self.mode is Mode.TREE and neighbors:
             self._change(Mode.DUAL, "neighbor")
@@ -124,7 +156,7 @@ class ModeSelector:
         levels = self._estimator.levels
         if not self._is_unstable:
             return "neighbor"
-        return "breaks" if levels.breaks >= levels.losses else "losses"
+        return "losses" if levels.losses >= max(levels.breaks, RELEASE_LEVEL) else "breaks"
 
     def _change(self, mode: Mode, cause: str) -> None:
         previous = self.mode

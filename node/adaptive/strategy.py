@@ -16,7 +16,6 @@ from roamcast.node import wire
 from roamcast.node.adaptive.conditions import ConditionEstimator
 from roamcast.node.adaptive.handover import MeshWithHandover
 from roamcast.node.adaptive.mode import REPORT_LIFETIME, Mode, ModeSelector
-from roamcast.node.adaptive.offered_load import OfferedLoad
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Filter
 from roamcast.node.mesh.forwarding import LATE_AFTER
@@ -26,10 +25,15 @@ from roamcast.node.routing.propagation import REPAIR_WINDOW
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import FilterHash
-from roamcast.node.types import LinkId, Peer, Route
+from roamcast.node.types import LinkId, NodeId, Peer, Route
+from roamcast.node.util.containers import BoundedDict
 from roamcast.node.wire.events import AnyEvent
 
 BROADCAST_HOP = ""  # holds the wildcard in dual mode; no client can have this name
+# The latest sequence number is remembered for this many publishers.
+MAX_SOURCES = 1024
+# A longer jump back in the sequence numbers is a restart or a forgery.
+MAX_GAP = 64
 MESH_MESSAGES = (
     wire.StrategyEvent,
     wire.BroadcastFragment,
@@ -50,10 +54,10 @@ class AdaptiveForwarding(SubscriptionForwarding):
         self._ctx = ctx
         self._started_at = -math.inf  # s
         self._tree = ctx.tree
-        self._offered_load = OfferedLoad()
+        self._latest: BoundedDict[NodeId, tuple[int, int]] = BoundedDict(MAX_SOURCES)  # epoch and sequence
         assert ctx.neighbors is not None, "the strategy needs a radio"
-        self._estimator = ConditionEstimator(ctx.endpoint, ctx.neighbors, self._offered_load, ctx.is_busy)
-        self.modes = ModeSelector(ctx.endpoint, self._estimator, self._mode_changed)
+        self._estimator = ConditionEstimator(self._env, ctx.neighbors, ctx.is_busy)
+        self.modes = ModeSelector(ctx.endpoint, self._estimator, ctx.budget.load, self._mode_changed)
         self._mesh: MeshWithHandover | None = None
         self._mesh_timer: Timer | None = None
         self.hop_handlers[wire.Mode] = self.modes.report_received
@@ -79,6 +83,12 @@ class AdaptiveForwarding(SubscriptionForwarding):
 
     def tracks_links(self) -> bool:
         return self.modes.mode is not Mode.BROADCAST
+
+    def next_hop(self, host: NodeId) -> NodeId | None:
+        return None if self._mesh is None else self._mesh.next_hop(host)
+
+    def has_backlog(self) -> bool:
+        return self._mesh is not None and self._mesh.has_backlog()
 
     def neighbor_up(self, peer: Peer) -> None:
         if self._mesh is not None:
@@ -118,6 +128,7 @@ class AdaptiveForwarding(SubscriptionForwarding):
             self._tree.suspend()
         elif previous is Mode.BROADCAST:
             self._tree.resume()
+            self._start_mesh().exclude_from_backfill()
         if previous is Mode.TREE:
             self._start_mesh()
             self.add_entry(BROADCAST_HOP, WILDCARD, self._env.now() - REPAIR_WINDOW)
@@ -181,9 +192,17 @@ class AdaptiveForwarding(SubscriptionForwarding):
     def _mesh_event_received(self, event: AnyEvent, published_at: float | None) -> None:
         self._route_in_order(event, None, published_at)
 
+    def _is_overtaken(self, event: AnyEvent) -> bool:
+        """Note a new event, and return whether a later one of its publisher has come first."""
+        latest = self._latest.get(event.source)
+        if latest is not None and latest[0] == event.epoch and 0 <= latest[1] - event.sequence <= MAX_GAP:
+            return event.sequence < latest[1]
+        self._latest.put(event.source, (event.epoch, event.sequence))
+        return False
+
     def _route_in_order(self, event: AnyEvent, in_link: LinkId | None, published_at: float | None) -> None:
         """Treat an overtaken event as late, because clients expect the others in their publisher's order."""
-        if self._offered_load.add(event) and published_at is None:
+        if self._is_overtaken(event) and published_at is None:
             # Without a tree, an event counts as fresh for LATE_AFTER, and may thus precede a receiver's restart.
             published_at = self._env.now() - (LATE_AFTER if in_link is None else 0.0)
         super()._route(event, in_link, published_at)

@@ -19,6 +19,7 @@ from roamcast.node.durable.subscriber import Context, OnUpdate, Subscriber
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import LocalNode
+from roamcast.node.link.recovery_budget import RecoveryBudget
 from roamcast.node.local_clients import LocalClients, RequestError, StorageUnavailableError
 from roamcast.node.storage import StorageError
 from roamcast.node.types import NodeId
@@ -43,7 +44,7 @@ def fit_heartbeat(filters: tuple[Filter, ...]) -> bool:
 class DurableParticipant:
     """Logs the publications of `clients`, and serves their durable subscriptions. Requests raise RequestError.
 
-    `send` takes a message for other nodes, with best effort. For its result and `slowdown`, see `FetchScheduler`.
+    `send` takes a message for other nodes, with best effort. For its result, see `FetchScheduler`.
     """
 
     def __init__(
@@ -53,7 +54,7 @@ class DurableParticipant:
         clients: LocalClients,
         signatures: Signatures | None,
         send: Callable[[Message], bool],
-        slowdown: Callable[[], float],
+        budget: RecoveryBudget,
     ) -> None:
         self._node = node
         self._env = node.env
@@ -64,7 +65,7 @@ class DurableParticipant:
         self._slots = SilenceTable()
         self._server = LogServer(node.local, database, self.log, self._slots, signatures)
         self._scheduler = FetchScheduler(
-            node, lambda request: self._send_to(request.publisher, request), slowdown, self._subscriber_count
+            node, lambda request: self._send_to(request.publisher, request), budget, self._subscriber_count
         )
         self._ctx = Context(
             node=node,

@@ -1,7 +1,8 @@
 """Relays the messages of durable subscriptions, whatever the routing strategy.
 
-Heartbeats are flooded inside the beacons. Requests and replies follow source routes, which come from the heartbeats or
-from a route discovery, as in DSR (RFC 4728, section 3.1). The route to a device ends at the device's broker.
+Heartbeats are flooded inside the beacons. A request follows the strategy's path to the publisher if there is one, and
+records that path for the reply. Otherwise the request takes a source route from the heartbeats or from a route
+discovery, as in DSR (RFC 4728, section 3.1). The route to a device ends at the device's broker.
 """
 
 from __future__ import annotations
@@ -14,8 +15,9 @@ from roamcast.node import capacity, schema, wire
 from roamcast.node.component import Component, LinkHandlers
 from roamcast.node.durable.heartbeat_flood import HeartbeatFlood
 from roamcast.node.durable.participant import Message
+from roamcast.node.durable.scheduler import fetch_airtime
 from roamcast.node.interfaces import ManagedChannels, Neighborhood, PacedSourceRouting, Radio
-from roamcast.node.link.airtime import AirtimeBudget
+from roamcast.node.link.recovery_budget import RecoveryBudget
 from roamcast.node.types import LinkId, NodeId, Peer, Route, is_valid_route_record
 from roamcast.node.util.containers import BoundedDict, SeenSet
 
@@ -24,13 +26,15 @@ MAX_TARGETS = schema.bound("PUBLISHER_SEARCH", "publishers")
 MAX_SEEN = 1024  # Searches that are recognized as duplicates.
 SEARCH_INTERVAL = 1.0  # Seconds between two route discoveries of one broker, at least.
 SEARCH_DELAY = 0.1  # Seconds for which a route discovery waits for further requests.
-SEARCH_SHARE = 0.005  # Share of the airtime beyond which a broker starts no further route discovery.
 SEARCH_JITTER = 0.01  # Seconds for which a broker delays a search that came over a perfect link, at most.
 MAX_ETX = 4.0  # Transmissions per datagram beyond which a link delays a search no further.
 
 
 class DurableRouter(Component):
-    """`receive` takes the messages for this broker. `device_link` returns an attached device's channel, or None."""
+    """`receive` takes the messages for this broker. `device_link` returns an attached device's channel, or None.
+
+    For `next_hop`, see `Strategy`.
+    """
 
     def __init__(
         self,
@@ -38,6 +42,8 @@ class DurableRouter(Component):
         neighbors: Neighborhood,
         source_router: PacedSourceRouting,
         channels: ManagedChannels,
+        budget: RecoveryBudget,
+        next_hop: Callable[[NodeId], NodeId | None],
         device_link: Callable[[NodeId], LinkId | None],
         receive: Callable[[Message], None],
     ) -> None:
@@ -48,13 +54,15 @@ class DurableRouter(Component):
         self._neighbors = neighbors
         self._source_router = source_router
         self._channels = channels
+        self._next_hop = next_hop
         self._device_link = device_link
         self._receive = receive
         self.heartbeats = HeartbeatFlood(endpoint, neighbors)
-        self._search_budget = AirtimeBudget(endpoint, SEARCH_SHARE)
+        self._budget = budget
         self._routes: BoundedDict[NodeId, Route] = BoundedDict(capacity.DURABLE_PUBLISHERS)
         self._seen: SeenSet[tuple[NodeId, int]] = SeenSet(MAX_SEEN)
         self._unrouted: BoundedDict[NodeId, wire.LogRequest] = BoundedDict(MAX_TARGETS)  # by publisher
+        self._found: BoundedDict[NodeId, wire.LogRequest] = BoundedDict(MAX_TARGETS)  # routed, but not yet paid for
         self._targets: SeenSet[NodeId] = SeenSet(MAX_TARGETS)  # of the next search
         self._searched_at = -math.inf  # s
         self._searches: dict[tuple[NodeId, int], float] = {}  # s at which to handle each search that waits
@@ -76,15 +84,28 @@ class DurableRouter(Component):
         elif isinstance(message, wire.LogReply):
             self._forward(message.subscriber, message)
         else:
+            self._unrouted.pop(message.publisher, None)
+            self._found.pop(message.publisher, None)
             if message.is_retry:
                 self._routes.pop(message.publisher, None)
-            if not self._forward(message.publisher, message):
+            if not self._pass_on((self._local,), message) and not self._forward(message.publisher, message):
                 self._search_soon(message)
                 return False
         return True
 
     def _from_device(self, link: LinkId, message: Message) -> None:
         self.send(message)
+
+    def _pass_on(self, route: Route, request: wire.LogRequest) -> bool:
+        """Send a request one hop further on the strategy's path. Return False if the strategy has none."""
+        hop = self._next_hop(request.publisher)
+        if hop not in self._neighbors.two_way or hop in route or len(route) >= MAX_ROUTE:
+            return False
+        onward = (*route, hop)
+        if not wire.fits(wire.Relay(0xFFFFFFFF, wire.Routed((*onward, 0xFFFFFFFF), request))):
+            return False
+        self._source_router.extend(onward, request)
+        return True
 
     def _forward(self, destination: NodeId, message: Message) -> bool:
         """Return False if no route is known."""
@@ -107,15 +128,26 @@ class DurableRouter(Component):
         return link is not None
 
     def _learn(self, node: NodeId, route_here: Route) -> None:
-        route = route_here[::-1]
-        self._routes.put(node, route)
-        if (request := self._unrouted.pop(node, None)) is not None:
-            # The first hop has just answered, although after a restart it may not count as a neighbor yet.
-            self._source_router.send_paced(route, request, lambda has_left: None)  # the subscriber retries
+        self._routes.put(node, route_here[::-1])
+        if node in self._unrouted:
+            self._found.put(node, self._unrouted.pop(node))
+            self._budget.request(self._send_found)
+
+    def _send_found(self) -> None:
+        while self._found:
+            publisher, request = self._found.popitem(last=False)
+            self._budget.charge(fetch_airtime(self._budget.load, request))
+            if not self._pass_on((self._local,), request) and (route := self._routes.get(publisher)):
+                # The first hop has just answered, although after a restart it may not count as a neighbor yet.
+                self._source_router.send_paced(route, request, lambda has_left: None)  # the subscriber retries
+            if self._found and not self._budget.has_credit():
+                self._budget.request(self._send_found)
+                return
 
     def _on_request(self, route: Route, request: wire.LogRequest) -> None:
         self._learn(request.subscriber, route)
-        self._deliver(request.publisher, request)
+        if not self._deliver(request.publisher, request):
+            self._pass_on(route, request)
 
     def _on_reply(self, route: Route, reply: wire.LogReply) -> None:
         self._deliver(reply.subscriber, reply._replace(hop_count=len(route) - 1))
@@ -152,13 +184,18 @@ class DurableRouter(Component):
             return
         publishers = tuple(publisher for publisher in self._targets if publisher in self._unrouted)
         self._targets.clear()
-        if publishers and not self._search_budget.delay():
+        if publishers and self._budget.may_speculate():
             self._searched_at = self._env.now()
-            self._endpoint.broadcast(wire.PublisherSearch(self._env.random.getrandbits(32), publishers, (self._local,)))
+            self._broadcast(wire.PublisherSearch(self._env.random.getrandbits(32), publishers, (self._local,)))
+
+    def _broadcast(self, search: wire.PublisherSearch) -> None:
+        self._budget.load.count_broadcast(wire.encoded_size(search))
+        self._budget.overheard(wire.encoded_size(search))
+        self._endpoint.broadcast(search)
 
     def _on_search(self, sender: Peer, search: wire.PublisherSearch) -> None:
         """Delay each copy by its link's loss, so that the copy with the best route wins."""
-        self._search_budget.overheard(wire.encoded_size(search))
+        self._budget.overheard(wire.encoded_size(search))
         if not self._is_reversible(search.route, sender) or (key := (search.route[0], search.nonce)) in self._seen:
             return
         if key not in self._searches and not self._endpoint.limiter.allow("publisher_searches"):
@@ -180,7 +217,7 @@ class DurableRouter(Component):
         if found:
             self._source_router.send(route[::-1], wire.PublisherFound(found))
         if others := tuple(one for one in search.publishers if one not in found):
-            self._endpoint.broadcast(wire.PublisherSearch(search.nonce, others, route))
+            self._broadcast(wire.PublisherSearch(search.nonce, others, route))
 
     def _on_found(self, route: Route, found: wire.PublisherFound) -> None:
         for publisher in found.publishers:

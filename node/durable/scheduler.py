@@ -1,6 +1,7 @@
 """Paces the requests of all streams of a node, so that backlogs yield to fresh events. Times are in seconds.
 
-As in LEDBAT (RFC 6817), a growing round trip is the sign to send less.
+Each request waits for the recovery budget, and pays for its reply in advance. That budget knows only the channel around
+the subscriber. For the rest of the path, a growing round trip is the sign to send less, as in LEDBAT (RFC 6817).
 """
 
 from __future__ import annotations
@@ -14,21 +15,24 @@ from roamcast.node.durable.log_server import MAX_BATCH_BYTES
 from roamcast.node.durable.stream import Request, Stream
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import LocalNode
-from roamcast.node.link.airtime import unicast_cost
-from roamcast.node.util.ratelimit import Rate, TokenBucket
+from roamcast.node.link.channel_load import ChannelLoad
+from roamcast.node.link.recovery_budget import RecoveryBudget
 
-MIN_BATCH_BYTES = 640  # Bytes of a batch that needs no fragments.
+# A batch may hold at least this many bytes, so that an event of one datagram needs one request.
+MIN_BATCH_BYTES = 1200
 TARGET_ROUND_TRIP = 0.1  # Seconds that a batch should take.
 MIN_PAUSE = 0.01  # Seconds between a reply and the next request, at least.
 MAX_PAUSE = 2.0  # Seconds between a reply and the next request, at most.
 TURN_TIME = 0.3  # Seconds for which an unanswered request holds up the other streams.
 RETRY_DELAYS = (1.0, 2.0, 4.0, 8.0)  # Seconds after each unanswered request; the last delay repeats.
 PATIENCE = 16.0  # Seconds after a publisher's last sign of life for which requests continue.
-REQUEST_AIRTIME = Rate(burst=0.5, per_second=0.15)  # Seconds of airtime for the requests of all nodes together.
-PROBE_AIRTIME = Rate(burst=0.1, per_second=0.02)  # The part of that for probes.
-FAILURE_COST = 4  # Requests as which an unanswered one counts, because each hop has tried many times.
-FRAMES_PER_HOP = 4  # Frames of a request, its reply, and their acknowledgements.
-FRAME_BYTES = 60  # Bytes of such a frame, roughly.
+# A request and an empty reply have about this many bytes each.
+MESSAGE_BYTES = 80
+
+
+def fetch_airtime(load: ChannelLoad, request: wire.LogRequest) -> float:
+    """Return the airtime (s) of a request and its longest reply, on one hop."""
+    return load.unicast_airtime(MESSAGE_BYTES) + load.unicast_airtime(min(request.max_bytes, MAX_BATCH_BYTES))
 
 
 @dataclass
@@ -46,25 +50,22 @@ class _Transfer:
 class FetchScheduler:
     """Sends one request at a time. Requests without a route wait together, so that one route discovery serves them all.
 
-    `send` returns False for such a request. `slowdown` returns the factor, at least 1, by which congestion lengthens
-    pauses. `subscriber_count` returns the number of nodes with durable subscribers.
+    `send` returns False for such a request.
+    `subscriber_count` returns the number of nodes with durable subscribers.
     """
 
     def __init__(
         self,
         node: LocalNode,
         send: Callable[[wire.LogRequest], bool],
-        slowdown: Callable[[], float],
+        budget: RecoveryBudget,
         subscriber_count: Callable[[], int],
     ) -> None:
         self._env = node.env
         self._local = node.local.node
         self._send = send
-        self._slowdown = slowdown
+        self._budget = budget
         self._subscriber_count = subscriber_count
-        self._hop_airtime = FRAMES_PER_HOP * unicast_cost(FRAME_BYTES, node.config.base_rate, node.config.data_rate)
-        self._budget = TokenBucket(REQUEST_AIRTIME, self._env.now())
-        self._probe_budget = TokenBucket(PROBE_AIRTIME, self._env.now())
         self._transfers: dict[Stream, _Transfer] = {}
         self._free_at = -math.inf
         self._timer: Timer | None = None
@@ -84,21 +85,19 @@ class FetchScheduler:
     def heartbeat_received(self, stream: Stream) -> None:
         """Use the fresh route of a heartbeat: retry a request, or probe a publisher at which the stream has no slot.
 
-        Most probes find nothing, and their number grows with the square of the hosts, so their budget is small.
+        Most probes find nothing, and their number grows with the square of the hosts, so they count as speculative.
         """
         now = self._env.now()
         transfer = self._transfers.get(stream)
-        if transfer is None and stream.is_behind() and self._probe_budget.available(now) > 0:
-            self._probe_budget.consume(self._cost(stream), now)
+        if transfer is None and stream.is_behind() and self._budget.may_speculate():
+            # The probes of others cannot be overheard, so this one counts as if every subscriber's node sent it.
+            hop = 2 * self._budget.load.unicast_airtime(MESSAGE_BYTES)
+            self._budget.charge_speculative(stream.hops * hop * self._subscriber_count())
             self._transfers[stream] = _Transfer(now, now + PATIENCE, is_probe=True)
         elif transfer is not None and transfer.failures > 1:
             transfer.failures = 0
             transfer.due_at = now
         self._schedule()
-
-    def _cost(self, stream: Stream) -> float:
-        """Return the airtime (s) of a request to this publisher, if every subscriber's node sent one."""
-        return min(stream.hops * self._hop_airtime * self._subscriber_count(), REQUEST_AIRTIME.burst)
 
     def cancel(self, stream: Stream) -> None:
         self._transfers.pop(stream, None)
@@ -116,9 +115,12 @@ class FetchScheduler:
         if request.message.position is None and round_trip > request.timeout:
             return  # the subscription may have been older on arrival than the request said
         transfer.requests.clear()
+        load = self._budget.load
+        prepaid = load.unicast_airtime(request.message.max_bytes)
+        self._budget.charge(load.unicast_airtime(len(wire.encode_message(reply))) - prepaid)
         if not transfer.had_route:  # the wait for the route is no sign of congestion
             round_trip = 0.0
-        self._free_at = now + min(max(round_trip * self._slowdown(), MIN_PAUSE), MAX_PAUSE)
+        self._free_at = now + min(max(round_trip, MIN_PAUSE), MAX_PAUSE)
         if round_trip > TARGET_ROUND_TRIP:
             transfer.max_bytes = max(transfer.max_bytes // 2, MIN_BATCH_BYTES)
         else:
@@ -129,8 +131,6 @@ class FetchScheduler:
         if stream.reply_received(request, reply, uptime):
             transfer.due_at = now
             transfer.expires_at = now + PATIENCE
-            if not reply.is_last:  # a refund, because the round trip paces a backlog
-                self._budget.consume(-self._cost(stream), now)
         if not stream.is_behind():
             self.cancel(stream)
         self._schedule()
@@ -140,8 +140,8 @@ class FetchScheduler:
             self._timer.cancel()
         if self._transfers:
             due_at = max(min(transfer.due_at for transfer in self._transfers.values()), self._free_at)
-            now = self._env.now()
-            self._timer = self._env.call_later(max(due_at - now, self._budget.delay(0.0, now)), self._send_next)
+            delay = max(due_at - self._env.now(), 0.0)
+            self._timer = self._env.call_later(delay, lambda: self._budget.request(self._send_next))
 
     def _send_next(self) -> None:
         now = self._env.now()
@@ -151,7 +151,7 @@ class FetchScheduler:
                 self.cancel(stream)
             elif transfer.due_at <= now + MIN_PAUSE:
                 due.append((stream, transfer))
-        if due:
+        if due and now + MIN_PAUSE >= self._free_at:
             self._request(*min(due, key=lambda pair: pair[1].due_at))
         self._schedule()
 
@@ -160,7 +160,6 @@ class FetchScheduler:
         is_retry = transfer.failures > 0
         if is_retry:
             transfer.max_bytes = MIN_BATCH_BYTES
-        self._budget.consume(self._cost(stream) * (FAILURE_COST if is_retry and transfer.had_route else 1), now)
         number = self._env.random.getrandbits(32)
         delay = RETRY_DELAYS[min(transfer.failures, len(RETRY_DELAYS) - 1)]
         request = stream.request(self._local, number, transfer.max_bytes, delay)
@@ -172,4 +171,5 @@ class FetchScheduler:
             transfer.expires_at = transfer.due_at - 2 * MIN_PAUSE
         transfer.had_route = self._send(request.message._replace(is_retry=is_retry))
         if transfer.had_route:
-            self._free_at = now + TURN_TIME * self._slowdown()
+            self._budget.charge(fetch_airtime(self._budget.load, request.message))
+            self._free_at = now + TURN_TIME

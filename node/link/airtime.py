@@ -3,27 +3,48 @@
 from __future__ import annotations
 
 import math
+from typing import Final
 
 from roamcast.node import wire
 from roamcast.node.interfaces import LocalNode
-from roamcast.node.schema.ieee80211 import ACK_BYTES, CW_MIN, DIFS, OVERHEAD_BYTES, PREAMBLE, SIFS, SLOT
+from roamcast.node.schema.ieee80211 import (
+    ACK_BYTES,
+    DSSS,
+    DSSS_PREAMBLE,
+    OVERHEAD_BYTES,
+    PREAMBLE,
+    SIFS,
+    STANDARDS,
+    Phy,
+)
 from roamcast.node.util.ratelimit import Rate, TokenBucket
 
-CONTENTION = DIFS + CW_MIN / 2 * SLOT  # s, before a frame: DIFS and the mean first back-off
+
+def _contention(phy: Phy) -> float:
+    return phy.difs + phy.cw_min / 2 * phy.slot
+
+
+# A frame waits this many seconds for DIFS and the mean first back-off. A radio with the rates of 802.11b waits longer.
+CONTENTION: Final = _contention(STANDARDS["802.11a"])
+DSSS_CONTENTION: Final = _contention(STANDARDS["802.11b"])
 BYSTANDER_COST = 100e-6  # s of CPU time to receive and discard a broadcast
 MAX_BROADCAST_PENALTY = 1.5  # the ratio of the two rates up to which broadcasts count as fast
 BURST_TIME = 1.0  # s for which an unused share is saved
 
 
+def _frame_time(size: int, rate: float) -> float:
+    return (DSSS_PREAMBLE if rate in DSSS else PREAMBLE) + size * 8 / rate
+
+
 def unicast_cost(size: int, base_rate: float, data_rate: float) -> float:
     """Return the airtime (s) of a unicast of `size` bytes, including the 802.11 acknowledgement."""
-    frame = PREAMBLE + (size + OVERHEAD_BYTES) * 8 / data_rate
-    return CONTENTION + frame + SIFS + PREAMBLE + ACK_BYTES * 8 / base_rate
+    contention = DSSS_CONTENTION if base_rate in DSSS else CONTENTION
+    return contention + _frame_time(size + OVERHEAD_BYTES, data_rate) + SIFS + _frame_time(ACK_BYTES, base_rate)
 
 
 def broadcast_cost(size: int, base_rate: float) -> float:
     """Return the airtime (s) of a broadcast of `size` bytes."""
-    return CONTENTION + PREAMBLE + (size + OVERHEAD_BYTES) * 8 / base_rate
+    return (DSSS_CONTENTION if base_rate in DSSS else CONTENTION) + _frame_time(size + OVERHEAD_BYTES, base_rate)
 
 
 def transfer_cost(size: int, base_rate: float, data_rate: float) -> float:

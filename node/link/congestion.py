@@ -16,9 +16,24 @@ DECAY_TIME: Final = 4.0  # s; time constant of the estimate's decay without samp
 GRACE_ROUND_TRIPS: Final = 70
 BUSY_GRACE = 0.7  # s
 MAX_GRACE = 3.0  # s
+# From this share of the time, a neighborhood's load begins to explain silence. Twice the share explains it fully.
+MASKING_LOAD = 0.2
 WEAK_ETX = 3.0
 IDLE_ROUND_TRIP = 0.005  # s for which the protocols' timers are chosen
 MAX_SLOWDOWN = 4.0  # factor
+
+# A radio tries a unicast this many times, which bounds the airtime that a long round trip can stand for.
+RADIO_TRIES: Final = 8
+# Back-offs and timers add up to this many seconds to a round trip, without taking airtime.
+ROUND_TRIP_SLACK: Final = 0.001
+# This share of a further delay is the airtime of retries. The rest are back-offs, and the frames of other hosts.
+ON_AIR_SHARE: Final = 0.5
+# Two slow hosts need at most this many seconds to handle a datagram and its acknowledgement.
+MAX_HOST_DELAY: Final = 0.01
+# The shortest round trip is forgotten after this many seconds, because the neighbors change.
+HOST_DELAY_MEMORY: Final = 60.0
+# This many seconds of unicasts are assumed to have had no retries, so that a single timeout has little weight.
+PRIOR_TIME: Final = 0.005
 
 MIN_WINDOW_BYTES: Final = 1800
 INITIAL_WINDOW_BYTES: Final = 3600
@@ -55,9 +70,15 @@ class CongestionMonitor:
         self._bytes = 0
         self._counted_since = 0.0
         self._busy = False
-        self._loaded_at = -math.inf
+        self._busy_at = self._loaded_at = -math.inf
+        self.reported_load = 0.0  # share of the time that this node and its neighbors take (channel_load.py)
         self._smoothed = 0.0
         self._sampled_at = -math.inf
+        self._host_delay = math.inf  # the least by which a round trip has lately exceeded its nominal airtime
+        self._host_delay_at = -math.inf
+        self._nominal_time = 0.0  # of the recent unicasts, with exponential decay
+        self._measured_time = 0.0  # likewise
+        self._measured_at = -math.inf
 
     def count(self, size: int) -> None:
         """Count a datagram that this node has sent or heard."""
@@ -68,6 +89,8 @@ class CongestionMonitor:
         if now - self._counted_since >= LOAD_INTERVAL:
             load = 8 * self._bytes / self._rate / (now - self._counted_since)
             self._busy = load > (IDLE_LOAD if self._busy else BUSY_LOAD)
+            if self._busy:
+                self._busy_at = now
             if load > QUIET_LOAD:
                 self._loaded_at = now
             self._bytes = 0
@@ -87,6 +110,24 @@ class CongestionMonitor:
         self._smoothed = smoothed + (clamp(round_trip, 0.0, MAX_SAMPLE) - smoothed) / 8
         self._sampled_at = now
 
+    def sample_unicast(self, nominal: float, round_trip: float, now: float) -> None:
+        """Compare the round trip of unicasts with their airtime at the nominal rate. A timeout is infinite."""
+        if round_trip - nominal < self._host_delay or now - self._host_delay_at > HOST_DELAY_MEMORY:
+            if round_trip < MAX_HOST_DELAY:
+                self._host_delay = max(round_trip - nominal, 0.0)
+                self._host_delay_at = now
+        excess = round_trip - nominal - min(self._host_delay, MAX_HOST_DELAY) - ROUND_TRIP_SLACK
+        on_air = nominal + ON_AIR_SHARE * excess
+        decay = math.exp((self._measured_at - now) / DECAY_TIME)
+        self._measured_at = now
+        self._nominal_time = decay * self._nominal_time + nominal
+        self._measured_time = decay * self._measured_time + clamp(on_air, nominal, RADIO_TRIES * nominal)
+
+    def unicast_factor(self, now: float) -> float:
+        """Return the factor, from 1 to RADIO_TRIES, by which slower rates and retries lengthen this node's unicasts."""
+        decay = math.exp((self._measured_at - now) / DECAY_TIME)
+        return (PRIOR_TIME + decay * self._measured_time) / (PRIOR_TIME + decay * self._nominal_time)
+
     def round_trip(self, now: float) -> float:
         age = now - self._sampled_at
         return self._smoothed * math.exp(-age / DECAY_TIME) if age > 0.0 else self._smoothed
@@ -103,6 +144,16 @@ class CongestionMonitor:
         if self.was_quiet(now) and not self.routed:
             return 0.0
         return min(max(GRACE_ROUND_TRIPS * self.round_trip(now), BUSY_GRACE * self.is_busy(now)), MAX_GRACE)
+
+    def silence_grace(self, now: float) -> float:
+        """Return the part of `grace` that applies to a neighbor that is not heard at all.
+
+        Only a load around this node can drown all of a neighbor's frames. Without one, silence means departure.
+        """
+        grace = self.grace(now)
+        if not grace or self.routed or now - self._busy_at <= QUIET_TIME:
+            return grace
+        return grace * clamp(self.reported_load / MASKING_LOAD - 1, 0.0, 1.0)
 
     def slowdown(self, now: float) -> float:
         """Return the factor, at least 1, by which to lengthen the timers of a handshake over several hops."""

@@ -11,6 +11,7 @@ from roamcast.node.auth.keys import Keyring
 from roamcast.node.auth.signatures import KeyedNode
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Environment
+from roamcast.node.link.airtime import broadcast_cost, unicast_cost
 from roamcast.node.link.fallback import RateFallback
 from roamcast.node.link.handshake_budget import HandshakeBudget
 from roamcast.node.link.time_scale import ScaledEnvironment, scaled_config
@@ -174,6 +175,10 @@ class Endpoint(KeyedNode):
             self.dropped("oversize")
             return None
         self.counter += 1
+        if destination is None:
+            self.broadcast_time += broadcast_cost(len(datagram), self.config.base_rate)
+        else:
+            self.unicast_time += unicast_cost(len(datagram), self.config.base_rate, self.config.data_rate)
         self.traffic.sent.count(messages, len(datagram))
         if self._cache is not None:
             self._cache.add(datagram, self.local, self.counter, messages)

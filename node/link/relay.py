@@ -7,6 +7,7 @@ On a busy channel it waits longer, and it does not give up quickly on a neighbor
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable
 from dataclasses import dataclass
 
@@ -14,13 +15,16 @@ from roamcast.node import wire
 from roamcast.node.component import Component, HopHandlers
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import Neighborhood, Radio
-from roamcast.node.link.congestion import MAX_SLOWDOWN, CongestionMonitor
+from roamcast.node.link.airtime import broadcast_cost, transfer_cost
+from roamcast.node.link.congestion import MAX_SLOWDOWN, RADIO_TRIES, CongestionMonitor
 from roamcast.node.types import Epoch, NodeId, Peer
 from roamcast.node.util.containers import BoundedDict, ExpiringSet
 
 ACK_TIMEOUTS = (0.035, 0.05, 0.05, 0.05, 0.05)  # s, for each try on an idle channel
 EXTRA_TIMEOUT = 0.15  # s, for each further try to a neighbor that may only be busy
 HEARD_GRACE = 1.0  # s of tries to a neighbor that is still heard
+# On a congested channel, the timeout doubles with each try up to this many seconds, which a full radio needs to drain.
+MAX_BACKOFF = 2.0
 MAX_IN_FLIGHT = 128  # messages
 DUPLICATE_WINDOW = 64  # message numbers per neighbor
 MAX_PEERS = 256
@@ -38,8 +42,13 @@ class _SentMessage:
     first_sent_at: float
     may_broadcast: bool
     sent_at: float = 0.0
+    queued: int = 1  # messages in flight at the latest try, which may all have waited in the radio
     tries: int = 0
     timer: Timer | None = None
+
+    def is_reroutable(self) -> bool:
+        """Return whether the sender asks for a single try, because it has other paths."""
+        return len(self.timeouts) == 1
 
 
 class Relay(Component):
@@ -124,10 +133,20 @@ class Relay(Component):
             self._fail(sent)
         self._timeouts.pop(neighbor, None)
 
-    def _transmit(self, sent: _SentMessage) -> None:
+    def _timeout(self, sent: _SentMessage) -> float:
+        """Return how long (s) to wait for the acknowledgement of the next try."""
         timeout = sent.timeouts[sent.tries] if sent.tries < len(sent.timeouts) else EXTRA_TIMEOUT
-        timeout += self._monitor.timeout(self._env.now())
-        timeout *= self._env.random.uniform(0.85, 1.15)  # jitter avoids repeated collisions
+        if sent.is_reroutable():  # a timeout sends a second copy along another path, so let the radio finish first
+            timeout += RADIO_TRIES * broadcast_cost(wire.encoded_size(sent.envelope), self._endpoint.config.base_rate)
+        queueing = self._monitor.timeout(self._env.now())
+        # On a full channel, the last try may still wait in the radio, so back off (RFC 6298, section 5.5).
+        if self.is_congested() and self._monitor.silence_grace(self._env.now()):
+            queueing = min(queueing * 2.0**sent.tries, MAX_BACKOFF)
+        return timeout + queueing
+
+    def _transmit(self, sent: _SentMessage) -> None:
+        timeout = self._timeout(sent) * self._env.random.uniform(0.85, 1.15)  # jitter avoids repeated collisions
+        sent.queued = len(self._in_flight)
         sent.tries = sent.tries + 1
         sent.sent_at = self._env.now()
         sent.timer = self._env.call_later(timeout, lambda: self._on_timeout(sent))
@@ -141,6 +160,7 @@ class Relay(Component):
 
     def _on_timeout(self, sent: _SentMessage) -> None:
         self._timeouts.put(sent.destination, self._timeouts.get(sent.destination, 0) + 1)
+        self._sample_unicast(sent, math.inf)
         # Where all beacons arrive, the first timeouts are usually due to queueing.
         if sent.tries > (1 if self._neighbors.etx(sent.destination) > 1 else len(ACK_TIMEOUTS)):
             self.on_timeout(sent.destination)
@@ -152,13 +172,20 @@ class Relay(Component):
         else:
             self._fail(sent)
 
+    def _sample_unicast(self, sent: _SentMessage, round_trip: float) -> None:
+        config = self._endpoint.config
+        nominal = transfer_cost(wire.encoded_size(sent.envelope), config.base_rate, config.data_rate)
+        self._monitor.sample_unicast(nominal, round_trip / sent.queued, self._env.now())
+
     def _may_be_busy(self, sent: _SentMessage, heard_at: float) -> bool:
         now = self._env.now()
         if self._monitor.is_weak(self._neighbors.etx(sent.destination), now):
             return False
         if heard_at > sent.first_sent_at:
             return now - sent.first_sent_at < self._monitor.grace(now) + HEARD_GRACE
-        return now - heard_at < self._monitor.grace(now)
+        if sent.is_reroutable() and not self.is_congested():
+            return False
+        return now - heard_at < self._monitor.silence_grace(now)
 
     def _remove(self, sent: _SentMessage) -> None:
         self._in_flight.pop(sent.envelope.number, None)
@@ -178,6 +205,7 @@ class Relay(Component):
             self._remove(sent)
             self._timeouts.pop(sender.node, None)
             self._monitor.sample(self._env.now() - sent.sent_at, self._env.now())  # a lower bound after a retry
+            self._sample_unicast(sent, self._env.now() - sent.sent_at)
         elif (sent_at := self._finished.get((sender.node, ack.number))) is not None:
             # Only late ACKs reveal a round trip beyond the timeout, during which retries just lengthen the queues.
             self._monitor.sample(self._env.now() - sent_at, self._env.now())

@@ -8,6 +8,7 @@ Flows take turns, so a short message does not wait for a long one of another flo
 from __future__ import annotations
 
 import math
+from collections.abc import Callable
 from functools import partial
 
 from roamcast.node import wire
@@ -30,6 +31,7 @@ NODE_BYTES = 6  # Bytes by which a further node lengthens an encoded route, at m
 MAX_QUEUED_FRAGMENTS = 512  # for all neighbors together
 MAX_PACED_FRAGMENTS = 4096  # likewise for `send_paced`: the largest event, to ten neighbors
 _EVENT_CARRIERS = (wire.GossipAnswer, wire.LogReply, wire.RoutedFragment)  # which a selfish node does not relay
+_RECOVERY = (*_EVENT_CARRIERS, wire.LogRequest, wire.PublisherFound)  # only replies take several hops in fragments
 
 
 class SourceRouter(Component):
@@ -47,6 +49,7 @@ class SourceRouter(Component):
         self._may_broadcast = config.multicast and broadcasts_are_fast(config.base_rate, config.data_rate)
         self._fragment_spacing = FRAGMENT_SPACING * unicast_cost(wire.MAX_BODY, config.base_rate, config.data_rate)  # s
         self.last_fragment_at = -math.inf  # s; when a fragment for this node last arrived
+        self.on_recovery: Callable[[int], object] = lambda size: None  # gets the bytes of each hop of a recovery
         self.relay_handlers = {wire.Routed: self._on_routed}
 
     def send(self, route: Route, message: wire.Message) -> None:
@@ -55,7 +58,13 @@ class SourceRouter(Component):
         if len(fragments) == 1:
             self._forward(1, fragments[0])
         elif fragments:
+            if isinstance(message, _RECOVERY):
+                self.on_recovery(len(wire.encode_message(message)))
             self._enqueue(message, fragments, MAX_QUEUED_FRAGMENTS)
+
+    def extend(self, route: Route, message: wire.Message) -> None:
+        """Pass on a short message that has come along the start of `route`, which goes on from this node."""
+        self._forward(route.index(self._local) + 1, wire.Routed(route, message))
 
     def send_paced(self, route: Route, message: wire.Message, on_failure: OnFailure | None = None) -> bool:
         """Like `send`, but a short message also waits for its turn. Return whether the message was queued.
@@ -144,7 +153,7 @@ class SourceRouter(Component):
         failed = partial(self._on_fragment_failed, neighbor, transfer)
         is_reroutable = transfer.on_failure is not None and not transfer.is_direct
         # The radio has retried already, and the relay goes on while it hears the neighbor. Another path costs less.
-        tries = 1 if is_reroutable and not transfer.is_fragmented else len(ACK_TIMEOUTS)
+        tries = 1 if is_reroutable else len(ACK_TIMEOUTS)
         # Among paced fragments, the radio's retries find a pause much sooner than the relay's.
         may_broadcast = is_reroutable and self._may_broadcast and not is_paced
         self._relay.send(neighbor, fragment, failed, is_reroutable or transfer.is_direct, tries, may_broadcast)
@@ -164,6 +173,8 @@ class SourceRouter(Component):
             self._endpoint.env.call_later(0.0, partial(transfer.on_failure, has_left))
 
     def _forward(self, index: int, message: wire.Routed) -> None:
+        if isinstance(message.message, _RECOVERY):
+            self.on_recovery(len(wire.encode_message(message)))
         self._relay.send(message.route[index], message, lambda: self._endpoint.dropped("not_relayed"))
 
     def _on_routed(self, sender: Peer, message: wire.Routed) -> None:

@@ -19,6 +19,7 @@ from roamcast.node import schema, wire
 from roamcast.node.environment import Runtime
 from roamcast.node.filters import Filter, Index
 from roamcast.node.interfaces import Channels, EventTest, ForwardEvent
+from roamcast.node.link.recovery_budget import RecoveryBudget
 from roamcast.node.store import EventStore, StoredEvent
 from roamcast.node.types import LinkId
 from roamcast.node.wire.events import AnyEvent, id_text
@@ -98,12 +99,20 @@ class Backfill:
     """
 
     def __init__(
-        self, env: Runtime, store: EventStore, channels: Channels, window: float, forward: ForwardEvent
+        self,
+        env: Runtime,
+        store: EventStore,
+        budget: RecoveryBudget,
+        channels: Channels,
+        window: float,
+        forward: ForwardEvent,
     ) -> None:
         self._env = env
         self._channels = channels
         self._recent = RecentEvents(window, store)
         self._forward = forward
+        self._budget = budget
+        self._due: dict[LinkId, None] = {}  # the links whose next offer waits for the budget
         self._links: dict[LinkId, _Transfer] = {}
 
     def add(self, event: AnyEvent, published_at: float | None, in_link: LinkId | None, links: list[LinkId]) -> None:
@@ -118,9 +127,9 @@ class Backfill:
         self._drop_evicted(link, transfer)
         # A request does not name its offer, so only one offer may be open.
         if not transfer.offered or self._env.now() - transfer.offered_at > OFFER_TIMEOUT:
-            self._offer(link, transfer)
+            self._offer_soon(link, transfer)
 
-    def request_received(self, link: LinkId, message: wire.BackfillRequest) -> None:
+    def request_received(self, link: LinkId, message: wire.EventRequest) -> None:
         if (transfer := self._links.get(link)) is None:
             return
         wanted = [entry for index, entry in enumerate(transfer.offered) if message.wanted >> index & 1]
@@ -130,14 +139,16 @@ class Backfill:
         self._record(link, wanted, 0)
         for entry in wanted:
             self._forward(entry.event, None, [link], entry.published_at)
-        self._drop_evicted(link, transfer)
-        self._offer(link, transfer)
+        if wanted:
+            self._budget.charge(self._budget.load.unicast_airtime(sum([entry.size for entry in wanted])))
+        self._offer_soon(link, transfer)
 
     def is_pending(self, link: LinkId) -> bool:
-        return link in self._links and bool(self._links[link].offered)
+        return link in self._links and bool(self._links[link].offered or self._links[link].waiting)
 
     def remove_link(self, link: LinkId) -> None:
         self._recent.store.remove_link(link)
+        self._due.pop(link, None)
         if (transfer := self._links.pop(link, None)) is not None:
             self._record(link, [], len(transfer.offered) + len(transfer.waiting))
 
@@ -146,7 +157,22 @@ class Backfill:
         self._record(link, [], len(transfer.waiting) - len(waiting))
         transfer.waiting = waiting
 
+    def _offer_soon(self, link: LinkId, transfer: _Transfer) -> None:
+        transfer.offered = []
+        if transfer.waiting:
+            self._due[link] = None
+            self._budget.request(self._offer_next)
+
+    def _offer_next(self) -> None:
+        if self._due:
+            link = next(iter(self._due))
+            del self._due[link]
+            self._offer(link, self._links[link])
+        if self._due:
+            self._budget.request(self._offer_next)
+
     def _offer(self, link: LinkId, transfer: _Transfer) -> None:
+        self._drop_evicted(link, transfer)
         batch: list[StoredEvent] = []
         waiting = transfer.waiting
         size = 0
@@ -159,7 +185,9 @@ class Backfill:
         transfer.offered_at = self._env.now()
         if batch:
             versions = tuple([(*entry.key, entry.event.published) for entry in batch])
-            self._channels.send([link], wire.BackfillOffer(versions))
+            offer = wire.BackfillOffer(versions)
+            self._budget.charge(self._budget.load.count_unicast(len(wire.encode_message(offer))))
+            self._channels.send([link], offer)
 
     def _record(self, link: LinkId, batch: list[StoredEvent], dropped: int) -> None:
         if batch or dropped:

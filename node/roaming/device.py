@@ -22,8 +22,10 @@ from roamcast.node.durable.subscriber import OnUpdate
 from roamcast.node.environment import Environment
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import Neighborhood
+from roamcast.node.link.channel_load import ChannelLoad
 from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.endpoint import Decode, Endpoint
+from roamcast.node.link.recovery_budget import RecoveryBudget
 from roamcast.node.link.reliable.channels import ChannelManager
 from roamcast.node.local_clients import Deliver, LocalClients
 from roamcast.node.location.geometry import Position
@@ -116,6 +118,7 @@ class Device:
         self._token = token
         self._suspended = False  # from `move_out` until `move_in`
         monitor = CongestionMonitor(self.endpoint.config.data_rate)
+        load = ChannelLoad(self.endpoint, Neighborhood(), monitor)
         self.links = ChannelManager(self.endpoint, Neighborhood(), self, monitor)
         self.uplink = Uplink(self.endpoint, self.links, self)
         self.signatures = Signatures(self.endpoint, signing) if config.signatures else None
@@ -127,7 +130,7 @@ class Device:
             self.clients,
             self.signatures,
             self._send_to_broker,
-            lambda: monitor.slowdown(self.env.now()),
+            RecoveryBudget(self.endpoint, load),
         )
         self.on_denied: Callable[[str, Filter], object] = lambda client, subscription: None  # set by the host
         self._selector = BrokerSelector(self.endpoint)
@@ -138,6 +141,7 @@ class Device:
         self._left_at: float | None = None
         self._hop_handlers: HopHandlers = {
             **self.links.hop_handlers,
+            **load.hop_handlers,
             wire.Hello: self._selector.on_hello,
             wire.News: self._selector.on_short_beacon,
             wire.Beat: self._selector.on_short_beacon,
@@ -299,6 +303,10 @@ class Device:
                 self.on_denied(client, subscription)
 
     # ---- durable subscriptions
+    def is_congested(self) -> bool:
+        """Return whether publishers should slow down, because events pile up here."""
+        return self.links.is_congested()
+
     def _send_to_broker(self, message: Message) -> bool:
         """Return True, because only the broker knows whether it has a route."""
         attachment = self._attachment

@@ -39,7 +39,7 @@ class PropagatingStrategy(TreeStrategy):
         self._repairs: SeenSet[LinkId] = SeenSet(MAX_REPAIRS)
         if self._window:
             self._backfill = ctx.create_backfill(ctx.channels, window, self._forward)
-            self.link_handlers[wire.BackfillRequest] = self._backfill.request_received
+            self.link_handlers[wire.EventRequest] = self._backfill.request_received
 
     def start(self) -> None:
         self._needed_since = self._env.now()

@@ -24,6 +24,7 @@ from roamcast.node.interfaces import (
     TreeView,
 )
 from roamcast.node.link.one_hop import OneHopTransport
+from roamcast.node.link.recovery_budget import RecoveryBudget
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.routing.announcements.announced import AnnouncedFilters
 from roamcast.node.routing.damage import Damage, Entries
@@ -52,6 +53,7 @@ class Context:
     store: EventStore
     recovery: Recovery | None
     create_backfill: Callable[[Channels, float, ForwardEvent], BackfillSender]  # the number is its window in seconds
+    budget: RecoveryBudget
     record_events: bool  # False for studies that count messages themselves
     neighbors: Neighborhood | None  # in a world with a radio
     transport: OneHopTransport | None  # likewise
@@ -103,6 +105,14 @@ class Strategy(Component):
     def beacon_status(self) -> tuple[wire.Message, ...]:
         """Return the messages that describe this node. They are sent only with a beacon, and back off with it."""
         return ()
+
+    def next_hop(self, host: NodeId) -> NodeId | None:
+        """Return the radio neighbor on the best path to a host, if the strategy knows a working path."""
+        return None
+
+    def has_backlog(self) -> bool:
+        """Return whether events pile up in a queue of the strategy's own."""
+        return False
 
     def position_changed(self, x: float, y: float) -> None:
         """Called when the node learns its position (m)."""

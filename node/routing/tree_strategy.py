@@ -22,7 +22,7 @@ from roamcast.node.routing.strategy import Context, Strategy
 from roamcast.node.routing.table import FilterHash
 from roamcast.node.selfishness import withholds
 from roamcast.node.types import LinkId, NodeId, link_text
-from roamcast.node.wire.events import AnyEvent, age_of, id_text, record_fields
+from roamcast.node.wire.events import AnyEvent, age_of, id_text, record_fields, size_of
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
@@ -35,6 +35,7 @@ class TreeStrategy(Strategy):
         super().__init__(ctx)
         self._channels = ctx.channels
         self._recovery = ctx.recovery
+        self._load = ctx.budget.load
         self._record_events = ctx.record_events
         self._backfill: BackfillSender | None = None
         self.blocked_link: LinkId | None = None  # closed to events during an exchange (node/exchange/colors.py)
@@ -92,7 +93,7 @@ class TreeStrategy(Strategy):
             self._endpoint.dropped("dead_link")
             return
         wanted = sum(1 << index for index, event in enumerate(message.events) if not self._seen.has(*event))
-        self._channels.send([link], wire.BackfillRequest(wanted))
+        self._channels.send([link], wire.EventRequest(wanted))
 
     def _late_received(self, link: LinkId, message: wire.Late) -> None:
         event = message.event
@@ -152,4 +153,5 @@ class TreeStrategy(Strategy):
         onward: wire.Message = wire.forwarded(event)
         if published_at is not None:
             onward = wire.Late(age_of(published_at, self._env.now()), onward)
+            self._load.count_unicast(size_of(event) * len(links))
         self._channels.send(links, onward)

@@ -1,7 +1,7 @@
 """The physical layers of IEEE 802.11-2020: timing, rates and frame sizes.
 
-Nodes assume OFDM (clause 17; 20 MHz, 5 GHz timing). The medium uses one of `STANDARDS`. HT (clause 19) occurs only in
-captures.
+Nodes assume OFDM (clause 17; 20 MHz, 5 GHz timing), or 802.11b at its four rates. The medium uses one of `STANDARDS`.
+HT (clause 19) occurs only in captures.
 """
 
 from __future__ import annotations

@@ -209,7 +209,7 @@ def enumerations() -> dict[str, dict[str, frozenset[str]]]:
         "event_rejected": {"reason": REJECTIONS},
         "gap": {"reason": GAP_REASONS},
         "neighbor_down": {"reason": _NEIGHBOR},
-        "mode_changed": {"mode": "tree dual broadcast", "cause": "breaks losses neighbor stable load"},
+        "mode_changed": {"mode": "tree dual broadcast", "cause": "breaks losses neighbor stable"},
         "link_lost": {"reason": LINK_LOST},
         "link_replaced": {"role": "old_near old_far new_near new_far on_path"},
         "repair_started": {"cause": "repair merge"},

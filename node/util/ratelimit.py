@@ -87,6 +87,11 @@ class TokenBucket:
         self._tokens = self.available(now) - tokens
         self._updated_at = now
 
+    def set_rate(self, rate: Rate, now: float) -> None:
+        """Change the rate from now on. A debt remains, and tokens beyond the new burst are lost."""
+        self.consume(0.0, now)
+        self.rate = rate
+
     def delay(self, tokens: float, now: float) -> float:
         """Return the seconds until this many tokens are available."""
         return max((tokens - self.available(now)) / self.rate.per_second, 0.0)

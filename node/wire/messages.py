@@ -23,6 +23,7 @@ __all__ = [
     "Beat",
     "News",
     "Missed",
+    "Load",
     "Mprs",
     "Challenge",
     "Reply",
@@ -31,10 +32,9 @@ __all__ = [
     "Event",
     "Late",
     "BackfillOffer",
-    "BackfillRequest",
+    "EventRequest",
     "Contact",
     "CarryOffer",
-    "CarryRequest",
     "Carried",
     "ChannelEventFragment",
     "Resync",
@@ -330,6 +330,26 @@ class Missed(Message):
 
 
 @final
+class Load(Message):
+    """Follows a beacon: the share of the time for which the sender has lately used the channel, with the radio's retries. Omitted under a light load."""
+
+    __slots__ = ("fresh", "recovery")
+    _fields: ClassVar = ("fresh", "recovery")
+    code: ClassVar = 17
+    name: ClassVar = "LOAD"
+    family: ClassVar = "neighbors"
+    scope: ClassVar = "hop"
+
+    def __init__(self, fresh: int, recovery: int) -> None:
+        self.fresh: Final = fresh  # for fresh events, beacons and all else but recovery, in units of 0.25 %
+        self.recovery: Final = recovery  # for recovery that it has sent or asked for, in the same unit
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.fresh, self.recovery)
+
+
+@final
 class Mprs(Message):
     """Piggybacked on a beacon under MPR flooding: the sender's multipoint relays."""
 
@@ -475,7 +495,7 @@ class Late(Message):
 
 @final
 class BackfillOffer(Message):
-    """Backfill: the ids of cached events that the receiver may have missed. It answers with BACKFILL_REQUEST."""
+    """Backfill: the ids of cached events that the receiver may have missed. It answers with EVENT_REQUEST."""
 
     __slots__ = ("events",)
     _fields: ClassVar = ("events",)
@@ -493,13 +513,13 @@ class BackfillOffer(Message):
 
 
 @final
-class BackfillRequest(Message):
-    """Backfill: selects the events of the last BACKFILL_OFFER that the sender has not seen. They follow as LATE."""
+class EventRequest(Message):
+    """Selects the events of the last BACKFILL_OFFER or CARRY_OFFER that the sender wants. They follow as LATE or CARRIED."""
 
     __slots__ = ("wanted",)
     _fields: ClassVar = ("wanted",)
     code: ClassVar = 27
-    name: ClassVar = "BACKFILL_REQUEST"
+    name: ClassVar = "EVENT_REQUEST"
     family: ClassVar = "recovery"
     scope: ClassVar = "link"
 
@@ -534,7 +554,7 @@ class Contact(Message):
 
 @final
 class CarryOffer(Message):
-    """Carrying: stored events that the sender has not yet offered to this neighbor, which answers with CARRY_REQUEST."""
+    """Carrying: stored events that the sender has not yet offered to this neighbor, which answers with EVENT_REQUEST."""
 
     __slots__ = ("events",)
     _fields: ClassVar = ("events",)
@@ -549,25 +569,6 @@ class CarryOffer(Message):
 
     def astuple(self) -> tuple[Any, ...]:
         return (self.events,)
-
-
-@final
-class CarryRequest(Message):
-    """Carrying: selects events of the last CARRY_OFFER. They follow as CARRIED."""
-
-    __slots__ = ("wanted",)
-    _fields: ClassVar = ("wanted",)
-    code: ClassVar = 204
-    name: ClassVar = "CARRY_REQUEST"
-    family: ClassVar = "recovery"
-    scope: ClassVar = "link"
-
-    def __init__(self, wanted: int) -> None:
-        self.wanted: Final = wanted  # bit i: the event at index i of the offer
-        self.encoded = b""
-
-    def astuple(self) -> tuple[Any, ...]:
-        return (self.wanted,)
 
 
 @final
@@ -1984,23 +1985,22 @@ class MplRequest(Message):
 class Mode(Message):
     """Follows a beacon, with the strategy adaptive: the sender's mode and its estimates, each relative to its limit. Omitted while the tree is stable."""
 
-    __slots__ = ("mode", "distance", "breaks", "losses", "load")
-    _fields: ClassVar = ("mode", "distance", "breaks", "losses", "load")
+    __slots__ = ("mode", "distance", "breaks", "losses")
+    _fields: ClassVar = ("mode", "distance", "breaks", "losses")
     code: ClassVar = 19
     name: ClassVar = "MODE"
     family: ClassVar = "neighbors"
     scope: ClassVar = "hop"
 
-    def __init__(self, mode: int, distance: int, breaks: int, losses: int, load: int) -> None:
+    def __init__(self, mode: int, distance: int, breaks: int, losses: int) -> None:
         self.mode: Final = mode  # 0: tree, 1: dual, 2: broadcast
         self.distance: Final = distance  # hops to the nearest node at which the tree cannot keep up; 5 for none
         self.breaks: Final = breaks  # %: rate at which radio links break
         self.losses: Final = losses  # %: share of the neighbors' beacons that are lost
-        self.load: Final = load  # %: airtime of one broadcast of every event
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:
-        return (self.mode, self.distance, self.breaks, self.losses, self.load)
+        return (self.mode, self.distance, self.breaks, self.losses)
 
 
 @final
@@ -3066,7 +3066,7 @@ class PublisherFound(Message):
 
 
 CLASSES: Final[dict[str, type[Message]]] = {cls.name: cls for cls in Message.__subclasses__()}
-URGENT: Final[frozenset[type[Message]]] = frozenset({Sub, Unsub, BackfillRequest, Resync, Snapshot, Owned, Settings, Adv, Unadv, Loc, AdvResync, AdvSnapshot, Leader, Reparent, NoSpare, Flush, SubFlush})
+URGENT: Final[frozenset[type[Message]]] = frozenset({Sub, Unsub, EventRequest, Resync, Snapshot, Owned, Settings, Adv, Unadv, Loc, AdvResync, AdvSnapshot, Leader, Reparent, NoSpare, Flush, SubFlush})
 BACKFILL: Final[frozenset[type[Message]]] = frozenset({Late, BackfillOffer, Carried})
-UNAFFECTED_BY_EXCHANGE: Final[frozenset[type[Message]]] = frozenset({Late, BackfillOffer, BackfillRequest, Reparent, NoSpare})
+UNAFFECTED_BY_EXCHANGE: Final[frozenset[type[Message]]] = frozenset({Late, BackfillOffer, EventRequest, Reparent, NoSpare})
 TABLE_UPDATES: Final[frozenset[type[Message]]] = frozenset({Sub, Unsub, Snapshot, Owned})

@@ -80,6 +80,7 @@ ANALYSIS_CODES: dict[str, str] = {
     "rejected-events": "Nodes dropped events without a valid signature.",
     "safety-violation": "An event was delivered twice, unpublished, or without a subscription.",
     "schema-mismatch": "Records have kinds that this version does not know.",
+    "saturated-channel": "Nodes found their channel full for seconds, so events were late or lost.",
     "settings-mismatch": "Nodes ran different versions, or with incompatible settings.",
     "storage-failed": "A node could not write its event log, and refused publications meanwhile.",
     "slow-disk": "A node's disk was slow to sync, so a power cut may have lost records.",

@@ -262,7 +262,7 @@ class Connection:
             options = EventOptions(request.get("lifetime"), request.get("retain", False), request.get("clear", False))
         _refuse_oversized(self._broker, attributes, payload)
         event = str(self._broker.publish(self._name, attributes, payload, options))
-        return {"event": event, "congested": True} if self._broker.links.is_congested() else {"event": event}
+        return {"event": event, "congested": True} if self._broker.is_congested() else {"event": event}
 
     def _commit(self, reply: dict[str, Any], synced: bool) -> None:
         """Write a publication's record, and reply: at once, or when the event is on disk."""

@@ -88,7 +88,7 @@ def node_status(node: Broker | Device, totals: Totals, records_lost: int) -> dic
         },
         "gaps": list(totals.gaps),
         "queues": [_queue(node, channel) for channel in node.links.channels()],
-        "congested": node.links.is_congested(),
+        "congested": node.is_congested(),
         "counters": dict(counters),
         "drops": {"events": dict(totals.dropped_events), "datagrams": totals.dropped_datagrams + Counter(dropped)},
     }

@@ -526,7 +526,7 @@ class Neighbors(Neighborhood):
 
     def _timeout(self, entry: Neighbor) -> float:
         """Return the silence (s) after which a neighbor is gone. The measured beacon loss lags behind congestion."""
-        return max(entry.timeout, 2 * self._monitor.grace(self._env.now()))
+        return max(entry.timeout, 2 * self._monitor.silence_grace(self._env.now()))
 
     def _beacon_deadline(self, entry: Neighbor) -> float:
         """Return the time by which a beacon must arrive. A tree link also shows that the peer is a broker."""

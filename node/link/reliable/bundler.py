@@ -18,7 +18,7 @@ from roamcast.node.environment import Timer
 from roamcast.node.interfaces import Radio
 from roamcast.node.link.airtime import broadcast_cost, broadcasts_are_fast, unicast_cost
 from roamcast.node.link.congestion import CongestionMonitor
-from roamcast.node.link.reliable.bursts import BURST_BYTES, MAX_BURST_TIME, Turns
+from roamcast.node.link.reliable.bursts import BURST_BYTES, Turns
 from roamcast.node.link.reliable.channel import Channel
 from roamcast.node.link.reliable.segment import (
     ACK_BYTES,
@@ -150,7 +150,7 @@ class Bundler:
         while bundle := self._take_bundle(channels, now + duration, True):
             bundles.append(bundle)
             duration += bundle.airtime
-            if duration + bundle.airtime > MAX_BURST_TIME:
+            if duration + bundle.airtime > self._turns.max_burst_time:
                 break
         for bundle, burst in zip(bundles, self._turns.announce(recipient, [one.airtime for one in bundles], now)):
             bundle.messages.insert(0, burst)

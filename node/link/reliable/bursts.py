@@ -15,12 +15,17 @@ from typing import Final
 
 from roamcast.node import wire
 from roamcast.node.link.airtime import broadcast_cost
+from roamcast.node.link.congestion import clamp
 from roamcast.node.link.reliable.segment import ACK_BYTES
 from roamcast.node.types import NodeId
 from roamcast.node.util.containers import BoundedDict
 
-MAX_BURST_TIME: Final = 0.01  # s of airtime; a small event waits up to three times as long for its node's turn
-MAX_SILENCE: Final = 0.03  # s for which the bursts of others can hold back a node
+# A burst takes up to this many seconds of airtime. A small event waits up to three times as long for its node's turn.
+BURST_TIME: Final = 0.01
+# On a slow radio a burst may hold this many full frames, since shorter turns cost more than they save.
+BURST_FRAMES: Final = 4
+# The bursts of others hold a node back for at most this many of its own, as on a chain.
+MAX_SILENT_BURSTS: Final = 3
 ACTIVE_TIME: Final = 0.5  # s after its last burst for which a node sends everything in turns
 MARGIN: Final = 0.1  # share by which the rest of a burst may take longer than announced
 TIME_UNIT: Final = 1e-4  # s, in a BURST
@@ -36,6 +41,7 @@ class Turns:
         self._local = local
         self._ack_time = 2 * broadcast_cost(ACK_BYTES, rate)  # with a margin for the back-off
         self._frame_time = 1.25 * broadcast_cost(wire.MAX_BODY, rate)  # likewise
+        self.max_burst_time = clamp(BURST_FRAMES * self._frame_time, BURST_TIME, 0xFF * TIME_UNIT)
         self._durations: BoundedDict[NodeId, float] = BoundedDict(MAX_NEIGHBORS)  # of those that reply with bursts
         self._active_until = -math.inf
         self._reserved_from = self._reserved_until = -math.inf  # by the bursts of others
@@ -69,7 +75,7 @@ class Turns:
                 end += self._frame_time / 2
         else:
             end = max(end + (burst.reply + MARGIN * burst.remaining) * TIME_UNIT, self._reserved_until)
-        self._reserved_until = min(end, self._reserved_from + MAX_SILENCE)
+        self._reserved_until = min(end, self._reserved_from + MAX_SILENT_BURSTS * self.max_burst_time)
 
     def on_ack(self, sender: NodeId, now: float, is_complete: bool) -> bool:
         """Handle an ACK, after any BURST in its datagram. Return whether it is the reply to our burst.

@@ -15,7 +15,7 @@ from roamcast.node import capacity, wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import AckListener, ChannelOwner
-from roamcast.node.link.airtime import broadcasts_are_fast
+from roamcast.node.link.airtime import broadcasts_are_fast, transfer_cost
 from roamcast.node.link.congestion import (
     MIN_WINDOW_BYTES,
     TARGET_ROUND_TRIP,
@@ -112,7 +112,8 @@ class Channel:
         "queued_bytes", "control_bytes", "transmissions", "broadcast_loss", "_unicast_success", "_sacked_events",
         "_newest_acked", "_timer_started_at", "progress_at", "retransmit_timer", "retransmit_at", "next_expected",
         "reorder_buffer", "reassembly", "reassembly_bytes", "unacknowledged", "unacknowledged_bytes", "_received_at",
-        "ack_now", "ack_repeats", "ack_timer", "gap_timer", "idle_timer", "_fast_broadcasts",
+        "ack_now", "ack_repeats", "ack_timer", "gap_timer", "idle_timer", "_fast_broadcasts", "_base_rate",
+        "_data_rate",
     )  # fmt: skip
 
     def __init__(
@@ -135,6 +136,8 @@ class Channel:
         # Sender
         self.rtt = RttEstimator(config)
         self._monitor = monitor
+        self._base_rate = config.base_rate
+        self._data_rate = config.data_rate
         self.congestion = CongestionWindow()
         self.backlog = backlog
         self._max_event_bytes = config.channel_queue
@@ -307,6 +310,7 @@ class Channel:
         self._timeouts = 0
         round_trip = now - latest - ack_delay  # a lower bound after a retransmission
         self._monitor.sample(round_trip, now)
+        self._monitor.sample_unicast(transfer_cost(max(before, 1), self._base_rate, self._data_rate), round_trip, now)
         if round_trip > TARGET_ROUND_TRIP or unicast_lost:
             self.congestion.on_congestion(latest, now)
         elif before >= self.congestion.size:

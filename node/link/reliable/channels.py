@@ -570,7 +570,11 @@ class ChannelManager(Component):
             return 0.0
         grace = self._monitor.grace(now)
         heard = now - self._neighbors.heard_at(channel.peer) < self._config.channel_give_up + grace
-        return grace + (BUNDLED_GRACE if channel.is_broadcast else HEARD_GRACE) if heard else grace
+        return (
+            grace + (BUNDLED_GRACE if channel.is_broadcast else HEARD_GRACE)
+            if heard
+            else self._monitor.silence_grace(now)
+        )
 
     def _schedule_ack(self, channel: Channel) -> None:
         if channel.closed:

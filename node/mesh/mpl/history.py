@@ -24,6 +24,8 @@ TAG_BYTES: Final = 3  # in a full history, a collision hides one missing event i
 MAX_TAGS = schema.bound("MPL_SUMMARY", "ages")
 MAX_ENTRIES: Final = 4096
 ENVELOPE_BYTES: Final = 16  # Bytes around an event in a broadcast, at most.
+# The mean size follows about this many events.
+SIZE_SAMPLES: Final = 16
 
 Tag = bytes
 
@@ -52,13 +54,14 @@ def split_tags(data: bytes) -> Sequence[Tag]:
 class Entry:
     """One received event. Times are in seconds on the local clock."""
 
-    __slots__ = ("heard_at", "id", "is_large", "offered_at", "published_at", "received_at", "tag")
+    __slots__ = ("heard_at", "id", "is_fallback", "is_large", "offered_at", "published_at", "received_at", "tag")
 
     def __init__(self, event: Event, now: float) -> None:
         self.tag = tag_of(event)
         self.id = event.id
         self.published_at = event.published_at
         self.is_large = wire_size(event) > wire.MAX_BODY
+        self.is_fallback = False  # as in the header
         self.received_at = now
         self.heard_at = now  # of the latest copy
         self.offered_at = -math.inf  # by this node or a neighbor
@@ -70,6 +73,7 @@ class History:
     def __init__(self) -> None:
         self.entries: deque[Entry] = deque()
         self.by_tag: dict[Tag, Entry] = {}
+        self.mean_size = float(wire.MAX_BODY)  # bytes, of the latest events that fit a datagram
 
     def add(self, event: Event, now: float) -> Entry:
         """Return a new entry for the event."""
@@ -77,6 +81,8 @@ class History:
             self.by_tag.pop(self.entries.popleft().tag, None)
         entry = Entry(event, now)
         self.entries.append(entry)
+        if not entry.is_large:
+            self.mean_size += (wire_size(event) - self.mean_size) / min(len(self.entries), SIZE_SAMPLES)
         self.by_tag[entry.tag] = entry
         return entry
 

@@ -3,6 +3,8 @@
 A request names the latest neighbor that listed the event. If all neighbors could answer, those that cannot hear each
 other would, and their collisions would cause further requests. An overheard request postpones this node's own, as in
 SRM (Floyd et al., ToN 1997, section III-B).
+
+The requester pays for the repairs from its recovery budget, so it asks for no more than the channel can take.
 """
 
 from __future__ import annotations
@@ -15,7 +17,8 @@ from typing import Final, NamedTuple
 from roamcast.node import schema, wire
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import Broadcaster
-from roamcast.node.mesh.mpl.history import MAX_ENTRIES, TAG_BYTES, Tag
+from roamcast.node.link.recovery_budget import RecoveryBudget
+from roamcast.node.mesh.mpl.history import MAX_ENTRIES, TAG_BYTES, History, Tag
 from roamcast.node.types import NodeId
 
 JITTER: Final = 0.04  # Longest random delay of a request, in seconds.
@@ -45,7 +48,11 @@ class Requests:
     `is_receiving()` returns whether a large event is arriving, which may be one of the missing ones.
     """
 
-    def __init__(self, node: Broadcaster, is_receiving: Callable[[], bool]) -> None:
+    def __init__(
+        self, node: Broadcaster, budget: RecoveryBudget, history: History, is_receiving: Callable[[], bool]
+    ) -> None:
+        self._budget = budget
+        self._history = history
         self._node = node
         self._env = node.env
         self._is_receiving = is_receiving
@@ -82,6 +89,9 @@ class Requests:
             self._timer = self._env.call_later(delay, self._on_timer)
 
     def _on_timer(self) -> None:
+        self._budget.request(self._take_turn)
+
+    def _take_turn(self) -> None:
         self._due = math.inf
         now = self._env.now()
         self._send(now)
@@ -92,10 +102,15 @@ class Requests:
         """Send one request, for the latest of the events that are due."""
         tags: list[Tag] = []
         recipient: NodeId | None = None
+        load = self._budget.load
+        repair_airtime = load.broadcast_airtime(round(self._history.mean_size))
         for tag, missing in sorted(self._missing.items(), key=lambda item: -item[1].listing.published_at):
             if missing.due > now or (missing.listing.is_large and self._is_receiving()):
                 continue
-            if recipient is None or (missing.holder == recipient and len(tags) < MAX_REQUESTED):
+            if recipient is None or (
+                missing.holder == recipient and len(tags) < MAX_REQUESTED and self._budget.has_credit()
+            ):
+                self._budget.charge(repair_airtime)
                 recipient = missing.holder
                 tags.append(tag)
                 missing.due = now + RETRY_TIMEOUT * 2**missing.attempts
@@ -103,4 +118,6 @@ class Requests:
                 if missing.attempts == MAX_ATTEMPTS:
                     del self._missing[tag]
         if recipient is not None:
-            self._node.broadcast(wire.MplRequest(recipient, b"".join(tags)))
+            request = wire.MplRequest(recipient, b"".join(tags))
+            self._budget.charge(load.count_broadcast(wire.encoded_size(request)))
+            self._node.broadcast(request)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
-from random import Random
 from typing import ClassVar, Final
 
 from roamcast.node import wire
@@ -46,7 +45,7 @@ class Mpl(MeshForwarding):
         assert ctx.neighbors is not None
         self._transport = ctx.transport
         self._neighbors = ctx.neighbors
-        self._random = Random(self._env.random.getrandbits(64))
+        self._budget = ctx.budget
         self._started_at = self._env.now() if started_at is None else started_at
         self._deliver: Deliver = deliver or self._deliver_locally
         self._wanted_since = self._started_at  # s; older events are not requested
@@ -55,8 +54,8 @@ class Mpl(MeshForwarding):
         self._history = History()
         self._two_hop = TwoHopNeighbors(ctx.endpoint, ctx.neighbors, ctx.signal)
         self._transmitter = Transmitter(ctx.endpoint, self._two_hop, self._broadcast)
-        self._summaries = Summaries(ctx.endpoint, self._history, ctx.store, self._started_at)
-        self._requests = Requests(ctx.endpoint, self._is_receiving)
+        self._summaries = Summaries(ctx.endpoint, ctx.budget, self._history, ctx.store, self._started_at)
+        self._requests = Requests(ctx.endpoint, ctx.budget, self._history, self._is_receiving)
         self.hop_handlers[wire.Neighbors] = self._neighbors_received
         self.hop_handlers[wire.MplSummary] = self._summary_received
         self.hop_handlers[wire.MplRequest] = self._request_received
@@ -71,6 +70,9 @@ class Mpl(MeshForwarding):
         self._requests.remove(entry.tag)
         self._summaries.trickle.reset()
         size = wire_size(event)
+        if header is not None and (header.is_fallback or header.is_repair):
+            entry.is_fallback = header.is_fallback
+            self._budget.overheard(size)
         if header is not None and header.is_repair:
             neighbors = frozenset(self._neighbors.two_way)
             if sender is None or size > wire.MAX_BODY or self._two_hop.not_reached(neighbors, sender):
@@ -89,6 +91,8 @@ class Mpl(MeshForwarding):
         if entry is None:
             entry = self._history.add(event, self._env.now())
             self._requests.remove(tag)
+        if header.is_fallback or header.is_repair:
+            self._budget.overheard(wire_size(event))
         entry.heard_at = self._env.now()
         self._transmitter.overheard(tag, sender)
 
@@ -102,25 +106,36 @@ class Mpl(MeshForwarding):
 
     def _broadcast(self, events: list[Event], is_repair: bool) -> None:
         """Broadcast one event of any size, or several that fit a datagram together."""
-        header = Header(is_repair)
         if len(events) == 1:
-            if (envelope := self._event_envelope(events[0], header)) and self._transport.broadcast_once(envelope):
+            if (envelope := self._broadcast_envelope(events[0], is_repair)) and self._transport.broadcast_once(
+                envelope
+            ):
                 self._record_event_sent(events[0], None)
             return
         envelopes = []
         for event in events:
-            if envelope := self._event_envelope(event, header):
+            if envelope := self._broadcast_envelope(event, is_repair):
                 envelopes.append(envelope)
                 self._record_event_sent(event, None)
         if envelopes:
             self._endpoint.broadcast(*envelopes)
 
+    def _broadcast_envelope(self, event: Event, is_repair: bool) -> wire.StrategyEvent | None:
+        entry = self._history.by_tag.get(tag_of(event))
+        is_fallback = not is_repair and entry is not None and entry.is_fallback
+        if is_repair or is_fallback:
+            self._budget.load.count_broadcast(wire_size(event))
+        return self._event_envelope(event, Header(is_repair, (), is_fallback))
+
     def _unicast(
         self, neighbor: NodeId, event: Event, header: Header, on_failure: Callable[[bool], None] | None = None
-    ) -> None:
+    ) -> float:
+        """Send an event to a neighbor, and return the airtime (s) that counts as recovery."""
         envelope = self._event_envelope(event, header)
-        if envelope and self._transport.unicast(neighbor, envelope, True, on_failure):
-            self._record_event_sent(event, neighbor)
+        if not envelope or not self._transport.unicast(neighbor, envelope, True, on_failure):
+            return 0.0
+        self._record_event_sent(event, neighbor)
+        return self._budget.load.count_unicast(wire_size(event)) if header.is_repair else 0.0
 
     # ---- repair
     def neighbor_up(self, peer: Peer) -> None:
@@ -128,6 +143,9 @@ class Mpl(MeshForwarding):
 
     def tracks_links(self) -> bool:
         return False
+
+    def has_backlog(self) -> bool:
+        return self._transmitter.has_backlog()
 
     def _neighbors_received(self, sender: Peer, message: wire.Neighbors) -> None:
         self._greet(sender.node)
@@ -187,8 +205,8 @@ class Mpl(MeshForwarding):
             self._extend_wanted(entry.published_at)
             if size <= wire.MAX_BODY:
                 self._transmitter.repair(tag, event, size)
-            elif may_unicast:
-                self._unicast(sender.node, event, Header(is_repair=True))
+            elif may_unicast and self._budget.has_credit():  # the requester cannot know the size, so this node pays
+                self._budget.charge(self._unicast(sender.node, event, Header(is_repair=True)))
 
     def _is_receiving(self) -> bool:
         return self._env.now() < self._transport.last_fragment_at + FRAGMENT_GAP

@@ -7,12 +7,13 @@ is a summary outside the beacons, and lists only events that a neighbor probably
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from itertools import islice
 from typing import Final
 
 from roamcast.node import wire
 from roamcast.node.interfaces import Broadcaster
+from roamcast.node.link.recovery_budget import RecoveryBudget
 from roamcast.node.mesh.mpl.history import MAX_ENTRIES, MAX_TAGS, Entry, History, Tag
 from roamcast.node.mesh.mpl.trickle import Trickle
 from roamcast.node.store import EventStore
@@ -37,7 +38,10 @@ MIN_OUTAGE: Final = SPAN / 2  # the age of a missing event from which older ones
 class Summaries:
     """Sends this node's summaries and offers, and compares the neighbors' with the history."""
 
-    def __init__(self, node: Broadcaster, history: History, store: EventStore, wanted_since: float) -> None:
+    def __init__(
+        self, node: Broadcaster, budget: RecoveryBudget, history: History, store: EventStore, wanted_since: float
+    ) -> None:
+        self._budget = budget
         self._node = node
         self._env = node.env
         self._history = history
@@ -61,12 +65,12 @@ class Summaries:
         """Send a long summary outside the beacons, if there are any events."""
         if not self._is_summary_scheduled:
             self._is_summary_scheduled = True
-            self._env.call_later(OFFER_JITTER * self._env.random.random(), self._send_summary)
+            self._request_soon(self._send_summary)
 
     def _send_summary(self) -> None:
         self._is_summary_scheduled = False
         if self._history.entries:
-            self._node.broadcast(self._summary_of(GREETING_SPAN))
+            self._broadcast(self._summary_of(GREETING_SPAN))
 
     def _summary_of(self, span: float) -> wire.MplSummary:
         now = self._env.now()
@@ -131,7 +135,7 @@ class Summaries:
     def _schedule(self) -> None:
         if not self._scheduled:
             self._scheduled = True
-            self._env.call_later(OFFER_JITTER * self._env.random.random(), self._send_offer)
+            self._request_soon(self._send_offer)
 
     def _send_offer(self) -> None:
         now = self._env.now()
@@ -143,10 +147,17 @@ class Summaries:
             for entry in entries:
                 entry.offered_at = now
                 del self._offers[entry.tag]
-            self._node.broadcast(self._summary(0, entries))
+            self._broadcast(self._summary(0, entries))
         self._scheduled = False
         if self._offers:
             self._schedule()
+
+    def _request_soon(self, action: Callable[[], None]) -> None:
+        self._env.call_later(OFFER_JITTER * self._env.random.random(), lambda: self._budget.request(action))
+
+    def _broadcast(self, summary: wire.MplSummary) -> None:
+        self._budget.charge(self._budget.load.count_broadcast(wire.encoded_size(summary)))
+        self._node.broadcast(summary)
 
     def _summary(self, span_ms: int, entries: list[Entry]) -> wire.MplSummary:
         tags = b"".join([entry.tag for entry in entries])

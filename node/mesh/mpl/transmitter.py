@@ -20,6 +20,7 @@ from roamcast.node.interfaces import LocalNode
 from roamcast.node.link.airtime import broadcast_cost
 from roamcast.node.link.congestion import MIN_PAUSE
 from roamcast.node.link.fair_queue import FairQueue, flow_of
+from roamcast.node.link.source_route import BACKLOG_DELAY
 from roamcast.node.mesh.event import Event
 from roamcast.node.mesh.mpl.history import Tag
 from roamcast.node.mesh.two_hop import TwoHopNeighbors
@@ -64,6 +65,10 @@ class Transmitter:
     def max_jitter(self, size: int) -> float:
         """Return the range (s) of a random delay that lets the neighbors take turns with messages of `size` bytes."""
         return max(MIN_JITTER, JITTER_FRAMES * self._airtime(size))
+
+    def has_backlog(self) -> bool:
+        """Return whether the waiting floods would take BACKLOG_DELAY on an idle channel."""
+        return self._airtime(self._fresh.bytes) > BACKLOG_DELAY
 
     def originate(self, tag: Tag, event: Event, size: int) -> None:
         """Start the flood of an event, whose `wire_size` is `size`."""

@@ -14,7 +14,8 @@ from roamcast.node.util.containers import BoundedDict
 LINK_COST: Final = 1.5  # Distance of a link without losses, in seconds.
 WEAK_SIGNAL_COST: Final = 2.4  # Further links as which one at `weak_signal` counts, for its slow rate and its retries.
 SIGNAL_DECAY: Final = 4.0  # Decibels over which that cost falls to 1/e.
-FADING_EXPONENT: Final = 0.25  # Place of the useful rate between the base and the data rate, on a logarithmic scale.
+# From this many decibels above `weak_signal`, that cost is negligible and counts as zero.
+STRONG_MARGIN: Final = 20.0
 MAX_SILENCE: Final = 2.3  # Beacon intervals of silence after which a neighbor is no next hop.
 
 
@@ -32,10 +33,14 @@ class LinkCosts:
 
     def cost(self, neighbor: NodeId) -> float:
         """Return the cost of a link, by its beacon loss and its signal."""
-        links = math.sqrt(self._neighbors.etx(neighbor))
-        if (signal := self._signal(neighbor)) is not None:
-            links += WEAK_SIGNAL_COST * math.exp(min((self._weak_signal - signal) / SIGNAL_DECAY, 1.0))
-        return LINK_COST * links
+        return LINK_COST * (math.sqrt(self._neighbors.etx(neighbor)) + self._signal_cost(neighbor))
+
+    def _signal_cost(self, neighbor: NodeId) -> float:
+        """Return the further links as which a weak one counts. A strong signal counts like none at all."""
+        signal = self._signal(neighbor)
+        if signal is None or signal >= self._weak_signal + STRONG_MARGIN:
+            return 0.0
+        return WEAK_SIGNAL_COST * math.exp(min((self._weak_signal - signal) / SIGNAL_DECAY, 1.0))
 
     def usable(self) -> dict[NodeId, float]:
         """Return the possible next hops with their costs."""
@@ -47,10 +52,9 @@ class LinkCosts:
         }
 
     def typical_rate(self) -> float:
-        """Return the useful rate (bit/s) of a unicast. A radio that reports signals adapts its rate to them."""
-        if all(self._signal(neighbor) is None for neighbor in self._neighbors.two_way):
-            return self._data_rate
-        return self._base_rate * math.pow(self._data_rate / self._base_rate, FADING_EXPONENT)
+        """Return the useful rate (bit/s) of a unicast, which a radio lowers on links with a weak signal."""
+        costs = [self._signal_cost(neighbor) for neighbor in self._neighbors.two_way]
+        return max(self._data_rate / (1 + sum(costs) / max(len(costs), 1)), self._base_rate)
 
     def failed(self, neighbor: NodeId) -> None:
         """Exclude a neighbor that has not acknowledged a unicast, until it is heard again."""

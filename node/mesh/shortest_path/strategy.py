@@ -2,7 +2,8 @@
 
 A routed event lists its remaining targets, as in Xcast (RFC 5058), so relays keep no state for it. A relay that gets no
 acknowledgement tries another neighbor. At a dead end it floods the event, so that the summaries of `mpl` take the event
-across the next contact. If the event is large or the channel is congested, the relay holds the event instead.
+across the next contact. That is speculative recovery (link/recovery_budget.py). If the budget has no room for it, or if
+the event is large or late, the relay holds the event until it has a route and a turn.
 
 A relay may go down with an event. So the previous hop sends its latest events again when that neighbor is gone.
 """
@@ -22,7 +23,7 @@ from roamcast.node.mesh.event import Event
 from roamcast.node.mesh.mpl.header import Header
 from roamcast.node.mesh.mpl.history import tag_of, wire_size
 from roamcast.node.mesh.mpl.strategy import MAX_FLOODED_BYTES, Deliver, Mpl
-from roamcast.node.mesh.shortest_path.airtime import flood_airtime, unicast_airtime
+from roamcast.node.mesh.shortest_path.airtime import COPIES_HEARD, flood_airtime, unicast_airtime
 from roamcast.node.mesh.shortest_path.distances import MAX_HOSTS, DistanceTable
 from roamcast.node.mesh.shortest_path.host_filters import HostFilterTable
 from roamcast.node.mesh.shortest_path.links import LINK_COST, LinkCosts
@@ -35,8 +36,8 @@ from roamcast.node.util.containers import BoundedDict
 MAX_FAILURES: Final = 3  # Unacknowledged unicasts of an event at one node, at most.
 LEARNING_TIME: Final = 2.0  # Seconds after the start in which the tables are still empty.
 CONGESTED_FLOOD_COST: Final = 2.0  # Factor by which collisions and repairs add to a flood on a congested channel.
-FLOOD_MEMORY: Final = 10.0  # Seconds for which a publisher counts as flooding.
-MIN_FLOODERS: Final = 5  # Flooding publishers from which congestion no longer favors unicasts.
+# A fallback flood needs the budget for this many copies of the event, which a neighborhood hears with the repairs.
+FALLBACK_COPIES: Final = 10
 MAX_REMEMBERED: Final = 4096  # Own events whose targets are remembered.
 MAX_HELD: Final = 4096  # Events that wait for a route or for room in a queue, at most.
 RETRY_BATCH: Final = 32  # Those events that one attempt takes, latest first.
@@ -110,6 +111,12 @@ class ShortestPath(Mpl):
         if self._unserved:
             self._serve_new_filters()
 
+    def next_hop(self, host: NodeId) -> NodeId | None:
+        if not self._distances.is_reachable(host):
+            return None
+        branches, _ = select_branches(self._distances, self._link_costs.usable(), [host])
+        return next(iter(branches), None)
+
     def _was_connected(self, node: NodeId) -> bool:
         return super()._was_connected(node) or self._distances.is_reachable(node)
 
@@ -122,46 +129,41 @@ class ShortestPath(Mpl):
         else:
             self._flood(event, sender, header)
 
-    def _publish(self, event: Event) -> None:
+    def _publish(self, event: Event, is_late: bool = False) -> float:
+        """Send an own event on its way, and return the airtime (s) that a late one takes here."""
         targets = self.subscribers.matching(event)
         if self._should_flood(event, targets):
             self._flood(event, None, None)
-        else:
-            self.store_event(event, self._summaries.window)
-            self._published.put(event.id, targets)
-            self._forward(_Transfer(event, targets))
+            return COPIES_HEARD * self._budget.load.broadcast_airtime(wire_size(event))
+        is_learning = self._env.now() < self._created_at + LEARNING_TIME
+        if (is_learning or not all(map(self._distances.is_reachable, targets))) and self._try_fallback(event):
+            return 0.0
+        self.store_event(event, self._summaries.window)
+        self._published.put(event.id, targets)
+        return self._forward(_Transfer(event, targets, is_late))
 
     def _should_flood(self, event: Event, targets: list[NodeId]) -> bool:
+        """Return whether the tables cannot hold the network, or a flood costs less than unicasts."""
         distances = self._distances
         if not distances.is_complete() or self._host_filters.is_full():
             return True
         size = wire_size(event)
-        if size > MAX_FLOODED_BYTES:  # every host would fetch the event by unicast
+        if size > MAX_FLOODED_BYTES or not targets:  # every host would fetch a large event by unicast
             return False
-        if self._env.now() < self._created_at + LEARNING_TIME:
-            return True
-        if not targets:
-            return False
-        is_congested = self._is_congested() and not self._others_flood()
-        if is_congested:  # lost beacons make hosts seem far away or gone, so assume the best
+        reachable = list(filter(distances.is_reachable, targets))
+        is_congested = self._is_congested()
+        if is_congested or not reachable:  # lost beacons make hosts seem far away or gone, so assume the best
             hops = 1.0
             turnover = 0.0
-        elif all(map(distances.is_reachable, targets)):
-            hops = distances.mean(targets) / (LINK_COST + distances.interval / 2)
-            turnover = self._two_hop.turnover
         else:
-            return True
+            hops = distances.mean(reachable) / (LINK_COST + distances.interval / 2)
+            turnover = self._two_hop.turnover
         config = self._endpoint.config
         data_rate = self._link_costs.typical_rate()
         flood = flood_airtime(size, len(distances.timestamps), self._two_hop.mean_degree(), config.base_rate)
         if is_congested:
             flood *= CONGESTED_FLOOD_COST
         return flood < unicast_airtime(size, len(targets), hops, turnover, config.base_rate, data_rate)
-
-    def _others_flood(self) -> bool:
-        """Return whether several other publishers flood. Unicasts then fail among the floods, and add to the load."""
-        recent = self._history.received_since(self._env.now() - FLOOD_MEMORY)
-        return len({entry.id.source for entry in recent} - {self._local}) >= MIN_FLOODERS
 
     def _filters_changed(self, host: NodeId) -> None:
         self._unserved.add(host)
@@ -181,7 +183,7 @@ class ShortestPath(Mpl):
                 del self._published[event_id]
             elif targets := [host for host in hosts if host not in served and announcements[host].wants(event)]:
                 served += targets
-                self._forward(_Transfer(event, targets, is_late=True))
+                self._hold(event, targets)
 
     # ---- relays
     def on_duplicate(self, event: Event, sender: int, header: Header) -> None:
@@ -196,23 +198,25 @@ class ShortestPath(Mpl):
         targets = [host for host in dict.fromkeys(header.targets[:MAX_HOSTS]) if host != self._local]
         self._forward(_Transfer(event, targets, header.is_repair))
 
-    def _forward(self, transfer: _Transfer) -> None:
+    def _forward(self, transfer: _Transfer) -> float:
+        """Send an event towards its targets, and return the airtime (s) that counts as recovery."""
         event = transfer.event
         if not transfer.targets or tag_of(event) in self._history.by_tag:  # a flood reaches all targets
-            return
+            return 0.0
         self.store_event(event, self._summaries.window)
         costs = self._link_costs.usable() if transfer.failures < MAX_FAILURES else {}
         branches, unroutable = select_branches(self._distances, costs, transfer.targets)
-        if unroutable and self._may_flood(event):
-            self._flood(event, None, None)
-            return
         if unroutable:
+            if not transfer.is_late and self._try_fallback(event):
+                return 0.0
             self._hold(event, unroutable)
+        airtime = 0.0
         for neighbor, targets in branches.items():
             on_failure = partial(self._unicast_failed, neighbor, transfer._replace(targets=targets))
-            self._unicast(neighbor, event, Header(transfer.is_late, tuple(targets)), on_failure)
+            airtime += self._unicast(neighbor, event, Header(transfer.is_late, tuple(targets)), on_failure)
             if onward := [host for host in targets if host != neighbor]:
                 self._relayed.append(_Relayed(self._env.now(), neighbor, event.id, onward))
+        return airtime
 
     def _unicast_failed(self, neighbor: NodeId, transfer: _Transfer, has_left: bool) -> None:
         self._take_relayed(lambda one: one.neighbor == neighbor and one.event_id == transfer.event.id)
@@ -236,8 +240,16 @@ class ShortestPath(Mpl):
         return taken
 
     # ---- dead ends
-    def _may_flood(self, event: Event) -> bool:
-        return wire_size(event) <= MAX_FLOODED_BYTES and not self._is_congested()
+    def _try_fallback(self, event: Event) -> bool:
+        """Flood an event that lacks a route and return True, unless the event is large or the budget has no room."""
+        size = wire_size(event)
+        copy = self._budget.load.broadcast_airtime(size)
+        if size > MAX_FLOODED_BYTES or not self._budget.may_speculate(FALLBACK_COPIES * copy):
+            return False
+        # The neighbors often lack the same route at the same time, and would overhear this flood too late.
+        self._budget.charge_speculative(len(self._neighbors.two_way) * copy)
+        self._flood(event, None, Header(is_repair=False, is_fallback=True))
+        return True
 
     def _hold(self, event: Event, targets: Sequence[NodeId]) -> None:
         if not self._is_retry_scheduled:
@@ -247,23 +259,24 @@ class ShortestPath(Mpl):
 
     def _schedule_retry(self) -> None:
         self._is_retry_scheduled = True
-        self._env.call_later(RETRY_INTERVAL, self._retry_held)
+        self._env.call_later(RETRY_INTERVAL, lambda: self._budget.request(self._retry_held))
 
     def _retry_held(self) -> None:
         if not self._held:
             self._is_retry_scheduled = False
             return
         self._schedule_retry()
-        if self._is_congested():
-            return
         for event_id, targets in list(islice(reversed(self._held.items()), RETRY_BATCH)):
             self._held.move_to_end(event_id, last=False)
             event = self.stored_event(event_id)
             if event is None:
                 del self._held[event_id]
                 continue
-            due = sorted(targets if self._may_flood(event) else filter(self._distances.is_reachable, targets))
+            due = sorted(filter(self._distances.is_reachable, targets))
             targets.difference_update(due)
             if not targets:
                 del self._held[event_id]
-            self._forward(_Transfer(event, due, is_late=True))
+            if airtime := self._forward(_Transfer(event, due, is_late=True)):
+                self._budget.charge(airtime)
+                if not self._budget.has_credit():
+                    return

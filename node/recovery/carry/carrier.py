@@ -21,9 +21,8 @@ from roamcast.node.component import Component
 from roamcast.node.database import Database
 from roamcast.node.filters import Attributes, Filter
 from roamcast.node.interfaces import Neighborhood, Radio, TreeView
-from roamcast.node.link.congestion import CongestionMonitor
+from roamcast.node.link.recovery_budget import RecoveryBudget
 from roamcast.node.link.reliable.channels import ChannelManager
-from roamcast.node.recovery.carry.airtime_budget import CarryBudget
 from roamcast.node.recovery.carry.contacts import HASH_BYTES, MAX_CURSORS, Contacts, Replica
 from roamcast.node.recovery.carry.persistence import SavedReplicas
 from roamcast.node.recovery.carry.retained import RetainedValues
@@ -33,6 +32,7 @@ from roamcast.node.selfishness import withholds
 from roamcast.node.store import EventStore, StoredEvent
 from roamcast.node.types import LinkId, NodeId, Peer
 from roamcast.node.util.containers import BoundedDict, SeenSet
+from roamcast.node.util.ratelimit import Rate, TokenBucket
 from roamcast.node.wire.events import (
     AnyEvent,
     EventVersion,
@@ -50,6 +50,10 @@ BATCH_BYTES = 16384  # Most bytes of events in one offer; a larger event goes al
 BATCH_DELAY = 0.1  # s before new events are offered, in which the routing usually delivers them
 ROUTING_TIME = 5.0  # Seconds after its publication in which an event is probably still being routed.
 SUMMARY_EVENTS = 256  # Most events in a summary vector, which then fits a datagram.
+# The routing counts as loaded if flooding its events would take more than these seconds of airtime.
+LIGHT_LOAD = Rate(burst=0.1, per_second=0.02)
+# With up to this many neighbors, a node is probably in a small partition, and must use each contact in full.
+FEW_NEIGHBORS = 3
 MAX_DISCARDED = 16384  # events that are no longer carried, and must not be fetched again
 
 
@@ -60,7 +64,7 @@ class Context:
     endpoint: Radio
     neighbors: Neighborhood
     channels: ChannelManager
-    monitor: CongestionMonitor
+    budget: RecoveryBudget
     tree: TreeView
     store: EventStore
     database: Database
@@ -81,8 +85,8 @@ class Carrier(Component):
         self._env = env = ctx.endpoint.env
         self._config = config = ctx.endpoint.config
         self._sprays = config.carry == "spray_and_wait"
-        self.budget = CarryBudget(ctx.endpoint, ctx.neighbors, ctx.monitor)
-        self.contacts = Contacts(ctx.endpoint, ctx.neighbors, ctx.channels, self, self.budget)
+        self._routed = TokenBucket(LIGHT_LOAD, env.now())
+        self.contacts = Contacts(ctx.endpoint, ctx.neighbors, ctx.channels, self, ctx.budget)
         self.retained = RetainedValues(ctx.store, config.backfill_window, env.now)
         self._saved = SavedReplicas(ctx.endpoint, ctx.database)
         self._fetched = SeenEvents(env.now, config.signatures)  # for subscribers here; not to be requested again
@@ -136,7 +140,7 @@ class Carrier(Component):
             return
         is_own = event.source == self._ctx.endpoint.local.node
         if self._config.carry != "none" and not is_own and self._env.now() - published_at < ROUTING_TIME:
-            self.budget.routed(size_of(event))
+            self._count_routed(size_of(event))
         if key is not None:
             old = self.retained.get(key)
             entry = self.retained.update(event, published_at)
@@ -159,6 +163,12 @@ class Carrier(Component):
         if not self._poll_scheduled:
             self._poll_scheduled = True
             self._env.call_later(BATCH_DELAY * self._env.random.uniform(0.5, 1.5), self._poll)
+
+    def _count_routed(self, size: int) -> None:
+        """Count another node's recent event, at the cost of flooding it. The debt is at most one burst."""
+        now = self._env.now()
+        airtime = self._ctx.budget.load.broadcast_airtime(size) * (len(self._ctx.neighbors.two_way) + 1)
+        self._routed.consume(min(airtime, self._routed.available(now) + LIGHT_LOAD.burst), now)
 
     def _has_carried(self, version: EventVersion) -> bool:
         return version in self._replicas or version in self._discarded
@@ -189,6 +199,9 @@ class Carrier(Component):
             self.contacts.poll(peer)
 
     # ---- Replicator
+    def is_loaded(self) -> bool:
+        return len(self._ctx.neighbors.two_way) > FEW_NEIGHBORS and self._routed.available(self._env.now()) < 0
+
     def summary(self, peer: Peer) -> bytes:
         """Summarize a replica at most once per peer, so that a lasting neighbor costs little."""
         if self._config.carry != "epidemic":  # otherwise two nodes have few replicas in common
@@ -203,7 +216,7 @@ class Carrier(Component):
         if cursor == self._serial or not self._is_due(peer.node):
             return batch, cursor
         size = 0
-        leaves_recent = self.budget.is_loaded()  # a transfer would race with the routing and its repairs
+        leaves_recent = self.is_loaded()  # a transfer would race with the routing and its repairs
         for replica in reversed([*takewhile(lambda one: one.serial > cursor, reversed(self._replicas.values()))]):
             if leaves_recent and self._env.now() - replica.entry.published_at < ROUTING_TIME:
                 return batch, replica.serial - 1
@@ -234,7 +247,7 @@ class Carrier(Component):
             )
         )
 
-    def select(self, offer: wire.CarryOffer) -> wire.CarryRequest:
+    def select(self, offer: wire.CarryOffer) -> wire.EventRequest:
         wanted = 0
         for index, (source, epoch, sequence, published, copies, attributes) in enumerate(offer.events):
             event = wire.Event(source, epoch, sequence, published, 0, attributes, b"")
@@ -242,9 +255,9 @@ class Carrier(Component):
                 copies != 1 or (self._ctx.subscribers(attributes) and self._is_new(event, self._env.now()))
             ):
                 wanted |= 1 << index
-        return wire.CarryRequest(wanted)
+        return wire.EventRequest(wanted)
 
-    def hand_over(self, batch: list[Replica], request: wire.CarryRequest) -> list[wire.Carried]:
+    def hand_over(self, batch: list[Replica], request: wire.EventRequest) -> list[wire.Carried]:
         messages = []
         for index, replica in enumerate(batch):
             if request.wanted >> index & 1 and self._store.holds(entry := replica.entry):

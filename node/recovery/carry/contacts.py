@@ -3,7 +3,7 @@
 This is the anti-entropy session of Vahdat and Becker (Epidemic Routing for Partially-Connected Ad Hoc Networks, 2000,
 section 3.2). Each direction has its own channel, and one batch is under way at a time:
 
-    CONTACT ->, <- CONTACT, and then for each batch: CARRY_OFFER ->, <- CARRY_REQUEST, CARRIED ... ->
+    CONTACT ->, <- CONTACT, and then for each batch: CARRY_OFFER ->, <- EVENT_REQUEST, CARRIED ... ->
 
 The sender remembers how far each neighbor has got, so a later contact resumes there. The answering CONTACT has a
 summary vector: hashes of the latest events that the neighbor holds, which the sender leaves out of its offers.
@@ -18,8 +18,8 @@ from typing import Protocol
 
 from roamcast.node import wire
 from roamcast.node.interfaces import Neighborhood, Radio
+from roamcast.node.link.recovery_budget import RecoveryBudget
 from roamcast.node.link.reliable.channels import ChannelManager
-from roamcast.node.recovery.carry.airtime_budget import CarryBudget
 from roamcast.node.store import StoredEvent
 from roamcast.node.types import LinkId, NodeId, Peer
 from roamcast.node.util.containers import BoundedDict
@@ -27,6 +27,8 @@ from roamcast.node.util.containers import BoundedDict
 MAX_CONTACTS = 16  # channels in each direction
 MAX_CURSORS = 1024  # neighbors whose progress is remembered
 HASH_BYTES = 4  # after a collision, a node may never be offered the event: about once in 10**7 events
+# A handshake, an offer and their answers have about this many bytes each.
+NEGOTIATION_BYTES = 100
 RETRY_INTERVAL = 0.4  # s
 IDLE_TIMEOUT = 5.0  # s
 STALL_TIMEOUT = 20.0  # s
@@ -55,9 +57,12 @@ class Replicator(Protocol):
     def summary(self, peer: Peer) -> bytes:
         """Return the concatenated hashes of replicas that the peer need not offer."""
 
+    def is_loaded(self) -> bool:
+        """Return whether the routing is busy here, and will thus deliver most events by itself."""
+
     def offer(self, batch: list[Replica]) -> wire.CarryOffer: ...
-    def select(self, offer: wire.CarryOffer) -> wire.CarryRequest: ...
-    def hand_over(self, batch: list[Replica], request: wire.CarryRequest) -> list[wire.Carried]: ...
+    def select(self, offer: wire.CarryOffer) -> wire.EventRequest: ...
+    def hand_over(self, batch: list[Replica], request: wire.EventRequest) -> list[wire.Carried]: ...
     def receive(self, peer: Peer, message: wire.Carried) -> None: ...
 
 
@@ -81,7 +86,12 @@ class Contacts:
     """Opens, uses and closes the contacts of one node. Implements `ChannelOwner`."""
 
     def __init__(
-        self, radio: Radio, neighbors: Neighborhood, channels: ChannelManager, events: Replicator, budget: CarryBudget
+        self,
+        radio: Radio,
+        neighbors: Neighborhood,
+        channels: ChannelManager,
+        events: Replicator,
+        budget: RecoveryBudget,
     ) -> None:
         self._radio = radio
         self._env = radio.env
@@ -93,6 +103,7 @@ class Contacts:
         self._incoming: dict[NodeId, _Contact] = {}
         self._cursors: BoundedDict[Peer, int] = BoundedDict(MAX_CURSORS)
         self._budget = budget
+        self._due: dict[Peer, None] = {}  # the neighbors whose next offer waits for the budget
 
     def poll(self, peer: Peer) -> None:
         """Offer a two-way neighbor its next batch, if one is due. Regular calls also drive retries and timeouts."""
@@ -104,8 +115,23 @@ class Contacts:
             if now - contact.active_at > STALL_TIMEOUT:
                 self._close(contact)
             return
+        self._due[peer] = None
+        self._budget.request(self._offer_due)
+
+    def _offer_due(self) -> None:
+        while self._due:
+            peer = next(iter(self._due))
+            del self._due[peer]
+            self._offer(peer)
+            if self._due and not self._budget.has_credit():
+                self._budget.request(self._offer_due)
+                return
+
+    def _offer(self, peer: Peer) -> None:
+        now = self._env.now()
+        contact = self._outgoing.get(peer.node)
         is_promising = contact is not None and contact.is_promising
-        if not self._budget.may_transfer() or not (is_promising or self._budget.may_negotiate()):
+        if (not is_promising or self._events.is_loaded()) and not self._budget.may_speculate():
             return
         if contact is not None:
             contact.is_promising = False
@@ -123,6 +149,7 @@ class Contacts:
             self._connect(peer, contact)
 
     def neighbor_down(self, peer: Peer) -> None:
+        self._due.pop(peer, None)
         for contacts in (self._outgoing, self._incoming):
             if contact := contacts.pop(peer.node, None):
                 self._channels.close(contact.link)
@@ -156,8 +183,20 @@ class Contacts:
             contact = self._outgoing[peer.node] = _Contact(peer, link, self._acknowledged)
         if contact is not None and self._env.now() - contact.active_at >= RETRY_INTERVAL:
             contact.active_at = self._env.now()
-            self._budget.negotiated()
+            self._charge(0)
             self._radio.unicast(peer.node, wire.Contact(contact.link.link_token, False))
+
+    def _charge(self, size: int) -> None:
+        """Charge a handshake or an offer, with the `size` bytes of events that it has moved.
+
+        That is speculative if it has moved none, or competes with the routing. It then counts as if every neighbor did
+        the same, because their unicasts cannot be overheard.
+        """
+        load = self._budget.load
+        airtime = load.count_unicast(NEGOTIATION_BYTES + size) + load.unicast_airtime(NEGOTIATION_BYTES)
+        self._budget.charge(airtime)
+        if not size or self._events.is_loaded():
+            self._budget.charge_speculative(airtime * (len(self._neighbors.two_way) + 1))
 
     def _is_stalled(self, incoming: _Contact) -> bool:
         """Return whether nothing has arrived for a long time, perhaps because the sender's RESET was lost."""
@@ -185,7 +224,7 @@ class Contacts:
             self._channels.send([link], self._events.select(message))
         elif type(message) is wire.Carried:
             self._events.receive(self._neighbors.two_way[node], message)
-        elif type(message) is wire.CarryRequest and contact is not None and contact.link == link:
+        elif type(message) is wire.EventRequest and contact is not None and contact.link == link:
             batch = contact.offered
             contact.offered = []
             size = 0
@@ -193,10 +232,7 @@ class Contacts:
                 self._channels.send([link], carried)
                 size += len(wire.encode_message(carried))
             contact.is_promising = size > 0
-            if size:
-                self._budget.transferred(size)
-            else:
-                self._budget.negotiated()
+            self._charge(size)
             self._acknowledged(contact)
         else:
             self._radio.dropped("misplaced")

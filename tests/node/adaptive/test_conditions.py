@@ -55,3 +55,20 @@ def test_links_that_break_often_end_the_tree(interval, expected):
         network.unlink(*pair)
         network.run(interval)
     assert causes(network) == expected
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    ("has_breaks", "is_loaded", "expected"), [(True, True, {"breaks"}), (True, False, set()), (False, True, set())]
+)
+def test_the_breaks_among_walkers_end_only_a_loaded_tree(has_breaks, is_loaded, expected):
+    network = cell(7, base_rate=1e6, data_rate=1e6)
+    for pair in list(combinations(range(7), 2))[::3]:  # one in ten seconds, which is a third of the limit
+        if has_breaks:
+            network.unlink(*pair)
+        for _ in range(20):
+            if is_loaded:
+                network.publish(0, size=3000)
+            network.run(0.5)
+        network.link(*pair)
+    assert causes(network) == expected

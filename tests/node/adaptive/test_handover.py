@@ -1,66 +1,130 @@
-"""The replay of a publisher's stored events when its node leaves the tree."""
+"""The events that a node sends again when it leaves the tree, and when it returns."""
 
-from roamcast.node.adaptive import handover, mode
-from tests.node.support.adaptive_world import AdaptiveChain, destabilize
+import pytest
+
+from tests.node.support.adaptive_world import AdaptiveChain, destabilize, shorten_absences
+
+LARGE = 5000  # Bytes of an event that is never flooded.
 
 
 def replayed(network, host=0):
-    return [(record["event"], record["t"]) for record in network.of_kind("event_sent", host)]
+    return [record["event"] for record in network.of_kind("event_sent", host)]
 
 
-def test_own_events_are_sent_again_backwards_at_their_original_pace():
+def leave_tree(network, host=0, seconds=60.0):
+    destabilize(network.brokers[host], seconds)
+    while network.brokers[host].routing.mode() != "broadcast":
+        network.run(0.05)
+
+
+def test_own_events_are_sent_again_latest_first():
     network = AdaptiveChain(2)
-    for _ in range(3):
+    for seconds in (4, 1, 1, 1):
         network.publish(0)
-        network.run(3)
-    destabilize(network.brokers[0])
+        network.run(seconds)
+    leave_tree(network)
     network.run(15)
-    events, times = zip(*replayed(network), strict=True)
-    assert events == ("0.1.3", "0.1.2", "0.1.1")
-    assert [round(time - times[0]) for time in times] == [0, 3, 6]
+    assert replayed(network) == ["0.1.4", "0.1.3", "0.1.2", "0.1.1"]
     assert not replayed(network, host=1)
 
 
-def test_an_event_that_expires_before_its_turn_is_not_sent_again():
-    network = AdaptiveChain(2, backfill_window=10.0)
+def test_older_events_wait_for_room_to_speculate_and_then_reach_another_partition():
+    network = AdaptiveChain(3)
+    network.unlink(1, 2)
     network.publish(0)
-    network.run(6)
-    destabilize(network.brokers[0])
-    network.run(20)
-    assert not replayed(network)
-
-
-def test_only_the_latest_events_are_sent_again(monkeypatch):
-    monkeypatch.setattr(handover, "MAX_REPLAYED", 2)
-    network = AdaptiveChain(2)
-    for _ in range(3):
-        network.publish(0)
-        network.run(1)
-    destabilize(network.brokers[0])
     network.run(10)
-    assert [event for event, _ in replayed(network)] == ["0.1.3", "0.1.2"]
+    network.publish(0)
+    network.brokers[0].budget.charge_speculative(1.0)
+    leave_tree(network)
+    network.link(0, 2)
+    network.run(6)
+    assert set(replayed(network)) == {"0.1.2"}
+    network.run(20)
+    assert set(replayed(network)) == {"0.1.1", "0.1.2"}
+    assert not network.missing()
+
+
+def test_the_replay_waits_for_the_budget():
+    network = AdaptiveChain(2)
+    network.publish(0)
+    network.brokers[0].budget.charge(8.0)
+    leave_tree(network)
+    network.run(4)
+    assert not replayed(network)
+    network.run(20)
+    assert replayed(network) == ["0.1.1"]
+
+
+def test_a_long_replay_takes_several_turns():
+    network = AdaptiveChain(2, base_rate=1e6, data_rate=1e6)
+    for _ in range(20):
+        network.publish(0, size=LARGE)
+    network.brokers[0].budget.charge(2.0)  # until the subscriber is known
+    leave_tree(network)
+    while not replayed(network) and network.time < 20:
+        network.run(0.01)
+    assert 0 < len(replayed(network)) < 10
+    network.run(10)
+    assert len(set(replayed(network))) == 20
+
+
+def test_an_event_that_expires_before_its_turn_is_not_sent_again():
+    network = AdaptiveChain(2, backfill_window=5.0)
+    network.publish(0)
+    network.brokers[0].budget.charge(8.0)
+    leave_tree(network)
+    network.run(24)
+    assert network.brokers[0].budget.has_credit()
+    assert not replayed(network)
 
 
 def test_the_replay_ends_when_the_tree_has_returned(monkeypatch):
-    monkeypatch.setattr(mode, "HOLD_TIME", 10.0)  # shorter than the delay of the replay
+    shorten_absences(monkeypatch)
     network = AdaptiveChain(2)
     network.publish(0)
-    network.run(50)
-    destabilize(network.brokers[0], 2.0)
-    network.run(60)
+    network.brokers[0].budget.charge(30.0)
+    leave_tree(network, seconds=2.0)
+    network.run(3)
+    network.unlink(0, 1)  # so that the subscriber cannot withdraw its filter
+    network.run(22)
     assert network.modes() == "tt"
+    assert not network.brokers[0].budget.has_credit()
+    network.run(40)
+    assert network.brokers[0].budget.has_credit()
     assert not replayed(network)
 
 
-def test_a_busy_channel_postpones_most_replays():
+def test_a_tree_that_forms_again_does_not_backfill_the_routed_events(monkeypatch):
+    shorten_absences(monkeypatch, 12.0)
+    network = AdaptiveChain(3)
+    network.toggle_subscription(1, 1)
+    leave_tree(network, seconds=2.0)
+    network.run(5)
+    network.publish(0, kind=1, size=LARGE)
+    network.run(1)
+    assert network.delivered[1] == [0]
+    network.unlink(0, 1)
+    network.run(20)
+    assert network.modes() == "ttt"
+    network.link(0, 2)
+    network.run(6)
+    assert len(network.leaders()) == 1
+    assert not network.of_kind("backfilled")
+
+
+@pytest.mark.parametrize("size", [0, LARGE], ids=["flooded", "held"])
+def test_a_tree_that_forms_again_backfills_the_events_that_had_no_route(size, monkeypatch):
+    shorten_absences(monkeypatch, 20.0)
     network = AdaptiveChain(2)
-    for _ in range(40):
-        network.publish(0)
-    network.run(4)
-    network.brokers[0]._monitor.is_busy = lambda now: True
-    destabilize(network.brokers[0], 100.0)
-    network.run(7)
-    assert 0 < len(replayed(network)) < 20
-    del network.brokers[0]._monitor.is_busy
-    network.run(15)
-    assert len(replayed(network)) == 40
+    leave_tree(network, seconds=2.0)
+    network.run(5)
+    network.unlink(0, 1)
+    network.run(5)
+    network.publish(0, size=size)
+    network.run(25)
+    assert network.modes() == "tt"
+    assert network.missing()
+    network.link(0, 1)
+    network.run(6)
+    assert [record["events"] for record in network.of_kind("backfilled")] == [["0.1.1"]]
+    assert not network.missing()

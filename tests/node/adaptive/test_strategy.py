@@ -12,7 +12,7 @@ from roamcast.node.adaptive import mode
 from roamcast.node.mesh.mpl.header import Header
 from roamcast.node.routing import message_codec
 from roamcast.node.types import Peer
-from tests.node.support.adaptive_world import AdaptiveChain, destabilize
+from tests.node.support.adaptive_world import AdaptiveChain, destabilize, shorten_absences
 from tests.node.support.roaming_world import World
 
 SIGNED = {"secret": "emulated", "signatures": True}
@@ -84,7 +84,7 @@ def test_a_tree_that_forms_again_does_not_carry_the_routed_events_a_second_time(
     network.run(8)
     for _ in range(5):
         network.publish(0, kind=1)  # without subscribers, so no other node sees the event
-    network.run(30)
+    network.run(60)
     assert network.modes() == "tttt"
     assert not network.of_kind("forwarded")
 
@@ -116,7 +116,7 @@ def test_a_border_node_backfills_a_new_link_of_the_tree():
 def test_a_node_that_returns_to_the_tree_only_briefly_goes_on_broadcasting():
     network = AdaptiveChain(2)
     passing_host = Peer(9, 1)
-    network.brokers[0].hop_handlers[wire.Mode](passing_host, wire.Mode(mode.Mode.BROADCAST, mode.INFINITY, 0, 0, 0))
+    network.brokers[0].hop_handlers[wire.Mode](passing_host, wire.Mode(mode.Mode.BROADCAST, mode.INFINITY, 0, 0))
     assert network.modes() == "dt"
     network.run(7)
     assert network.modes() == "tt"
@@ -164,18 +164,42 @@ def test_a_subscription_keeps_its_start_while_its_node_is_a_border(monkeypatch):
     check_history(8, monkeypatch)
 
 
-def test_a_load_that_is_too_high_for_broadcasts_brings_the_tree_back():
+def test_load_never_brings_the_tree_back():
     network = AdaptiveChain(3, base_rate=2e5)
     destabilize(network.brokers[0])
     network.run(2)
     assert network.modes() == "bbb"
+    network.records.clear()
     for _ in range(120):
         network.publish(0, size=1000)
         network.run(0.15)
-    assert network.modes() == "ttt"
-    assert {record["cause"] for record in network.of_kind("mode_changed") if record["mode"] == "dual"} == {"load"}
+    assert not network.of_kind("mode_changed")
     network.run(2)
     assert not network.missing()
+
+
+def test_a_region_waits_for_its_unstable_node_and_returns_as_a_whole():
+    network = AdaptiveChain(3)
+    destabilize(network.brokers[0], 2.0)
+    network.run(58)
+    assert [record["mode"] for record in network.of_kind("mode_changed")] == ["broadcast"] * 3
+    network.run(10)
+    assert network.modes() == "ttt"
+
+
+def is_overtaken(*numbers):
+    """Return for each pair of epoch and sequence number whether its event counts as overtaken."""
+    routing = AdaptiveChain(1).brokers[0].routing
+    return [routing._is_overtaken(wire.Event(7, epoch, sequence, 0.0, 1, {}, b"")) for epoch, sequence in numbers]
+
+
+def test_an_event_is_overtaken_if_one_of_the_next_64_has_come_first():
+    assert is_overtaken((1, 1), (1, 5), (1, 3), (1, 4), (1, 6)) == [False, False, True, True, False]
+    assert is_overtaken((1, 66), (1, 2), (1, 1)) == [False, True, False]
+
+
+def test_neither_a_restart_nor_a_forged_number_makes_later_events_look_overtaken():
+    assert not any(is_overtaken((1, 9), (1, 1 << 30), (1, 10), (2, 1)))
 
 
 @pytest.mark.parametrize(("old", "new"), [(1, 7), (7, 1)])
@@ -248,4 +272,10 @@ def test_an_event_survives_the_crash_of_its_relay(monkeypatch):
 
 @pytest.mark.seeds(3, expensive=100)
 def test_random_histories_deliver_each_event_once_and_only_to_subscribers(seed, monkeypatch):
+    check_history(seed, monkeypatch)
+
+
+@pytest.mark.seeds(1, expensive=100)
+def test_random_histories_in_which_the_tree_returns_soon_deliver_each_event_once(seed, monkeypatch):
+    shorten_absences(monkeypatch)
     check_history(seed, monkeypatch)

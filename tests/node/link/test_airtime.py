@@ -11,7 +11,18 @@ def test_a_broadcast_takes_difs_the_mean_backoff_and_the_frame():
 
 
 def test_a_unicast_adds_an_ack_of_112_bits_at_the_base_rate():
-    assert unicast_cost(750, 1e6, 6e6) - broadcast_cost(750, 6e6) == pytest.approx(SIFS + PREAMBLE + 112e-6)
+    assert unicast_cost(750, 6e6, 24e6) - broadcast_cost(750, 24e6) == pytest.approx(SIFS + PREAMBLE + 112 / 6e6)
+
+
+@pytest.mark.parametrize("rate", [1e6, 2e6, 5.5e6, 11e6])
+def test_a_broadcast_at_a_rate_of_802_11b_has_its_long_slots_window_and_preamble(rate):
+    assert broadcast_cost(750 - OVERHEAD_BYTES, rate) == pytest.approx(50e-6 + 15.5 * 20e-6 + 192e-6 + 6000 / rate)
+
+
+@pytest.mark.parametrize(("data_rate", "preamble"), [(11e6, 192e-6), (24e6, PREAMBLE)])
+def test_a_unicast_on_802_11b_has_the_preamble_of_each_frames_rate(data_rate, preamble):
+    expected = 360e-6 + preamble + 6000 / data_rate + SIFS + 192e-6 + 112e-6
+    assert unicast_cost(750 - OVERHEAD_BYTES, 1e6, data_rate) == pytest.approx(expected)
 
 
 @pytest.mark.parametrize(

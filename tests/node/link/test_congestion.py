@@ -111,3 +111,63 @@ def test_pauses_add_up_and_elapse():
     pacer.on_sent(0.01, 1.0)
     pacer.on_sent(0.01, 1.0)
     assert pacer.pause(1.03) == pytest.approx(0.05)
+
+
+def factor_after(*round_trips, nominal=0.002):
+    """Return the factor after so many unicasts with each round trip that the prior has no weight."""
+    monitor = CongestionMonitor(1e6)
+    for round_trip in round_trips:
+        for _ in range(1000):
+            monitor.sample_unicast(nominal, round_trip, 0.0)
+    return pytest.approx(monitor.unicast_factor(0.0), rel=0.01)
+
+
+@pytest.mark.parametrize(("round_trip", "factor"), [(0.001, 1), (0.003, 1), (0.011, 3), (0.5, 8), (math.inf, 8)])
+def test_half_of_a_delay_beyond_a_millisecond_counts_as_airtime_up_to_eight_tries(round_trip, factor):
+    assert factor_after(0.002, round_trip) == (1 + factor) / 2
+
+
+def test_the_unicast_factor_starts_at_one_gives_a_single_timeout_little_weight_and_decays():
+    monitor = CongestionMonitor(1e6)
+    assert monitor.unicast_factor(0.0) == 1
+    monitor.sample_unicast(0.0005, math.inf, 0.0)
+    assert monitor.unicast_factor(0.0) == pytest.approx(9 / 5.5)
+    assert monitor.unicast_factor(30.0) == pytest.approx(1, abs=0.001)
+
+
+@pytest.mark.parametrize(("round_trip", "factor"), [(0.009, 1), (0.013, 1), (0.021, 3)])
+def test_a_constant_delay_of_up_to_ten_milliseconds_is_the_hosts_and_no_airtime(round_trip, factor):
+    assert factor_after(round_trip) == factor
+
+
+@pytest.mark.parametrize(("later", "factor"), [(59.0, 2.5), (61.0, 1)])
+def test_the_shortest_round_trip_is_forgotten_after_a_minute(later, factor):
+    monitor = CongestionMonitor(1e6)
+    monitor.sample_unicast(0.002, 0.002, 0.0)
+    for _ in range(1000):
+        monitor.sample_unicast(0.002, 0.009, later)
+    assert monitor.unicast_factor(later) == pytest.approx(factor, rel=0.01)
+
+
+@pytest.mark.parametrize(("reported", "share"), [(0.0, 0), (0.2, 0), (0.3, 0.5), (0.4, 1), (2.0, 1)])
+def test_long_round_trips_excuse_silence_only_as_far_as_the_neighborhood_reports_a_load(reported, share):
+    monitor = CongestionMonitor(1e6)
+    monitor.count(5000)  # neither quiet nor busy
+    monitor.sample(0.16, 1.0)
+    monitor.reported_load = reported
+    assert (monitor.grace(1.0), monitor.silence_grace(1.0)) == pytest.approx((1.4, 1.4 * share))
+
+
+def test_silence_is_excused_for_four_seconds_after_the_node_itself_was_busy():
+    monitor = CongestionMonitor(1e6)
+    excused = []
+    for second, size in enumerate([25_000] + [5000] * 5, 1):
+        monitor.count(size)
+        monitor.sample(0.1, second)
+        assert monitor.grace(second) > 0.5
+        excused.append(monitor.silence_grace(second) / monitor.grace(second))
+    assert excused == [1, 1, 1, 1, 1, 0]
+
+
+def test_long_round_trips_excuse_silence_on_a_routed_network():
+    assert monitor_with(0.02).silence_grace(0.0) == pytest.approx(1.4, rel=0.01)

@@ -4,6 +4,7 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.auth.keys import Keyring
+from roamcast.node.link.airtime import broadcast_cost, unicast_cost
 from roamcast.node.link.endpoint import Endpoint
 from roamcast.node.types import Peer
 from tests.node.support.lossy_air import LoneHost, event
@@ -111,3 +112,13 @@ def test_a_datagram_from_another_address_fails_the_mac_check():
     assert started().mac_error(datagram, b"other") is None
     assert endpoint.received(datagram, b"other", lambda *_: True) is None
     assert endpoint.traffic.unreported()[2] == {endpoint.mac_error(datagram, b"other"): 1}
+
+
+def test_the_airtime_of_broadcasts_and_unicasts_is_summed_at_their_rates():
+    endpoint = started(base_rate=1e6, data_rate=11e6)
+    for _ in range(2):
+        endpoint.broadcast(ACK)
+        endpoint.unicast(2, ACK)
+    size = len(endpoint.env.sent[0][1])
+    expected = 2 * broadcast_cost(size, 1e6), 2 * unicast_cost(size, 1e6, 11e6)
+    assert (endpoint.broadcast_time, endpoint.unicast_time) == pytest.approx(expected)

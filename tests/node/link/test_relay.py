@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import random
 from functools import cached_property
+from itertools import pairwise
 
 import pytest
 
 from roamcast.node import wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.link.airtime import broadcast_cost
 from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.relay import ACK_TIMEOUTS, MAX_IN_FLIGHT, MAX_PEERS, Relay
 from roamcast.node.types import Peer
@@ -30,6 +33,7 @@ class StubEndpoint:
 
     def __init__(self):
         self.env = self
+        self.config = NodeConfig()
         self.random = random.Random(1)
         self.timers = []
         self.sent = []
@@ -224,10 +228,12 @@ def test_any_datagram_answers_a_probe(endpoint):
 
 
 @pytest.mark.parametrize(
-    ("round_trip", "heard", "least", "most"), [(0.0, False, 0.2, 0.3), (0.0, True, 1.0, 1.2), (0.05, False, 2.0, 3.0)]
+    ("round_trip", "heard", "least", "most"),
+    [(0.0, False, 0.2, 0.3), (0.0, True, 1.0, 1.2), (0.015, False, 0.8, 1.1), (0.05, False, 4.0, 5.0)],
 )
 def test_a_busy_or_audible_neighbor_gets_more_time(endpoint, round_trip, heard, least, most):
     endpoint.monitor.was_quiet = lambda now: not round_trip
+    endpoint.monitor.reported_load = 0.4 if round_trip else 0.0
     for _ in range(50):
         endpoint.monitor.sample(round_trip, 0.0)
     (seconds,) = seconds_until_failure(endpoint, LEAVE, heard)
@@ -250,8 +256,8 @@ def test_a_late_ack_lengthens_the_timeouts(endpoint):
     assert endpoint.monitor.timeout(endpoint.time) == pytest.approx(0.2)
 
 
-def lone_relay(beacons=(1, 2, 3)):
-    host = LoneHost()
+def lone_relay(beacons=(1, 2, 3), **config):
+    host = LoneHost(**config)
     host.wait(10)
     host.hello(2, *beacons)
     relay = Relay(host, host.neighbors, host.monitor)
@@ -279,6 +285,7 @@ def test_tries_go_on_for_the_congestion_grace_and_a_second_more_if_the_neighbor_
     host, relay = lone_relay()
     failures = []
     host.monitor.grace = lambda now: 0.5
+    host.monitor.reported_load = 0.4
     relay.send(2, message, lambda: failures.append(host.now()))
     host.wait(0.01)
     if heard:
@@ -331,3 +338,66 @@ def test_retries_have_15_percent_jitter_and_an_answered_probe_leaves_no_state():
     host.receive(2)
     host.wait(1)
     assert (host.times(wire.Relay), relay.has_in_flight(2)) == ([10, 10.04025], False)
+
+
+def test_a_silent_neighbor_gets_no_grace_without_a_load_that_could_mask_it():
+    host, relay = lone_relay()
+    failures = []
+    host.monitor.grace = lambda now: 0.5
+    relay.send(2, LEAVE, lambda: failures.append(host.now()))
+    host.wait(2)
+    assert failures == [pytest.approx(10 + sum(ACK_TIMEOUTS))]
+
+
+@pytest.mark.parametrize(
+    ("round_trip", "load", "waits"),
+    [(0.019, 0.4, [0.076] * 4), (0.02, 0.4, [0.08, 0.16, 0.32, 0.64]), (0.2, 0.4, [0.5, 1, 2, 2]), (0.2, 0, [0.5] * 4)],
+)
+def test_the_wait_for_the_round_trip_doubles_up_to_two_seconds_on_a_congested_channel(round_trip, load, waits):
+    host, relay = lone_relay()
+    host.monitor.was_quiet = lambda now: False
+    host.monitor.reported_load = load
+    host.monitor.round_trip = lambda now: round_trip
+    relay.send(2, LEAVE)
+    host.wait(10)
+    gaps = [later - earlier for earlier, later in pairwise(host.times(wire.Relay))]
+    assert gaps == pytest.approx([fixed + wait for fixed, wait in zip(ACK_TIMEOUTS, waits, strict=False)])
+
+
+@pytest.mark.parametrize("base_rate", [1e6, 6e6])
+def test_a_reroutable_message_to_a_silent_neighbor_fails_after_one_try_and_the_radios_retries(base_rate):
+    host, relay = lone_relay(base_rate=base_rate)
+    failures = []
+    host.monitor.grace = lambda now: 0.5
+    host.monitor.reported_load = 0.4
+    relay.send(2, event(0, bytes(1000)), lambda: failures.append(host.now()), tries=1)
+    host.wait(2)
+    (sent,) = host.messages(wire.Relay)
+    assert failures == [pytest.approx(10.035 + 8 * broadcast_cost(wire.encoded_size(sent), base_rate))]
+
+
+@pytest.mark.parametrize(("round_trip", "heard"), [(0.02, False), (0.0, True)])
+def test_a_reroutable_message_is_tried_again_under_congestion_or_if_the_neighbor_is_heard(round_trip, heard):
+    host, relay = lone_relay()
+    host.monitor.round_trip = lambda now: round_trip
+    host.monitor.grace = lambda now: 0.5
+    host.monitor.reported_load = 0.4
+    relay.send(2, LEAVE, lambda: None, tries=1)
+    host.wait(0.01)
+    if heard:
+        host.receive(2)
+    host.wait(0.2)
+    assert len(host.messages(wire.Relay)) > 1
+
+
+@pytest.mark.parametrize(
+    ("messages", "delay", "is_dearer"), [(1, 0.002, False), (1, 0.03, True), (1, 0.04, True), (10, 0.003, False)]
+)
+def test_late_acks_and_timeouts_make_unicasts_dearer_unless_the_own_queue_explains_them(messages, delay, is_dearer):
+    host, relay = lone_relay()
+    for _ in range(messages):
+        relay.send(2, LEAVE)
+    for sent in host.messages(wire.Relay):
+        host.wait(delay)
+        host.receive(2, wire.RelayAck(sent.number))
+    assert (host.monitor.unicast_factor(host.now()) > 1.05) == is_dearer

@@ -118,3 +118,16 @@ def test_an_invalid_fragment_is_dropped(core):
         Peer(1, 1), wire.Routed((1, LOCAL), wire.RoutedFragment(1, 2, 2, b""))
     )
     assert core.drops == ["field"]
+
+
+def test_a_message_can_be_passed_on_along_a_longer_route(core):
+    core.source_router.extend((5, 1, LOCAL, 9), MESSAGE)
+    assert [(node, message) for node, message, _ in core.relayed] == [(9, wire.Routed((5, 1, LOCAL, 9), MESSAGE))]
+
+
+def test_only_the_forwarded_messages_of_recovery_are_reported_with_their_size(core):
+    sizes = []
+    core.source_router.on_recovery = sizes.append
+    for message in (MESSAGE, wire.RoutedFragment(1, 0, 2, bytes(500))):
+        core.source_router.relay_handlers[wire.Routed](Peer(1, 1), wire.Routed((1, LOCAL, 9), message))
+    assert sizes == [len(wire.encode_message(core.relayed[1][1]))]

@@ -7,12 +7,17 @@ from types import SimpleNamespace
 import pytest
 
 from roamcast.node import wire
+from roamcast.node.config import NodeConfig
 from roamcast.node.core import RECONCILERS
 from roamcast.node.filters import parse
+from roamcast.node.interfaces import Broadcaster, Neighborhood
+from roamcast.node.link.channel_load import ChannelLoad
+from roamcast.node.link.congestion import CongestionMonitor
+from roamcast.node.link.recovery_budget import RecoveryBudget
 from roamcast.node.recovery import backfill
 from roamcast.node.recovery.backfill import RecentEvents
 from roamcast.node.routing.propagation import REPAIR_WINDOW
-from roamcast.node.types import LinkId
+from roamcast.node.types import LinkId, Peer
 from tests.node.support.client_world import event_store
 from tests.node.support.radio_world import RadioWorld
 from tests.node.support.tree_world import Env, TreeWorld
@@ -218,9 +223,10 @@ def test_events_evicted_while_waiting_are_recorded():
 def test_an_open_offer_blocks_the_next_until_it_times_out(delay, offers):
     env = Env([])
     sent = []
-    sender = backfill.Backfill(
-        env, event_store(env), SimpleNamespace(send=lambda _, offer: sent.append(offer)), 10.0, None
-    )
+    node = Broadcaster(Peer(0, 1), NodeConfig(), env)
+    budget = RecoveryBudget(node, ChannelLoad(node, Neighborhood(), CongestionMonitor(node.config.data_rate)))
+    channels = SimpleNamespace(send=lambda _, offer: sent.append(offer))
+    sender = backfill.Backfill(env, event_store(env), budget, channels, 10.0, None)
     for number, env.time in enumerate([0.0, delay]):  # the first event leaves the cache
         sender.add(event(number), None, None, [])
         sender.start(LINK, [ALL], 0.0)

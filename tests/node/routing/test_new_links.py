@@ -115,7 +115,7 @@ def test_a_repeated_sub_and_a_snapshot_trigger_backfill():
         core, link = core_of_two()
         core.clients.publish("c", {"kind": "a"})
         ask(core.routing, link)
-        core.receive(link, wire.BackfillRequest(1))
+        core.receive(link, wire.EventRequest(1))
         assert len(core.env.of_kind("backfilled")) == 1
         assert len(sent(core, wire.Late)) == 1
 
@@ -127,7 +127,7 @@ def test_a_late_event_keeps_aging_in_the_cache():
     core.env.time += 1.0
     core.routing.add_link(NEW)
     core.routing.handle_sub(NEW, [A], round(5 / SINCE_UNIT))
-    core.routing.link_handlers[wire.BackfillRequest](NEW, wire.BackfillRequest(1))
+    core.routing.link_handlers[wire.EventRequest](NEW, wire.EventRequest(1))
     (late,) = sent(core, wire.Late)
     assert late.age >= 5000
 

@@ -147,6 +147,6 @@ def test_the_published_protocols_heal_a_partition_without_backfill(preset):
         world.brokers[0].publish("c", {"x": 1})
     world.run(2)
     sent = {row["type"] for record in world.of_kind("traffic") for row in record["sent"]}
-    ours = {"BACKFILL_OFFER", "BACKFILL_REQUEST", "LATE"}
+    ours = {"BACKFILL_OFFER", "EVENT_REQUEST", "LATE"}
     assert sent & ours == (ours if preset == "none" else set())
     assert len(world.of_kind("delivered")) == (2 if preset == "none" else 1)

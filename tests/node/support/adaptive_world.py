@@ -1,20 +1,27 @@
 """Brokers with the strategy `adaptive`, whose modes the tests set."""
 
+from roamcast.node.adaptive import damping, mode
 from roamcast.node.adaptive.conditions import ConditionEstimator
 from tests.node.support.radio_world import RadioWorld
 
 
 def destabilize(broker, seconds=60.0):
-    """Make a broker's region leave the tree for a time, as if its links kept breaking."""
+    """Make a broker's region leave the tree as if its links kept breaking for a time. Flap damping may prolong that."""
     estimator = broker.routing._estimator
     until = broker.env.now() + seconds
 
-    def update(reported):
-        ConditionEstimator.update(estimator, reported)
+    def update(reported, load):
+        ConditionEstimator.update(estimator, reported, load)
         if broker.env.now() < until:
             estimator.levels = estimator.levels._replace(breaks=1.0)
 
     estimator.update = update
+
+
+def shorten_absences(monkeypatch, seconds=5.0):
+    """Let every node return to the tree after this time, if its links are stable."""
+    monkeypatch.setattr(mode, "HOLD_TIME", seconds)
+    monkeypatch.setattr(damping, "MAX_SUPPRESSION", seconds)
 
 
 class AdaptiveChain(RadioWorld):

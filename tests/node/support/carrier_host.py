@@ -4,6 +4,8 @@ from types import SimpleNamespace
 
 from roamcast.node import wire
 from roamcast.node.database import Database
+from roamcast.node.link.channel_load import ChannelLoad
+from roamcast.node.link.recovery_budget import RecoveryBudget
 from roamcast.node.recovery.carry.carrier import Carrier, Context
 from roamcast.node.store import EventStore
 from roamcast.node.types import Peer
@@ -23,12 +25,14 @@ class CarrierHost(LoneHost):
         self.tree_links = []
         self.routed = []
         self.delivered = []
+        self.broadcast_time = self.unicast_time = 0.0  # no fresh traffic
+        self.budget = RecoveryBudget(self, ChannelLoad(self, self.neighbors, self.monitor))
         self.carrier = Carrier(
             Context(
                 endpoint=self,
                 neighbors=self.neighbors,
                 channels=self.links,
-                monitor=self.monitor,
+                budget=self.budget,
                 tree=SimpleNamespace(status=self.tree_status),
                 store=EventStore(self),
                 database=Database(self),

@@ -32,6 +32,20 @@ def test_an_overdraft_adds_to_the_delay():
     assert bucket.delay(1, 0.0) == 2.0
 
 
+def test_a_new_rate_applies_from_now_on_and_keeps_a_debt():
+    bucket = TokenBucket(Rate(burst=4, per_second=2), now=0.0)
+    bucket.consume(10, 0.0)
+    bucket.set_rate(Rate(burst=4, per_second=1), 1.0)
+    assert bucket.delay(0, 1.0) == 4.0
+
+
+def test_a_smaller_burst_loses_tokens_and_a_larger_one_adds_none():
+    bucket = TokenBucket(Rate(burst=4, per_second=2), now=0.0)
+    for burst in (1, 8):
+        bucket.set_rate(Rate(burst, per_second=2), 10.0)
+        assert bucket.available(10.0) == 1
+
+
 def test_both_rates_apply_and_a_refusal_charges_neither():
     env = Runtime()
     limiter = RateLimiter(env, {"pings": Limit(per_neighbor=Rate(2, 0.5), total=Rate(3, 8))})

@@ -343,9 +343,9 @@ def test_every_message_of_recovery_has_a_size():
 
     recovering = {table.class_name for table in schema.messages().values() if table.family == "recovery"}
     unused = {"RoutedFragment", "Patterns", "PatternDigest"}  # the overlay has neither fragments nor covering
-    unused |= {"BackfillOffer", "BackfillRequest"}  # nor backfill
+    unused |= {"BackfillOffer", "EventRequest"}  # nor backfill
     unused |= {"Heartbeat", "LogRequest", "LogReply", "PublisherSearch", "PublisherFound"}  # nor durable subscriptions
-    unused |= {"Contact", "CarryOffer", "CarryRequest"}  # nor carrying
+    unused |= {"Contact", "CarryOffer", "EventRequest"}  # nor carrying
     unused |= {"MplSummary", "MplRequest"}  # these need a radio
     assert recovering - unused | {"TaggedEvent"} == {kind.__name__ for kind in COUNTED}
     numbered = [(7, 1, (3, 4, 5)), (8, 1, (9,))]

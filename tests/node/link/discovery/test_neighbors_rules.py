@@ -82,9 +82,10 @@ def test_unanswered_data_counts_like_a_missed_beacon(host, silence, needed):
         assert len(host.suspicions) == earlier + 1
 
 
-@pytest.mark.parametrize(("grace", "timeout"), [(0, 3.125), (2, 4)])
-def test_a_silent_neighbor_is_suspected_and_goes_down_later_under_congestion(host, grace, timeout):
+@pytest.mark.parametrize(("grace", "load", "timeout"), [(0, 0.4, 3.125), (2, 0.0, 3.125), (2, 0.4, 4)])
+def test_a_silent_neighbor_is_suspected_and_goes_down_later_under_congestion(host, grace, load, timeout):
     host.monitor.grace = lambda now: grace
+    host.monitor.reported_load = load
     host.hello(2, 1, 2)
     host.wait(10)
     host.hello(2, 3)

@@ -3,7 +3,8 @@
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.link.reliable.bursts import ACTIVE_TIME, BURST_BYTES, MAX_BURST_TIME, MAX_SILENCE, Turns
+from roamcast.node.link.airtime import broadcast_cost
+from roamcast.node.link.reliable.bursts import ACTIVE_TIME, BURST_BYTES, BURST_TIME, Turns
 from roamcast.node.types import LinkId
 from tests.node.support.lossy_air import LoneHost, event, event_of_size
 
@@ -46,11 +47,19 @@ def test_other_neighbors_also_wait_for_the_reply():
     assert (turns.resume_at(), turns.reply_to, turns.is_active(0)) == (about(0.0151), None, False)
 
 
-def test_the_bursts_of_others_silence_a_node_only_briefly():
-    turns = Turns(1, 6e6)
+@pytest.mark.parametrize(
+    ("rate", "seconds"), [(24e6, 0.01), (5.5e6, 4 * 1.25 * broadcast_cost(wire.MAX_BODY, 5.5e6)), (1e6, 0.0255)]
+)
+def test_a_burst_on_a_slow_radio_lasts_four_frames_or_as_long_as_can_be_announced(rate, seconds):
+    assert Turns(1, rate).max_burst_time == pytest.approx(seconds)
+
+
+@pytest.mark.parametrize(("rate", "silence"), [(6e6, 0.03), (1e6, 0.0765)])
+def test_the_bursts_of_others_silence_a_node_only_briefly(rate, silence):
+    turns = Turns(1, rate)
     for step in range(30):
         turns.on_burst(2, wire.Burst(3, 255, 255, 255), step / 1000)
-    assert turns.resume_at() == MAX_SILENCE
+    assert turns.resume_at() == pytest.approx(silence)
 
 
 def test_the_sender_waits_for_the_reply_but_not_forever():
@@ -98,10 +107,19 @@ def test_a_backlog_leaves_in_bursts_within_their_time_and_the_window(data_rate, 
     host.links.send([NEXT], event_of_size(30_000))
     host.wait(0.005)
     assert [(to, type(messages[0])) for _, to, messages in host.sent] == [(destination, wire.Burst)] * count
-    assert host.messages(wire.Burst)[0].duration / 1e4 <= MAX_BURST_TIME
+    assert host.messages(wire.Burst)[0].duration / 1e4 <= BURST_TIME
     host.receive(2, wire.Ack(1, 7, count, 0, 0))
     host.wait()
     assert len(host.sent) >= 2 * count
+
+
+def test_a_slow_radio_sends_several_datagrams_in_a_longer_burst():
+    host = relay(base_rate=2e6, data_rate=2e6)
+    host.links.send([NEXT], event_of_size(30_000))
+    host.wait(0.005)
+    bursts = host.messages(wire.Burst)
+    assert len(bursts) == 4
+    assert BURST_TIME < bursts[0].duration / 1e4 <= 0.0255
 
 
 @pytest.mark.parametrize("config", [{"busy": False}, {"multicast": False}])

@@ -257,10 +257,26 @@ def test_a_weak_link_retries_quickly_unless_the_channel_is_busy(beacons, busy, t
 def test_a_link_lasts_longer_if_the_peer_is_heard_or_the_channel_is_busy(heard, busy, give_up):
     host = opened(event(0), channel_give_up=6, data_rate=6e6)
     host.monitor.is_busy = lambda now: busy
+    host.monitor.reported_load = 0.4 if busy else 0.0
     host.neighbors.heard_at = lambda node: host.now() - (5.9 if heard else 6.8)
     host.wait(20)
     ((at, _, _),) = host.failed
     assert give_up <= at - 10 < give_up + 0.5
+
+
+def test_a_link_to_a_silent_peer_gets_no_grace_without_a_load_that_could_mask_the_peer():
+    host = opened(event(0), channel_give_up=6)
+    host.monitor.grace = lambda now: 3.0
+    host.wait(20)
+    assert 6 <= host.failed[0][0] - 10 < 6.5
+
+
+@pytest.mark.parametrize(("held", "is_dearer"), [(0, True), (100, False)])
+def test_a_late_ack_makes_unicasts_dearer_unless_the_peer_held_it(held, is_dearer):
+    host = opened(event_of_size(1000))
+    host.wait(0.101)
+    host.receive(2, ack(1, delay=held))
+    assert (host.monitor.unicast_factor(host.now()) > 1.05) == is_dearer
 
 
 @pytest.mark.parametrize(("etx", "give_up"), [(2.0, 6.5), (4.0, 6)])

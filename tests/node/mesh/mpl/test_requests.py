@@ -1,17 +1,21 @@
 """When a missing event is requested, and from whom."""
 
-from roamcast.node.mesh.mpl.history import MAX_ENTRIES, split_tags
+import pytest
+
+from roamcast.node import wire
+from roamcast.node.mesh.mpl.history import MAX_ENTRIES, History, split_tags, wire_size
 from roamcast.node.mesh.mpl.requests import MAX_REQUESTED, Listing, Requests
-from tests.node.support.lone_node import LoneNode
+from tests.node.support.budget_nodes import BudgetNode, saturate
 
 SMALL = Listing(0.0, is_large=False)
 
 
-class Node(LoneNode):
-    def __init__(self):
-        super().__init__()
+class Node(BudgetNode):
+    def __init__(self, **config):
+        super().__init__(**config)
+        self.history = History()
         self.is_receiving = False
-        self.requests = Requests(self, lambda: self.is_receiving)
+        self.requests = Requests(self, self.budget, self.history, lambda: self.is_receiving)
 
     def sent(self):
         return [(time, request.recipient, request.tags) for time, request in self.broadcasts]
@@ -91,3 +95,30 @@ def test_requests_and_missing_events_are_bounded():
     node.run(0.03)
     [(_, _, tags)] = node.sent()
     assert list(map(int.from_bytes, split_tags(tags))) == [MAX_ENTRIES - 1 - index for index in range(MAX_REQUESTED)]
+
+
+def test_a_request_waits_for_its_turn_and_omits_the_events_that_arrive_meanwhile():
+    node = Node()
+    node.budget.charge(1.5)
+    node.requests.add(3, {b"aaa": SMALL, b"bbb": SMALL}, 0.0)
+    node.run(0.9)
+    node.requests.remove(b"aaa")
+    node.run(0.2)
+    assert node.sent() == [(pytest.approx(1.0, abs=0.05), 3, b"bbb")]
+
+
+@pytest.mark.parametrize(("is_saturated", "size", "share"), [(False, 1000, 1.0), (True, 1000, 0.1), (True, 100, 0.1)])
+def test_the_requests_and_their_repairs_take_the_share_of_the_budget(is_saturated, size, share):
+    node = Node(base_rate=1e6)
+    load = node.budget.load
+    node.history.add(node.event(0, size), node.time)
+    if is_saturated:
+        saturate(load)
+    node.requests.add(3, {number.to_bytes(3): SMALL for number in range(500)}, 0.0)
+    node.run(3)  # the slow start
+    node.broadcasts.clear()
+    node.run(4)
+    repairs = sum(len(split_tags(tags)) for _, _, tags in node.sent())
+    airtime = repairs * load.broadcast_airtime(wire_size(node.event(0, size)))
+    airtime += sum(load.broadcast_airtime(wire.encoded_size(request)) for _, request in node.broadcasts)
+    assert airtime == pytest.approx(4 * share, rel=0.04)

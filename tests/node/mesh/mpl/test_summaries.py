@@ -5,15 +5,16 @@ import pytest
 from roamcast.node.mesh.mpl.history import MAX_TAGS, History, split_tags
 from roamcast.node.mesh.mpl.summaries import LARGE, OLDER_SAMPLES, Summaries
 from roamcast.node.store import EventStore
-from tests.node.support.lone_node import START, LoneNode
+from tests.node.support.budget_nodes import BudgetNode
+from tests.node.support.lone_node import START
 
 
-class Node(LoneNode):
+class Node(BudgetNode):
     def __init__(self, started_at=0.0, **config):
         super().__init__(**config)
         self.history = History()
         self.store = EventStore(self)
-        self.summaries = Summaries(self, self.history, self.store, started_at)
+        self.summaries = Summaries(self, self.budget, self.history, self.store, started_at)
 
     def receive(self, wait=0.0, **options):
         """Return the entry of a new event, `wait` seconds after its arrival."""
@@ -147,3 +148,20 @@ def test_a_summary_that_lacks_an_event_restarts_the_interval():
     assert node.summaries.trickle.interval == 16
     node.summaries.received(4.0, [])
     assert node.summaries.for_beacon()
+
+
+def test_offers_and_greetings_wait_for_their_turn_but_the_summary_in_a_beacon_does_not():
+    node = Node()
+    node.budget.charge(1.5)
+    node.summaries.offer([node.receive()])
+    node.summaries.send_soon()
+    assert node.summaries.for_beacon()
+    node.run(2)
+    assert [time for time, _ in node.broadcasts] == pytest.approx([1.0, 1.0], abs=0.05)
+
+
+def test_an_offer_is_charged_to_the_budget():
+    node = Node(base_rate=1e3)  # so slow that one offer takes more than the saved share
+    node.summaries.offer([node.receive()])
+    assert node.offers() == [[0]]
+    assert not node.budget.has_credit()

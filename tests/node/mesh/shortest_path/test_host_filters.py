@@ -36,9 +36,11 @@ def test_a_new_filter_is_flooded_without_needless_copies():
 
 def test_an_overheard_copy_cancels_a_relay():
     world = MeshWorld(4, *clique(range(3)), (1, 3, 2))
+    for relay, jitter in [(1, 0.3), (2, 0.7)]:  # two copies at nearly the same time could not cancel each other
+        world.brokers[relay].env.random.random = lambda jitter=jitter: jitter
     world.brokers[0].subscribe("app", A)
     world.run(5)
-    assert len(announcers(world)) == 2
+    assert announcers(world) == [0, 1]
 
 
 def test_nodes_that_agree_send_neither_filters_nor_hashes():

@@ -7,21 +7,33 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.filters import parse
+from roamcast.node.link.airtime import transfer_cost
+from roamcast.node.mesh.mpl.history import MAX_ENTRIES
 from roamcast.node.mesh.shortest_path import distances, strategy
 from roamcast.node.routing import message_codec
 from roamcast.node.types import Peer
 from tests.node.support import memory
+from tests.node.support.budget_nodes import saturate
 from tests.node.support.mesh_world import MeshWorld, clique
 
 A, B = "kind = 'a'", "kind = 'b'"
 SIGNED = {"secret": "emulated", "signatures": True}
 SIZE = 900  # Bytes of a payload for which a unicast costs much less than a broadcast.
 LARGE = 20_000  # Bytes of a payload that is never flooded.
+DETOUR = {(2, 3): -83}  # A signal (dBm) that costs more than the beacons' ages along two paths can differ.
 
 
 def diamond(**options):
     """Return a network with two paths from 0 to the subscriber 3, and bystanders that make a flood dear."""
     return MeshWorld(10, (0, 1, 3), (0, 2, 3), (0, *range(4, 10)), subscribers={3: A}, **options)
+
+
+def cut_off(absence=10.0):
+    """Return a network whose subscriber 1 has been out of the reach of 0 for this many seconds."""
+    world = MeshWorld(8, (0, 1), (0, *range(2, 8)), subscribers={1: A})
+    world.unlink(0, 1)
+    world.run(absence)
+    return world
 
 
 def congest(world, host):
@@ -53,8 +65,8 @@ def test_an_event_is_flooded_if_that_is_cheaper(size, subscribers, floods):
     assert world.hops() == ([(0, None)] if floods else [(0, host) for host in range(1, subscribers + 1)])
 
 
-@pytest.mark.parametrize(("signal", "floods"), [(None, False), (-70, True)])
-def test_unicasts_count_as_slower_on_a_radio_that_adapts_its_rate(signal, floods):
+@pytest.mark.parametrize(("signal", "floods"), [(None, False), (-50, False), (-85, True)])
+def test_unicasts_count_as_slower_on_links_with_a_weak_signal(signal, floods):
     links = clique(range(6))
     world = MeshWorld(6, *links, subscribers=dict.fromkeys([1, 2, 3, 4], A), signals=dict.fromkeys(links, signal))
     world.publish(0, size=SIZE)
@@ -77,7 +89,7 @@ def test_a_path_avoids_a_weak_link(weak, relay):
 
 @pytest.mark.parametrize("size", [SIZE, LARGE])
 def test_another_neighbor_takes_over_and_the_failed_one_is_not_tried_again(size):
-    world = diamond(signals={(2, 3): -80})
+    world = diamond(signals=DETOUR)
     world.crash(1)
     for _ in range(2):
         world.publish(0, size=size, wait=0.45)
@@ -87,7 +99,7 @@ def test_another_neighbor_takes_over_and_the_failed_one_is_not_tried_again(size)
 
 @pytest.mark.parametrize("restarts", [False, True])
 def test_an_event_is_sent_again_if_its_relay_goes_down_with_it(restarts):
-    world = diamond(signals={(2, 3): -80})
+    world = diamond(signals=DETOUR)
     world.unlink(1, 3)
     world.publish(0, size=SIZE, wait=0.02)
     assert world.hops() == [(0, 1), (1, 3)]
@@ -115,7 +127,7 @@ def test_one_host_out_of_reach_makes_the_publisher_flood_even_if_it_has_a_stale_
 
 
 def test_an_event_is_not_sent_again_if_its_relay_goes_down_later():
-    world = diamond(signals={(2, 3): -80})
+    world = diamond(signals=DETOUR)
     world.publish(0, size=SIZE, wait=3.0)
     world.crash(1)
     world.run(10)
@@ -168,12 +180,10 @@ def test_a_large_event_waits_for_a_host_out_of_reach(absence):
 
 
 @pytest.mark.parametrize("absence", [0.0, 10.0], ids=["at a dead end", "at the publisher"])
-def test_congestion_causes_no_flood(absence):
-    world = MeshWorld(8, (0, 1), (0, *range(2, 8)), subscribers={1: A})
-    world.unlink(0, 1)
-    world.run(absence)
-    for host in world.brokers:
-        congest(world, host)
+def test_a_saturated_channel_causes_no_flood(absence):
+    world = cut_off(absence)
+    for broker in world.brokers.values():
+        saturate(broker.load)
     world.publish(0, size=SIZE, wait=5.0)
     assert not world.broadcasters()
     world.link(0, 1)
@@ -181,17 +191,89 @@ def test_congestion_causes_no_flood(absence):
     assert world.delivered[1] == [0]
 
 
-@pytest.mark.parametrize(("flooders", "floods"), [(4, False), (5, True)])
-def test_congestion_ends_no_flood_while_several_other_publishers_flood(flooders, floods):
-    world = MeshWorld(8, (0, 1), (0, *range(2, 8)), subscribers={1: A})
-    world.unlink(0, 1)
-    world.run(15)
-    for host in range(2, 2 + flooders):
-        world.publish(host)
-    world.forget()
+def test_long_round_trips_alone_do_not_prevent_a_fallback_flood():
+    world = cut_off()
     congest(world, 0)
     world.publish(0, size=SIZE)
-    assert (0 in world.broadcasters()) == floods
+    assert world.hops()[0] == (0, None)
+
+
+def test_congestion_doubles_the_cost_of_a_flood():
+    world = MeshWorld(6, *clique(range(6)), subscribers=dict.fromkeys(range(1, 6), A))
+    world.publish(0, size=100)
+    assert world.hops() == [(0, None)]
+    world.forget()
+    congest(world, 0)
+    world.publish(0, size=100)
+    assert world.hops() == [(0, host) for host in range(1, 6)]
+
+
+def test_fallback_floods_stop_with_the_budget_and_the_held_events_arrive_later():
+    world = cut_off()
+    for _ in range(150):
+        world.publish(0, size=SIZE, wait=0.0)
+    world.run(3)
+    assert 50 < world.broadcasters().count(0) < 120
+    assert world.broadcasters().count(0) == len(world.of_kind("event_received", 7))
+    world.link(0, 1)
+    world.run(8)
+    assert sorted(world.delivered[1]) == list(range(150))
+
+
+def test_a_node_that_overhears_fallback_floods_starts_none_of_its_own_for_a_while():
+    world = MeshWorld(3, (0, 1), (0, 2), subscribers={1: A}, base_rate=1e6)
+    world.unlink(0, 1)
+    world.run(10)
+    for _ in range(20):
+        world.publish(0, size=SIZE, wait=0.0)
+    world.run(0.2)
+    world.publish(2, size=1700, wait=3.0)
+    assert set(world.broadcasters()) == {0}
+    world.publish(2, size=1700)
+    assert 2 in world.broadcasters()
+
+
+def test_held_events_arrive_at_the_pace_of_the_budget_while_the_channel_stays_saturated():
+    world = MeshWorld(2, (0, 1), subscribers={1: A}, base_rate=1e6, data_rate=2e6)
+    load = world.brokers[0].load
+    world.unlink(0, 1)
+    world.run(6)
+    saturate(load)
+    for _ in range(60):
+        world.publish(0, size=SIZE, wait=0.0)
+    world.link(0, 1)
+    for _ in range(12):
+        saturate(load)
+        world.run(1)
+    assert (sorted(world.delivered[1]), world.broadcasters()) == (list(range(60)), [])
+    times = [record["t"] for record in world.of_kind("event_sent")]
+    assert 60 * transfer_cost(SIZE, 1e6, 2e6) / (times[-1] - times[0] + 0.5) < 0.11
+
+
+@pytest.mark.parametrize("is_fallback", [False, True])
+def test_a_fallback_flood_counts_as_recovery_at_every_relay(is_fallback):
+    world = MeshWorld(4, range(4), subscribers=dict.fromkeys(range(4), A), data_rate=6e6)
+    if is_fallback:
+        world.crash(0)
+        world.boot(0)
+    else:
+        world.brokers[0].routing._two_hop.turnover = 0.9
+    world.publish(0, size=SIZE, wait=0.2)
+    assert world.broadcasters() == [0, 1, 2]
+    relay = world.brokers[2]
+    assert (relay.load.neighborhood().recovery > 0) == is_fallback
+
+
+def test_the_next_hop_is_on_the_shortest_working_path_to_any_host():
+    world = diamond(signals=DETOUR)
+    next_hop = world.brokers[0].routing.next_hop
+    assert [next_hop(host) for host in (1, 3, 9, 99)] == [1, 1, 4, None]
+    world.crash(1)
+    world.run(5)
+    assert next_hop(3) == 2
+    world.crash(9)
+    world.run(15)
+    assert next_hop(9) is None
 
 
 @pytest.mark.parametrize(("data_rate", "is_busy", "marked"), [(6e6, True, 1), (6e6, False, 0), (24e6, True, 0)])
@@ -317,11 +399,14 @@ def test_memory_levels_off_under_forged_tables_and_routed_events():
                 broker.hop_handlers[type(message)](Peer(number, 1), message)
             broker.hop_handlers[wire.Distances](Peer(1, 1), wire.Distances(((number, b"\xff"),), bytes(9), number))
             world.run(0.005)
+        world.run(5)  # the bounded send queue, whose length varies widely, drains
         world.forget()
         return memory.in_use()
 
-    full = attack(range(100, 12_000))
-    assert attack(range(12_000, 14_000)) - full < 50_000
+    attack(range(100, 22_000))
+    assert len(broker.routing._history.entries) == MAX_ENTRIES
+    full = attack(range(22_000, 26_000))
+    assert attack(range(26_000, 30_000)) - full < 50_000
     world.run(20)
     world.publish(0, wait=1.0)
     assert world.delivered[1] == [0]

@@ -26,7 +26,7 @@ def test_the_age_accumulates_from_hop_to_hop_and_an_event_is_not_offered_back():
         host.carrier.receive(PEER, wire.Carried(30_000, 0, event(1)))
     host.wait(2)
     assert (host.delivered, batch(host)) == ([(1, 70)], [])
-    assert host.carrier.hand_over(batch(host, Peer(3, 1)), wire.CarryRequest(1)) == [
+    assert host.carrier.hand_over(batch(host, Peer(3, 1)), wire.EventRequest(1)) == [
         wire.Carried(32_000, 0, event(1)._replace(hop_count=1))
     ]
 
@@ -36,7 +36,7 @@ def test_only_wanted_and_unexpired_events_are_handed_over():
     host = CarrierHost(event(1), with_options(2, lifetime=1), far)
     offered = batch(host)
     host.wait(2)
-    assert [message.event for message in host.carrier.hand_over(offered, wire.CarryRequest(0b110))] == [far]
+    assert [message.event for message in host.carrier.hand_over(offered, wire.EventRequest(0b110))] == [far]
 
 
 @pytest.mark.parametrize(("size", "lengths"), [(300, [32, 1]), (8192, [2, 1]), (8193, [1, 1]), (20000, [1])])

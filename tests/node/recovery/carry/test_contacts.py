@@ -66,7 +66,7 @@ def test_only_an_acceptance_opens_an_outgoing_contact():
 def test_the_next_offer_waits_until_the_batch_is_acknowledged():
     host, token = offering()
     host.carrier.observe(event(2), None)
-    host.receive(2, data(token, wire.CarryRequest(1)))
+    host.receive(2, data(token, wire.EventRequest(1)))
     assert sent(host) == [wire.CarryOffer, wire.Carried]
     host.receive(2, wire.Ack(1, token, 2, 0, 0))
     assert sent(host) == [wire.CarryOffer, wire.Carried, wire.CarryOffer]
@@ -76,7 +76,7 @@ def test_the_next_offer_waits_until_the_batch_is_acknowledged():
 def test_an_outgoing_contact_closes_when_idle_or_stalled(answered, timeout):
     host, token = offering()
     if answered:
-        host.receive(2, data(token, wire.CarryRequest(0)))
+        host.receive(2, data(token, wire.EventRequest(0)))
     assert_closes_after(host, timeout, token)
     host.contacts.poll(PEER)
     assert len(set(host.messages(wire.Contact))) == (1 if answered else 2)
@@ -126,16 +126,17 @@ def test_a_finished_contact_closes_at_once_if_no_other_could_open():
     contact_all(host)
     host.wait(1)
     token = accept(host)
-    host.receive(2, data(token, wire.CarryRequest(0)))
+    host.receive(2, data(token, wire.EventRequest(0)))
     assert tokens(host) == []
 
 
 @pytest.mark.parametrize("wanted", [0, 1])
-def test_only_useless_offers_are_rate_limited(wanted):
+def test_only_useless_offers_are_limited_as_speculation(wanted):
     host, token = offering(base_rate=1e6, data_rate=1e6)
     for n in range(45):
+        host.wait(0.01)  # longer than the airtime of a round
         host.carrier.observe(event(2 + n), None)
-        host.receive(2, data(token, wire.CarryRequest(wanted), n))
+        host.receive(2, data(token, wire.EventRequest(wanted), n))
         host.receive(2, wire.Ack(1, token, len(sent(host)), 0, 0))
     offers = sent(host).count(wire.CarryOffer)
     assert offers == 46 if wanted else offers < 20
@@ -143,7 +144,7 @@ def test_only_useless_offers_are_rate_limited(wanted):
 
 def test_a_request_on_the_wrong_channel_is_dropped_and_a_lost_neighbor_closes_both():
     host, _ = offering()
-    host.receive(2, wire.Contact(7, False), data(7, wire.CarryRequest(1)))
+    host.receive(2, wire.Contact(7, False), data(7, wire.EventRequest(1)))
     assert host.drops == {"misplaced": 1}
     host.carrier.neighbor_down(PEER, "silent")
     assert tokens(host) == []

@@ -1,0 +1,126 @@
+"""The one airtime budget of all recovery. docs/development/recovery-budget.md has the design.
+
+A node may spend a *share* of the time on recovery. The share is an equal part of the room that fresh traffic leaves
+around the node (channel_load.py), and never falls to zero. A mechanism waits for its turn, sends, and is charged for
+the airtime that it has caused. Times are in seconds.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from typing import Final
+
+from roamcast.node.interfaces import LocalNode
+from roamcast.node.link.channel_load import SATURATION, ChannelLoad
+from roamcast.node.link.congestion import MIN_PAUSE, clamp
+from roamcast.node.util.ratelimit import Rate, TokenBucket
+
+# Many senders get this share of the time together. Beyond it, hidden terminals lose more to collisions than they gain.
+CAPACITY: Final = 0.5
+# Up to this number of senders hear each other, so they can fill the channel.
+COORDINATED_SENDERS: Final = 2
+# Recovery has at least this room, as a part of an idle channel's, so that it makes progress under any load.
+MIN_ROOM: Final = 0.1
+# Beyond an equal part for every neighbor, a share is at most this multiple of the node's recent use.
+GROWTH: Final = 4.0
+# An unused share is saved for this many seconds, which is shorter than the time between two reports.
+BURST_TIME: Final = 0.5
+# Speculative recovery, which mostly turns out to be needless, may take this share of the time on an idle channel.
+SPECULATIVE_SHARE: Final = 1 / 12
+# That share is saved for this many seconds, so that it pays for a few floods even on a slow radio.
+SPECULATIVE_BURST_TIME: Final = 2.0
+# Overheard messages stop this node's own speculation for at most about this many seconds.
+MAX_OVERHEARD_DEBT: Final = 10.0
+# The share is computed again after this many seconds, about twice per beacon.
+UPDATE_INTERVAL: Final = 0.25
+
+
+class RecoveryBudget:
+    """Gives turns to a node's recovery mechanisms, in the order of their asking.
+
+    Attributes:
+        load: Prices messages, and counts those that are recovery.
+    """
+
+    def __init__(self, node: LocalNode, load: ChannelLoad) -> None:
+        self.load = load
+        self._env = node.env
+        now = self._env.now()
+        self._own = TokenBucket(Rate(BURST_TIME, 1.0), now)
+        self._speculative = TokenBucket(_speculative_rate(1.0), now)
+        self._updated_at = -math.inf
+        self._waiting: dict[Callable[[], object], None] = {}
+        self._is_scheduled = False
+
+    def request(self, action: Callable[[], object]) -> None:
+        """Call `action` at its turn, which may be at once. An action that is already waiting keeps its place."""
+        if not self._waiting and self.has_credit():
+            action()
+        else:
+            self._waiting[action] = None
+            self._schedule()
+
+    def has_credit(self) -> bool:
+        """Return whether a turn may go on."""
+        return not self._delay()
+
+    def charge(self, airtime: float) -> None:
+        """Charge the airtime (s) that a turn causes on one hop, with the replies. A negative one is a refund."""
+        self._own.consume(airtime, self._update())
+        self.load.count_demand(airtime)
+
+    def may_speculate(self, airtime: float = 0.0) -> bool:
+        """Return whether there is more than `airtime` (s) for recovery that may be needless: a flood, or a probe."""
+        return self.has_credit() and self._speculative.available(self._env.now()) > airtime
+
+    def charge_speculative(self, airtime: float) -> None:
+        """Charge the airtime (s) of speculative recovery by this node and its neighbors."""
+        self._speculative.consume(airtime, self._update())
+
+    def overheard(self, size: int) -> None:
+        """Charge a broadcast of `size` bytes that speculation causes here, such as a flood's copy or its repair."""
+        if self._speculative.delay(0.0, self._update()) < MAX_OVERHEARD_DEBT:
+            self.charge_speculative(self.load.broadcast_airtime(size))
+
+    def _delay(self) -> float:
+        return self._own.delay(0.0, self._update())
+
+    def _update(self) -> float:
+        """Adapt the rates to the load if that is due, and return the time."""
+        now = self._env.now()
+        if now - self._updated_at >= UPDATE_INTERVAL:
+            self._updated_at = now
+            room = max(1 - self.load.neighborhood().fresh / SATURATION, MIN_ROOM)
+            senders, hosts = self.load.senders()
+            # Slow start: the neighbors may have met the same disturbance, and their reports take a beacon to say so.
+            share = min(room * _equal_part(senders), max(room * _equal_part(hosts), GROWTH * self.load.own.recovery))
+            self._own.set_rate(Rate(share * BURST_TIME, share), now)
+            self._speculative.set_rate(_speculative_rate(room), now)
+        return now
+
+    def _schedule(self) -> None:
+        if not self._is_scheduled:
+            self._is_scheduled = True
+            # The jitter keeps hidden terminals with equal debts from colliding again and again.
+            delay = min(max(self._delay(), MIN_PAUSE), UPDATE_INTERVAL) * (1 + self._env.random.random() / 2)
+            self._env.call_later(delay, self._give_turns)
+
+    def _give_turns(self) -> None:
+        while self._waiting and self.has_credit():
+            action = next(iter(self._waiting))
+            del self._waiting[action]
+            action()
+        self._is_scheduled = False
+        if self._waiting:
+            self._schedule()
+
+
+def _equal_part(senders: float) -> float:
+    """Return the share of the time for each of these senders on an otherwise idle channel."""
+    return clamp(COORDINATED_SENDERS / senders, CAPACITY, 1.0) / senders
+
+
+def _speculative_rate(room: float) -> Rate:
+    share = SPECULATIVE_SHARE * room**2  # floods need repairs, and those need room too
+    return Rate(share * SPECULATIVE_BURST_TIME, share)

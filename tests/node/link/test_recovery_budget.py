@@ -1,0 +1,181 @@
+"""The share of the time that recovery gets, the order of its turns, and speculation. Times are in seconds."""
+
+from functools import partial
+
+import pytest
+
+from tests.node.support.budget_nodes import BudgetHost, report
+
+FRAME = 0.005
+
+
+class Sender:
+    """Always has something to recover, and takes all the airtime that it gets."""
+
+    def __init__(self, host):
+        self.host = host
+        self.airtime = 0.0
+        host.budget.request(self.take_turn)
+
+    def take_turn(self):
+        while self.host.budget.has_credit():
+            self.host.budget.charge(FRAME)
+            self.airtime += FRAME
+        self.host.budget.request(self.take_turn)
+
+    def share(self, seconds, **traffic):
+        """Return its share of the next `seconds`."""
+        before = self.airtime
+        self.host.run(seconds, **traffic)
+        return (self.airtime - before) / seconds
+
+
+def steady_share(host, **traffic):
+    sender = Sender(host)
+    host.run(10, **traffic)
+    return sender.share(10, **traffic)
+
+
+def about(value):
+    return pytest.approx(value, rel=0.03)
+
+
+def test_a_single_sender_may_fill_an_idle_channel():
+    assert steady_share(BudgetHost()) == about(1.0)
+
+
+@pytest.mark.parametrize(("own", "reported", "share"), [(0.375, 0.0, 0.5), (0.0, 0.375, 0.5), (0.3, 0.3, 0.2)])
+def test_recovery_gets_the_room_that_fresh_traffic_leaves(own, reported, share):
+    host = BudgetHost()
+    host.add_neighbors(1, report(fresh=reported))
+    assert steady_share(host, broadcasts=own) == about(share)
+
+
+@pytest.mark.parametrize("neighbors", [2, 8])
+def test_recovery_keeps_a_tenth_of_the_room_under_any_load(neighbors):
+    host = BudgetHost()
+    host.add_neighbors(neighbors, report(fresh=0.6))
+    assert steady_share(host) == about(0.1)
+
+
+@pytest.mark.parametrize(("senders", "together"), [(2, 1.0), (3, 2 / 3), (4, 0.5), (10, 0.5)])
+def test_senders_get_equal_parts_and_many_get_half_of_the_time_together(senders, together):
+    host = BudgetHost()
+    host.add_neighbors(senders - 1, report(recovery=0.05))
+    assert senders * steady_share(host) == about(together)
+
+
+def test_a_turn_comes_even_among_many_senders_on_a_saturated_channel():
+    host = BudgetHost()
+    host.add_neighbors(19, report(fresh=0.6, recovery=0.6))
+    turns = []
+    host.budget.charge(0.01125)  # four seconds of a share of 0.0025, beyond the saved half second
+    host.budget.request(lambda: turns.append(host.now()))
+    host.run(5)
+    assert turns == [about(4.0)]
+
+
+def test_neighbors_that_fall_silent_count_as_senders():
+    host = BudgetHost()
+    host.add_neighbors(3)
+    sender = Sender(host)
+    host.run(10)
+    assert sender.share(1) == about(1.0)
+    host.beacons.clear()
+    host.run(1)
+    assert len(host.neighbors.two_way) == 3
+    assert sender.share(0.5) == pytest.approx(0.125, abs=2 * FRAME / 0.5)
+
+
+def test_a_sender_starts_with_an_equal_part_for_every_neighbor_and_takes_more_while_they_stay_idle():
+    host = BudgetHost()
+    host.add_neighbors(9)
+    sender = Sender(host)
+    assert sender.airtime == pytest.approx(0.05 * 0.5, abs=1.01 * FRAME)
+    shares = [sender.share(1) for _ in range(6)]
+    assert shares[0] < 0.2
+    assert shares[0] < shares[1] < shares[2]
+    assert shares[-1] == about(1.0)
+
+
+def test_a_routed_network_has_the_whole_share_under_any_load():
+    host = BudgetHost()
+    host.monitor.routed = True
+    host.add_neighbors(5, report(fresh=0.6, recovery=0.6))
+    assert steady_share(host, unicasts=0.9) == about(1.0)
+
+
+def test_an_unused_share_is_saved_for_half_a_second():
+    host = BudgetHost()
+    host.run(10)
+    assert Sender(host).airtime == about(0.5)
+
+
+def test_turns_come_in_the_order_of_asking_and_an_action_that_asks_again_keeps_its_place():
+    host = BudgetHost()
+    turns = []
+
+    def take_turn(name):
+        turns.append((name, host.now()))
+        host.budget.charge(1.0)
+
+    actions = {name: partial(take_turn, name) for name in "abcd"}
+    for name in "abcdb":
+        host.budget.request(actions[name])
+    assert turns == [("a", 0.0)]
+    host.run(5)
+    assert turns[1:] == [(name, pytest.approx(at, abs=0.07)) for name, at in zip("bcd", (0.5, 1.5, 2.5), strict=True)]
+
+
+def test_a_refund_restores_the_credit_but_lets_no_action_overtake_a_waiting_one():
+    host = BudgetHost()
+    turns = []
+    host.budget.charge(10.0)
+    host.budget.request(lambda: turns.append("first"))
+    assert not host.budget.has_credit()
+    host.budget.charge(-10.0)
+    assert host.budget.has_credit()
+    host.budget.request(lambda: turns.append("second"))
+    host.run(0.5)
+    assert turns == ["first", "second"]
+
+
+def test_refunds_save_no_more_than_half_a_second():
+    host = BudgetHost()
+    host.budget.charge(-10.0)
+    assert Sender(host).airtime == about(0.5)
+
+
+@pytest.mark.parametrize(("fresh", "share"), [(0.0, 1 / 12), (0.375, 1 / 48)])
+def test_speculation_gets_a_share_that_falls_with_the_square_of_the_room_and_is_saved_for_two_seconds(fresh, share):
+    host = BudgetHost()
+    host.add_neighbors(1, report(fresh=fresh))
+    budget = host.budget
+    assert [budget.may_speculate(seconds * share) for seconds in (1.99, 2.01)] == [True, False]
+    budget.charge_speculative(2 * share)
+    host.run(1)
+    assert [budget.may_speculate(seconds * share) for seconds in (0.99, 1.01)] == [True, False]
+
+
+def test_a_debt_of_recovery_stops_speculation_but_not_the_other_way_round():
+    indebted, speculating = BudgetHost().budget, BudgetHost().budget
+    indebted.charge(1.0)
+    speculating.charge_speculative(1.0)
+    assert (indebted.may_speculate(), speculating.may_speculate(), speculating.has_credit()) == (False, False, True)
+
+
+def test_an_overheard_broadcast_is_charged_to_speculation():
+    host = BudgetHost()
+    host.budget.overheard(1000)
+    left = 2 / 12 - host.load.broadcast_airtime(1000)
+    assert [host.budget.may_speculate(left + margin) for margin in (-1e-6, 1e-6)] == [True, False]
+
+
+def test_overheard_broadcasts_stop_speculation_for_at_most_ten_seconds():
+    host = BudgetHost()
+    for _ in range(5000):
+        host.budget.overheard(1000)
+    host.run(9.5)
+    assert (host.budget.may_speculate(), host.budget.has_credit()) == (False, True)
+    host.run(1)
+    assert host.budget.may_speculate()
