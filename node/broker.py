@@ -418,12 +418,12 @@ class Broker:
         return node in self.neighbors.two_way or (session is not None and session.link is not None)
 
     def is_congested(self) -> bool:
-        """Return whether publishers should slow down: events pile up here, or fill the channel around this node."""
+        """Return whether publishers should slow down: events pile up here, or this node helps to fill the channel."""
         return (
             self.links.is_congested()
             or self.source_router.has_backlog()
             or self.routing.has_backlog()
-            or self.load.is_saturated()
+            or self.load.is_heavy_sender()
         )
 
     def _subscriptions(self) -> list[tuple[str, Filter]]:

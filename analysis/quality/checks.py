@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from roamcast.analysis.delivery.reasons import WITHOUT_RADIO
-from roamcast.analysis.quality.incidents import check_incidents
+from roamcast.analysis.quality.incidents import check_incidents, check_saturation
 from roamcast.analysis.quality.messages import enumerate_briefly, list_names
 from roamcast.analysis.quality.records import check_coverage, check_lines
 from roamcast.analysis.quality.run_files import check_files
@@ -53,6 +53,7 @@ def check_run(result: RunResult) -> list[Diagnostic]:
         *(check_order(result.order) if result.order else ()),
         *check_corruptions(run.scenario, set(records.tables["corrupted"]["fault"]), result.episodes),
         *result.signals.warnings,
+        *check_saturation(records.sums["channel_saturated"], result.numbers["ratio_to_bound"], run.hosts),
         *check_incidents(records.sums | {"event_rejected": records.tables["event_rejected"]}, run.hosts),
     ]
     outcomes = result.tables.batches("outcomes", COLUMNS)
@@ -84,6 +85,7 @@ def check_measurement(
         diagnostics.append(Diagnostic("not-measured", "", "the healing of corrupted tables is not checked here", hint))
     diagnostics += _check_counts(int(metrics["expected_all"]), int(metrics["beyond_bound"]), republished)
     names = dict(enumerate(scenario.names))
+    diagnostics += check_saturation(incidents["channel_saturated"], metrics["ratio_to_bound"], names)
     diagnostics += check_incidents(incidents, names)
     diagnostics += check_unheard_hosts(incidents["unheard"], [outcomes], names)
     return [diagnostic for diagnostic in diagnostics if diagnostic.code not in (scenario.run.ignore_warnings or ())]

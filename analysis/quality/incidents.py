@@ -12,6 +12,8 @@ from roamcast.node.schema.record_values import FLOOD_RATE, REJECTIONS
 
 # Normal suppression, which needs no action: after a crash, in a dense cell, and while many trees merge.
 ROUTINE_LIMITS = ("relay_retries", "dense_cell_replies", "offers_to_parent", "event_store")
+# A full channel needs no action if the run still delivers this share of the bound in time.
+HARMLESS_RATIO = 0.995
 _KEY_OR_VERSION_DROPS = (
     "authenticated",
     "unauthenticated",
@@ -38,7 +40,6 @@ def check_incidents(counts: Tables, names: Names) -> Iterator[Diagnostic]:
         _check_identities,
         _check_security,
         _check_limits,
-        _check_channel,
         _check_queues,
         _check_network,
         _check_storage,
@@ -93,8 +94,12 @@ def _check_limits(counts: Tables, names: Names) -> Iterator[Diagnostic]:
         yield Diagnostic("limit-reached", "", message, "raise node.flood_rate")
 
 
-def _check_channel(counts: Tables, names: Names) -> Iterator[Diagnostic]:
-    if len(rows := counts["channel_saturated"]):
+def check_saturation(rows: pd.DataFrame, ratio_to_bound: float, names: Names) -> Iterator[Diagnostic]:
+    """Yield a warning if nodes found their channel full, unless the run is known to have delivered nearly all it could.
+
+    `rows` has the sums of the records `channel_saturated` per node.
+    """
+    if len(rows) and not ratio_to_bound >= HARMLESS_RATIO:
         fresh = rows["fresh"].sum() / (rows["fresh"].sum() + rows["recovery"].sum() or 1.0)
         seconds = rows.groupby("node")["seconds"].sum().max()
         message = (

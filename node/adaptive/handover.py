@@ -67,7 +67,7 @@ class MeshWithHandover(ShortestPath):
                     return
 
     def _replay_older(self) -> None:
-        while self._older and not self._recent and self._budget.may_speculate():
+        while self._older and not self._recent and self._budget.has_credit() and self._budget.may_speculate():
             if event := self._unflooded(self._older.pop()):
                 airtime = self._publish(event, is_late=True)
                 self._budget.charge(airtime)

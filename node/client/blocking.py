@@ -132,7 +132,7 @@ class Client(BaseClient):
         synced publication covers all earlier ones. If this raises because the node went away or did not answer, the
         event may or may not have been published.
 
-        Afterwards, `congested` tells whether events are piling up at the node. If so, publish more slowly.
+        Afterwards, `congested` tells whether events pile up at the node or fill its channel. If so, slow down.
         """
         request = publication(
             attributes, payload, synced=synced, retain=retain, clear=clear, lifetime=lifetime, area=area, radius=radius

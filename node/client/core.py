@@ -363,7 +363,7 @@ class BaseClient:
 
     @property
     def congested(self) -> bool:
-        """Whether events were piling up at the node during the latest `publish`. If so, publish more slowly."""
+        """Whether events piled up at the node, or filled its channel, at the latest `publish`. If so, slow down."""
         return self._session.congested
 
     @property

@@ -26,6 +26,8 @@ MAX_TARGETS = schema.bound("PUBLISHER_SEARCH", "publishers")
 MAX_SEEN = 1024  # Searches that are recognized as duplicates.
 SEARCH_INTERVAL = 1.0  # Seconds between two route discoveries of one broker, at least.
 SEARCH_DELAY = 0.1  # Seconds for which a route discovery waits for further requests.
+# This share of the retries discovers a route although the strategy has a path, because that path may end at a relay.
+SEARCH_SHARE = 0.25
 SEARCH_JITTER = 0.01  # Seconds for which a broker delays a search that came over a perfect link, at most.
 MAX_ETX = 4.0  # Transmissions per datagram beyond which a link delays a search no further.
 
@@ -88,7 +90,10 @@ class DurableRouter(Component):
             self._found.pop(message.publisher, None)
             if message.is_retry:
                 self._routes.pop(message.publisher, None)
-            if not self._pass_on((self._local,), message) and not self._forward(message.publisher, message):
+            is_search = message.is_retry and self._env.random.random() < SEARCH_SHARE
+            if not is_search and self._pass_on((self._local,), message):
+                return True
+            if not self._forward(message.publisher, message):
                 self._search_soon(message)
                 return False
         return True
@@ -137,7 +142,7 @@ class DurableRouter(Component):
         while self._found:
             publisher, request = self._found.popitem(last=False)
             self._budget.charge(fetch_airtime(self._budget.load, request))
-            if not self._pass_on((self._local,), request) and (route := self._routes.get(publisher)):
+            if route := self._routes.get(publisher):
                 # The first hop has just answered, although after a restart it may not count as a neighbor yet.
                 self._source_router.send_paced(route, request, lambda has_left: None)  # the subscriber retries
             if self._found and not self._budget.has_credit():
@@ -189,13 +194,12 @@ class DurableRouter(Component):
             self._broadcast(wire.PublisherSearch(self._env.random.getrandbits(32), publishers, (self._local,)))
 
     def _broadcast(self, search: wire.PublisherSearch) -> None:
-        self._budget.load.count_broadcast(wire.encoded_size(search))
-        self._budget.overheard(wire.encoded_size(search))
+        airtime = self._budget.load.count_broadcast(wire.encoded_size(search))
+        self._budget.charge_speculative(airtime * (len(self._neighbors.two_way) + 1))  # every neighbor repeats it
         self._endpoint.broadcast(search)
 
     def _on_search(self, sender: Peer, search: wire.PublisherSearch) -> None:
         """Delay each copy by its link's loss, so that the copy with the best route wins."""
-        self._budget.overheard(wire.encoded_size(search))
         if not self._is_reversible(search.route, sender) or (key := (search.route[0], search.nonce)) in self._seen:
             return
         if key not in self._searches and not self._endpoint.limiter.allow("publisher_searches"):

@@ -26,6 +26,8 @@ MAX_PAUSE = 2.0  # Seconds between a reply and the next request, at most.
 TURN_TIME = 0.3  # Seconds for which an unanswered request holds up the other streams.
 RETRY_DELAYS = (1.0, 2.0, 4.0, 8.0)  # Seconds after each unanswered request; the last delay repeats.
 PATIENCE = 16.0  # Seconds after a publisher's last sign of life for which requests continue.
+# A probe is charged this many times, since all pairs probe at the start, when the routes are still poor.
+PROBE_WEIGHT = 4
 # A request and an empty reply have about this many bytes each.
 MESSAGE_BYTES = 80
 
@@ -92,7 +94,7 @@ class FetchScheduler:
         if transfer is None and stream.is_behind() and self._budget.may_speculate():
             # The probes of others cannot be overheard, so this one counts as if every subscriber's node sent it.
             hop = 2 * self._budget.load.unicast_airtime(MESSAGE_BYTES)
-            self._budget.charge_speculative(stream.hops * hop * self._subscriber_count())
+            self._budget.charge_speculative(PROBE_WEIGHT * stream.hops * hop * self._subscriber_count())
             self._transfers[stream] = _Transfer(now, now + PATIENCE, is_probe=True)
         elif transfer is not None and transfer.failures > 1:
             transfer.failures = 0

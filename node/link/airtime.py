@@ -1,4 +1,4 @@
-"""Airtime estimates for IEEE 802.11, and limits on the share of the channel that traffic takes. Rates are in bit/s."""
+"""Airtime estimates for IEEE 802.11. Rates are in bit/s."""
 
 from __future__ import annotations
 
@@ -6,7 +6,6 @@ import math
 from typing import Final
 
 from roamcast.node import wire
-from roamcast.node.interfaces import LocalNode
 from roamcast.node.schema.ieee80211 import (
     ACK_BYTES,
     DSSS,
@@ -17,7 +16,6 @@ from roamcast.node.schema.ieee80211 import (
     STANDARDS,
     Phy,
 )
-from roamcast.node.util.ratelimit import Rate, TokenBucket
 
 
 def _contention(phy: Phy) -> float:
@@ -29,7 +27,6 @@ CONTENTION: Final = _contention(STANDARDS["802.11a"])
 DSSS_CONTENTION: Final = _contention(STANDARDS["802.11b"])
 BYSTANDER_COST = 100e-6  # s of CPU time to receive and discard a broadcast
 MAX_BROADCAST_PENALTY = 1.5  # the ratio of the two rates up to which broadcasts count as fast
-BURST_TIME = 1.0  # s for which an unused share is saved
 
 
 def _frame_time(size: int, rate: float) -> float:
@@ -67,31 +64,3 @@ def broadcast_is_cheaper(size: int, losses: list[float], bystanders: int, base_r
 def broadcasts_are_fast(base_rate: float, data_rate: float) -> bool:
     """Return whether broadcasts pay off on a busy channel even for one recipient, because the radio retries none."""
     return data_rate <= MAX_BROADCAST_PENALTY * base_rate
-
-
-class AirtimeBudget:
-    """A token bucket of airtime. Overheard messages count too, so the share holds for any number of neighbors."""
-
-    def __init__(self, node: LocalNode, share: float) -> None:
-        self._env = node.env
-        self._rate = node.config.base_rate
-        self._data_rate = node.config.data_rate
-        self._bucket = TokenBucket(Rate(burst=share * BURST_TIME, per_second=share), self._env.now())
-
-    def sent(self, size: int) -> None:
-        """Charge a message of `size` bytes: a broadcast, or unicast fragments if the message exceeds a datagram."""
-        fits = size <= wire.MAX_BODY
-        self.charge(broadcast_cost(size, self._rate) if fits else transfer_cost(size, self._rate, self._data_rate))
-
-    def charge(self, airtime: float) -> None:
-        """Charge `airtime` seconds."""
-        self._bucket.consume(airtime, self._env.now())
-
-    def overheard(self, size: int) -> None:
-        """Charge a neighbor's message. The debt is limited, so a neighbor cannot silence this node for long."""
-        if self.delay() < BURST_TIME:
-            self.sent(size)
-
-    def delay(self) -> float:
-        """Return the seconds until the next message may be sent."""
-        return self._bucket.delay(0.0, self._env.now())

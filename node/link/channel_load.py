@@ -116,9 +116,10 @@ class ChannelLoad(Component):
             recovery += report.load.recovery
         return Load(fresh, recovery)
 
-    def is_saturated(self) -> bool:
-        """Return whether fresh traffic alone fills the channel around this node."""
-        return self.neighborhood().fresh >= SATURATION
+    def is_heavy_sender(self) -> bool:
+        """Return whether fresh traffic fills the channel around here, and this node sends at least an equal part."""
+        fresh = self.neighborhood().fresh
+        return fresh >= SATURATION and self.own.fresh * self.senders()[1] >= fresh
 
     def senders(self) -> tuple[float, int]:
         """Return the number of hosts around here that send recovery, and the number of those that could.
@@ -149,8 +150,9 @@ class ChannelLoad(Component):
         self._reports.put(sender.node, _Report(Load(message.fresh * UNIT, message.recovery * UNIT), self._env.now()))
 
     def _record_saturation(self, load: Load) -> None:
+        """Only fresh traffic can saturate a channel, since recovery is meant to fill the room that is left."""
         now = self._env.now()
-        self._saturated_since = min(self._saturated_since, now) if load.total() >= SATURATION else math.inf
+        self._saturated_since = min(self._saturated_since, now) if load.fresh >= SATURATION else math.inf
         if (seconds := now - self._saturated_since) >= SATURATION_PERIOD:
             self._saturated_since = now
             self._env.record(

@@ -7,11 +7,12 @@ channel for good. Unicasts cannot be overheard. Each node therefore takes an equ
 from __future__ import annotations
 
 from roamcast.node.interfaces import LocalNode
-from roamcast.node.link.airtime import AirtimeBudget, broadcast_cost
+from roamcast.node.link.airtime import broadcast_cost
 from roamcast.node.types import NodeId
+from roamcast.node.util.ratelimit import Rate, TokenBucket
 
-UNICAST_SHARE = 0.03  # of the airtime
-BROADCAST_SHARE = 0.02
+UNICAST_AIRTIME = Rate(burst=0.03, per_second=0.03)  # s
+BROADCAST_SHARE = 0.02  # of the airtime
 HANDSHAKE_FRAMES = 3  # verify both ends
 FRAME_BYTES = 64  # typical, with the repeated beacon
 COUNTING_PERIOD = 5.0  # s
@@ -23,7 +24,7 @@ class HandshakeBudget:
 
     def __init__(self, node: LocalNode) -> None:
         self._env = node.env
-        self._unicasts = AirtimeBudget(node, UNICAST_SHARE)
+        self._unicasts = TokenBucket(UNICAST_AIRTIME, node.env.now())
         # A new neighbor is at the edge of the range, where unicasts fall back to the base rate.
         self._handshake_airtime = HANDSHAKE_FRAMES * broadcast_cost(FRAME_BYTES, node.config.base_rate)
         self._rate = node.config.base_rate
@@ -42,9 +43,9 @@ class HandshakeBudget:
 
     def try_unicast(self) -> bool:
         """Charge a handshake by unicast and return True, or return False if the budget is used up."""
-        if self._unicasts.delay():
+        if self._unicasts.delay(0.0, self._env.now()):
             return False
-        self._unicasts.charge(self._nodes() * self._handshake_airtime)
+        self._unicasts.consume(self._nodes() * self._handshake_airtime, self._env.now())
         return True
 
     def broadcast_interval(self, reply_bytes: int) -> float:

@@ -30,7 +30,7 @@ BURST_TIME: Final = 0.5
 SPECULATIVE_SHARE: Final = 1 / 12
 # That share is saved for this many seconds, so that it pays for a few floods even on a slow radio.
 SPECULATIVE_BURST_TIME: Final = 2.0
-# Overheard messages stop this node's own speculation for at most about this many seconds.
+# Overheard messages stop this node's own floods for at most about this many seconds.
 MAX_OVERHEARD_DEBT: Final = 10.0
 # The share is computed again after this many seconds, about twice per beacon.
 UPDATE_INTERVAL: Final = 0.25
@@ -49,6 +49,7 @@ class RecoveryBudget:
         now = self._env.now()
         self._own = TokenBucket(Rate(BURST_TIME, 1.0), now)
         self._speculative = TokenBucket(_speculative_rate(1.0), now)
+        self._overheard = TokenBucket(_speculative_rate(1.0), now)
         self._updated_at = -math.inf
         self._waiting: dict[Callable[[], object], None] = {}
         self._is_scheduled = False
@@ -70,18 +71,27 @@ class RecoveryBudget:
         self._own.consume(airtime, self._update())
         self.load.count_demand(airtime)
 
-    def may_speculate(self, airtime: float = 0.0) -> bool:
-        """Return whether there is more than `airtime` (s) for recovery that may be needless: a flood, or a probe."""
-        return self.has_credit() and self._speculative.available(self._env.now()) > airtime
+    def may_speculate(self) -> bool:
+        """Return whether there is room for recovery that may be needless, such as a probe."""
+        return self._speculative.available(self._update()) > 0
 
     def charge_speculative(self, airtime: float) -> None:
-        """Charge the airtime (s) of speculative recovery by this node and its neighbors."""
+        """Charge the airtime (s) of this node's speculation, as if the neighbors did the same."""
         self._speculative.consume(airtime, self._update())
 
+    def may_flood(self, airtime: float) -> bool:
+        """Return whether a speculative flood, which takes `airtime` (s) around here, has room beside those of others.
+
+        Unlike other speculation, a flood may be refused for ever, so the caller needs a substitute.
+        """
+        saved = min(self._speculative.available(self._update()), self._overheard.available(self._env.now()))
+        return self.has_credit() and saved > min(airtime, SPECULATIVE_SHARE * SPECULATIVE_BURST_TIME / 2)
+
     def overheard(self, size: int) -> None:
-        """Charge a broadcast of `size` bytes that speculation causes here, such as a flood's copy or its repair."""
-        if self._speculative.delay(0.0, self._update()) < MAX_OVERHEARD_DEBT:
-            self.charge_speculative(self.load.broadcast_airtime(size))
+        """Count a broadcast of `size` bytes that belongs to a speculative flood, or repairs a flood."""
+        now = self._update()
+        if self._overheard.delay(0.0, now) < MAX_OVERHEARD_DEBT:
+            self._overheard.consume(self.load.broadcast_airtime(size), now)
 
     def _delay(self) -> float:
         return self._own.delay(0.0, self._update())
@@ -97,6 +107,7 @@ class RecoveryBudget:
             share = min(room * _equal_part(senders), max(room * _equal_part(hosts), GROWTH * self.load.own.recovery))
             self._own.set_rate(Rate(share * BURST_TIME, share), now)
             self._speculative.set_rate(_speculative_rate(room), now)
+            self._overheard.set_rate(_speculative_rate(room), now)
         return now
 
     def _schedule(self) -> None:

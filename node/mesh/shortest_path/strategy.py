@@ -244,7 +244,7 @@ class ShortestPath(Mpl):
         """Flood an event that lacks a route and return True, unless the event is large or the budget has no room."""
         size = wire_size(event)
         copy = self._budget.load.broadcast_airtime(size)
-        if size > MAX_FLOODED_BYTES or not self._budget.may_speculate(FALLBACK_COPIES * copy):
+        if size > MAX_FLOODED_BYTES or not self._budget.may_flood(FALLBACK_COPIES * copy):
             return False
         # The neighbors often lack the same route at the same time, and would overhear this flood too late.
         self._budget.charge_speculative(len(self._neighbors.two_way) * copy)

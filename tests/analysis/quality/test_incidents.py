@@ -7,6 +7,7 @@ from html import unescape
 import pytest
 
 from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.quality.incidents import check_saturation
 from roamcast.analysis.report import html
 from roamcast.analysis.report.text import Summary
 from roamcast.diagnostics import Diagnostic
@@ -31,6 +32,8 @@ def result(tmp_path_factory):
     log.add(1, 8.0, "queue_overflow", link="1-2.00000001", message="SUB")
     for node, dropped in ((1, 0), (2, 7)):
         log.add(node, 8.5, "queueing", events=9, mean_delay=0.2, max_delay=0.9, queued=3, dropped=dropped)
+    for node, t, fresh, recovery in ((1, 8.6, 0.8, 0.1), (1, 11.6, 0.9, 0.3), (2, 8.6, 0.7, 0.2)):
+        log.add(node, t, "channel_saturated", seconds=5.0, fresh=fresh, recovery=recovery)
     log.add(-1, 9.0, "radio_overflow", host=3, frames=40)
     log.add(-1, 10.0, "radio_overflow", host=3, frames=2)
     log.add(0, 11.0, "table_resynced", link="0-1.00000001", added=2, removed=1)
@@ -52,6 +55,7 @@ def result(tmp_path_factory):
 WARNINGS = [
     ("incomplete-run", "no space left"),
     ("incomplete-run", "after 20 s of 30 s"),
+    ("saturated-channel", "hosts h1, h2, for up to 10 s; fresh events and beacons took 80 % of that airtime, and rec"),
     ("duplicate-identity", "h2 (id 2, boot epochs 1, 7; met by hosts h0, h1, 4 times)"),
     ("rejected-events", "unknown_signer (1)"),
     ("limit-reached", "broadcast_queue (limit 4096; 2 times at host h3), neighbors (limit 64; once at host h1) ["),
@@ -75,6 +79,11 @@ def test_each_incident_has_one_warning(result):
         assert text in str(warning)
         assert warning.format() in Summary.of_run(result).table(brief=True)
     assert list(map(Diagnostic.from_dict, result.tables.read("warnings").to_pylist())) == result.diagnostics
+
+
+@pytest.mark.parametrize(("ratio_to_bound", "warnings"), [(1.0, 0), (0.99, 1)])
+def test_a_saturated_channel_is_no_warning_if_the_events_arrive_in_time(result, ratio_to_bound, warnings):
+    assert len(list(check_saturation(result.ingest.sums["channel_saturated"], ratio_to_bound, {}))) == warnings
 
 
 def test_normal_protocol_events_are_metrics(result):

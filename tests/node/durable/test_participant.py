@@ -336,3 +336,32 @@ def test_requests_in_the_wrong_order_and_foreign_cursors_are_refused():
     for cursor in ("", "7", "[1,[0,0],null,[],[]]"):
         with pytest.raises(RequestError, match="as a node has sent it"):
             broker.seek(READER, cursor)
+
+
+def test_a_request_follows_the_shortest_path_without_a_route_of_its_own():
+    world, program = subscribed_chain(4, strategy="shortest_path")
+    router = world.brokers[3]._durable_router
+    router._learn = lambda node, route: None
+    router._routes.clear()
+    before = world.sent()["PUBLISHER_SEARCH"]
+    events = [publish_unrouted(world), world.publish()]
+    world.run(3)
+    assert (program.ids, world.sent()["PUBLISHER_SEARCH"]) == (events, before)
+
+
+def test_a_retry_discovers_a_route_if_the_shortest_path_ends_at_a_relay():
+    world, program = subscribed_chain(4, strategy="shortest_path")
+    world.brokers[2]._durable_router._next_hop = lambda host: None
+    events = [publish_unrouted(world), world.publish()]
+    world.run(MAX_WAIT - 5)
+    assert program.ids == events
+
+
+def test_a_fetch_waits_for_the_recovery_budget():
+    world, program = subscribed_chain()
+    world.brokers[2].budget.charge(4.0)
+    events = [publish_unrouted(world), world.publish()]
+    world.run(3)
+    assert not program.ids
+    world.run(10)
+    assert program.ids == events

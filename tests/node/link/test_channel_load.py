@@ -10,7 +10,6 @@ from roamcast.node.link.discovery.neighbors import MAX_NEIGHBORS
 from roamcast.node.types import Peer
 from tests.node.support.budget_nodes import BudgetHost, report
 from tests.node.support.mesh_world import MeshWorld
-from tests.node.support.radio_world import chain
 
 A = "kind = 'a'"
 
@@ -106,7 +105,7 @@ def test_a_routed_network_has_no_load_and_no_reports():
     host.monitor.routed = True
     host.add_neighbors(3, report(0.5, 0.1))
     host.run(10, unicasts=0.9)
-    assert (host.load.neighborhood(), host.load.senders(), host.load.is_saturated()) == ((0, 0), (1, 1), False)
+    assert (host.load.neighborhood(), host.load.senders(), host.load.is_heavy_sender()) == ((0, 0), (1, 1), False)
     assert not host.reports
     assert not host.recorded("channel_saturated")
 
@@ -132,20 +131,24 @@ def test_the_congestion_monitor_learns_the_whole_load_with_each_beacon():
     assert host.monitor.reported_load == pytest.approx(0.3)
 
 
-@pytest.mark.parametrize(("fresh", "recovery", "saturated"), [(0.37, 0, False), (0.38, 0, True), (0.1, 0.6, False)])
-def test_only_fresh_traffic_saturates_the_channel_for_publishers(fresh, recovery, saturated):
+@pytest.mark.parametrize(
+    ("own", "reported", "is_heavy"),
+    [(0.4, report(0.4), True), (0.3, report(0.5), False), (0.4, report(0.3), False), (0.4, report(0.1, 0.6), False)],
+)
+def test_a_heavy_sender_has_at_least_its_part_of_a_channel_that_fresh_traffic_fills(own, reported, is_heavy):
     host = BudgetHost()
-    host.add_neighbors(2, report(fresh, recovery))
-    assert host.load.is_saturated() == saturated
+    host.add_neighbors(1, reported)
+    host.run(20, broadcasts=own + 0.01)
+    assert host.load.is_heavy_sender() == is_heavy
 
 
-def test_a_saturation_by_any_traffic_is_recorded_for_every_five_seconds_without_a_break():
+def test_a_saturation_by_fresh_traffic_is_recorded_for_every_five_seconds_without_a_break():
     host = BudgetHost()
-    for seconds, recovery in [(4.5, 0.1), (0.5, 0.05), (11, 0.1), (10, 0.05)]:
-        host.beacons = dict.fromkeys((2, 3), (report(0.3, recovery),))
+    for seconds, fresh in [(4.5, 0.4), (0.5, 0.35), (11, 0.4), (10, 0.35)]:
+        host.beacons = dict.fromkeys((2, 3), (report(fresh, 0.1),))
         host.run(seconds)
     assert host.recorded("channel_saturated") == [
-        {"t": pytest.approx(at), "kind": "channel_saturated", "seconds": 5.0, "fresh": 0.6, "recovery": 0.2}
+        {"t": pytest.approx(at), "kind": "channel_saturated", "seconds": 5.0, "fresh": 0.8, "recovery": 0.2}
         for at in (10.5, 15.5)
     ]
 
@@ -178,16 +181,20 @@ def test_a_backlog_of_routed_or_flooded_events_makes_a_broker_congested_until_it
     states = []
     for _ in range(100):
         states.append(broker.is_congested())
-        assert not broker.load.is_saturated()
+        assert not broker.load.is_heavy_sender()
         world.run(0.02)
     assert (any(states), states[-1], len(world.delivered[1])) == (True, False, 1 + count)
 
 
-def test_a_channel_that_the_neighbors_fill_makes_a_broker_congested_until_their_reports_expire():
-    world = chain(3, settle=3.0)
-    for neighbor in (0, 2):
-        world.brokers[neighbor].endpoint.broadcast(report(fresh=0.4))
-    world.run(1)
-    assert [broker.is_congested() for broker in world.brokers.values()] == [False, True, False]
-    world.run(8)
-    assert not world.brokers[1].is_congested()
+@pytest.mark.extended
+def test_only_the_heavy_sender_on_a_full_channel_is_congested_and_only_until_the_reports_expire():
+    world = MeshWorld(2, (0, 1), subscribers={1: A}, base_rate=1e6, data_rate=1e6)
+    for step in range(400):
+        if step == 300:
+            world.brokers[1].neighbors.beacon_extensions.remove(world.brokers[1].load.for_beacon)
+            world.brokers[1].endpoint.broadcast(report(fresh=0.36))
+        world.publish(0, size=1000, wait=0.02)
+    assert [broker.is_congested() for broker in world.brokers.values()] == [True, False]
+    for _ in range(400):
+        world.publish(0, size=1000, wait=0.02)
+    assert not world.brokers[0].is_congested()

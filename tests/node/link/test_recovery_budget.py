@@ -146,36 +146,42 @@ def test_refunds_save_no_more_than_half_a_second():
     assert Sender(host).airtime == about(0.5)
 
 
-@pytest.mark.parametrize(("fresh", "share"), [(0.0, 1 / 12), (0.375, 1 / 48)])
+@pytest.mark.parametrize(("fresh", "share"), [(0.0, 1 / 12), (0.375, 1 / 48), (0.6, 1 / 300)])
 def test_speculation_gets_a_share_that_falls_with_the_square_of_the_room_and_is_saved_for_two_seconds(fresh, share):
     host = BudgetHost()
     host.add_neighbors(1, report(fresh=fresh))
-    budget = host.budget
-    assert [budget.may_speculate(seconds * share) for seconds in (1.99, 2.01)] == [True, False]
-    budget.charge_speculative(2 * share)
-    host.run(1)
-    assert [budget.may_speculate(seconds * share) for seconds in (0.99, 1.01)] == [True, False]
+    host.budget.charge_speculative(3 * share)
+    host.wait(0.95)
+    assert not host.budget.may_speculate()
+    host.wait(0.1)
+    assert host.budget.may_speculate()
 
 
-def test_a_debt_of_recovery_stops_speculation_but_not_the_other_way_round():
+def test_a_debt_of_recovery_stops_only_floods_and_a_debt_of_speculation_stops_no_recovery():
     indebted, speculating = BudgetHost().budget, BudgetHost().budget
     indebted.charge(1.0)
     speculating.charge_speculative(1.0)
-    assert (indebted.may_speculate(), speculating.may_speculate(), speculating.has_credit()) == (False, False, True)
+    assert (indebted.may_flood(0.0), indebted.may_speculate()) == (False, True)
+    assert (speculating.may_flood(0.0), speculating.has_credit()) == (False, True)
 
 
-def test_an_overheard_broadcast_is_charged_to_speculation():
+def test_a_flood_needs_its_airtime_beside_the_overheard_ones():
     host = BudgetHost()
-    host.budget.overheard(1000)
-    left = 2 / 12 - host.load.broadcast_airtime(1000)
-    assert [host.budget.may_speculate(left + margin) for margin in (-1e-6, 1e-6)] == [True, False]
+    for _ in range(80):
+        host.budget.overheard(1000)
+    left = 2 / 12 - 80 * host.load.broadcast_airtime(1000)
+    assert [host.budget.may_flood(left + margin) for margin in (-1e-6, 1e-6)] == [True, False]
 
 
-def test_overheard_broadcasts_stop_speculation_for_at_most_ten_seconds():
+def test_an_idle_channel_has_room_for_a_flood_that_exceeds_all_savings():
+    assert BudgetHost().budget.may_flood(1.0)
+
+
+def test_overheard_broadcasts_stop_only_floods_and_for_at_most_ten_seconds():
     host = BudgetHost()
     for _ in range(5000):
         host.budget.overheard(1000)
     host.run(9.5)
-    assert (host.budget.may_speculate(), host.budget.has_credit()) == (False, True)
+    assert (host.budget.may_flood(0.0), host.budget.may_speculate(), host.budget.has_credit()) == (False, True, True)
     host.run(1)
-    assert host.budget.may_speculate()
+    assert host.budget.may_flood(0.0)

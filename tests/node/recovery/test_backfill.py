@@ -17,7 +17,9 @@ from roamcast.node.link.recovery_budget import RecoveryBudget
 from roamcast.node.recovery import backfill
 from roamcast.node.recovery.backfill import RecentEvents
 from roamcast.node.routing.propagation import REPAIR_WINDOW
+from roamcast.node.store import EventStore
 from roamcast.node.types import LinkId, Peer
+from tests.node.support.budget_nodes import BudgetHost
 from tests.node.support.client_world import event_store
 from tests.node.support.radio_world import RadioWorld
 from tests.node.support.tree_world import Env, TreeWorld
@@ -291,3 +293,17 @@ def test_the_cache_has_an_age_limit():
     env.time = 11.0
     cache.add(event(2), 11.0, 11.0, None, ())
     assert [one.event.sequence for one in cache.missed(LINK, [ALL], 0.0)] == [2]
+
+
+def test_an_offer_waits_for_the_recovery_budget_and_the_link_stays_pending():
+    host = BudgetHost()
+    sent = []
+    channels = SimpleNamespace(send=lambda _, offer: sent.append(offer))
+    sender = backfill.Backfill(host.env, EventStore(host), host.budget, channels, 10.0, None)
+    sender.add(event(1), None, None, [])
+    host.budget.charge(1.5)
+    sender.start(LINK, [ALL], 0.0)
+    host.wait(0.9)
+    assert (sent, sender.is_pending(LINK)) == ([], True)
+    host.wait(0.6)
+    assert len(sent) == 1
