@@ -163,7 +163,7 @@ class Broker:
             self.source_router,
             self.links,
             self.budget,
-            self.routing.next_hop,
+            self.routing.neighbor_towards,
             self.sessions.link_of,
             self._durable_message,
         )

@@ -84,8 +84,8 @@ class AdaptiveForwarding(SubscriptionForwarding):
     def tracks_links(self) -> bool:
         return self.modes.mode is not Mode.BROADCAST
 
-    def next_hop(self, host: NodeId) -> NodeId | None:
-        return None if self._mesh is None else self._mesh.next_hop(host)
+    def neighbor_towards(self, host: NodeId) -> NodeId | None:
+        return None if self._mesh is None else self._mesh.neighbor_towards(host)
 
     def has_backlog(self) -> bool:
         return self._mesh is not None and self._mesh.has_backlog()

@@ -35,7 +35,7 @@ MAX_ETX = 4.0  # Transmissions per datagram beyond which a link delays a search 
 class DurableRouter(Component):
     """`receive` takes the messages for this broker. `device_link` returns an attached device's channel, or None.
 
-    For `next_hop`, see `Strategy`.
+    For `next_hop`, see `Strategy.neighbor_towards`.
     """
 
     def __init__(

@@ -106,7 +106,7 @@ class Strategy(Component):
         """Return the messages that describe this node. They are sent only with a beacon, and back off with it."""
         return ()
 
-    def next_hop(self, host: NodeId) -> NodeId | None:
+    def neighbor_towards(self, host: NodeId) -> NodeId | None:
         """Return the radio neighbor on the best path to a host, if the strategy knows a working path."""
         return None
 

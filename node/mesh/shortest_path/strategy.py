@@ -111,7 +111,7 @@ class ShortestPath(Mpl):
         if self._unserved:
             self._serve_new_filters()
 
-    def next_hop(self, host: NodeId) -> NodeId | None:
+    def neighbor_towards(self, host: NodeId) -> NodeId | None:
         if not self._distances.is_reachable(host):
             return None
         branches, _ = select_branches(self._distances, self._link_costs.usable(), [host])

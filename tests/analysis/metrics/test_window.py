@@ -34,7 +34,7 @@ def test_a_counter_that_rose_only_in_the_warm_up_is_zero():
 def test_a_burst_in_the_warm_up_changes_no_overhead_metric(strategy):
     def measure(*flows):
         tables = {
-            "run": {"duration": 52, "warm_up": 10, "deadline": 2},
+            "run": {"duration": 62, "warm_up": 20, "deadline": 2},  # beacons report the burst's load for a while
             "mobility": {"positions": [[100 * host, 0] for host in range(4)]},
             "node": {"strategy": strategy},
             "workload": {"subscribe": [{"hosts": [2], "filter": "x = 1"}], "publish": list(flows)},

@@ -266,7 +266,7 @@ def test_a_fallback_flood_counts_as_recovery_at_every_relay(is_fallback):
 
 def test_the_next_hop_is_on_the_shortest_working_path_to_any_host():
     world = diamond(signals=DETOUR)
-    next_hop = world.brokers[0].routing.next_hop
+    next_hop = world.brokers[0].routing.neighbor_towards
     assert [next_hop(host) for host in (1, 3, 9, 99)] == [1, 1, 4, None]
     world.crash(1)
     world.run(5)
