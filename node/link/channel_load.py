@@ -131,7 +131,9 @@ class ChannelLoad(Component):
         heard = self._neighbors.heard_within(MAX_SILENCE)
         silent = self._neighbors.two_way.keys() - heard
         reported = [one.load.recovery for node, one in self._reports.items() if node not in silent]
-        senders = 1 + len(silent) + sum([min(recovery / SENDER_LOAD, 1.0) for recovery in reported])
+        senders = 1.0 + len(silent)
+        for recovery in reported:
+            senders += min(recovery / SENDER_LOAD, 1.0)
         return senders, 1 + len(silent) + max(len(heard), len(reported))
 
     # ---- reports

@@ -54,7 +54,7 @@ class LinkCosts:
     def typical_rate(self) -> float:
         """Return the useful rate (bit/s) of a unicast, which a radio lowers on links with a weak signal."""
         costs = [self._signal_cost(neighbor) for neighbor in self._neighbors.two_way]
-        return max(self._data_rate / (1 + sum(costs) / max(len(costs), 1)), self._base_rate)
+        return max(self._data_rate / (1.0 + math.fsum(costs) / max(len(costs), 1)), self._base_rate)
 
     def failed(self, neighbor: NodeId) -> None:
         """Exclude a neighbor that has not acknowledged a unicast, until it is heard again."""

@@ -221,16 +221,20 @@ def test_fallback_floods_stop_with_the_budget_and_the_held_events_arrive_later()
 
 
 def test_a_node_that_overhears_fallback_floods_starts_none_of_its_own_for_a_while():
-    world = MeshWorld(3, (0, 1), (0, 2), subscribers={1: A}, base_rate=1e6)
+    def flooded_sources():
+        return {record["event"].split(".")[0] for record in world.of_kind("event_sent") if record["recipient"] is None}
+
+    world = MeshWorld(4, (1, 0, 2, 3), subscribers={1: A}, base_rate=1e6)
     world.unlink(0, 1)
-    world.run(10)
+    world.run(12)
     for _ in range(20):
         world.publish(0, size=SIZE, wait=0.0)
-    world.run(0.2)
-    world.publish(2, size=1700, wait=3.0)
-    assert set(world.broadcasters()) == {0}
-    world.publish(2, size=1700)
-    assert 2 in world.broadcasters()
+        world.publish(3, size=SIZE, wait=0.0)
+    world.run(0.3)
+    world.publish(2, size=SIZE, wait=15.0)
+    assert flooded_sources() == {"0", "3"}
+    world.publish(2, size=SIZE)
+    assert "2" in flooded_sources()
 
 
 def test_held_events_arrive_at_the_pace_of_the_budget_while_the_channel_stays_saturated():
