@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Hashable
 
 from roamcast.node.environment import Environment, Timer
 from roamcast.node.storage import Change, Committed, Delete, Opened, Put, Row, StorageError
 
 LAZY_DELAY = 1.0  # Seconds for which changes gather if nobody waits for them.
+MIN_INTERVAL = 0.25  # Seconds between two commits of publications for which nobody waits.
 RETRY_DELAY = 1.0  # Seconds between two attempts after an error.
 
 
@@ -31,6 +33,7 @@ class Database:
         self._current_waiters: list[Committed] = []  # for the changes in progress
         self._timer: Timer | None = None
         self._is_urgent = False
+        self._last_commit = -math.inf  # s
 
     def open(self) -> None:
         """Open the storage, and keep trying if that fails."""
@@ -82,16 +85,18 @@ class Database:
             self._schedule(LAZY_DELAY)
 
     def commit_soon(self) -> None:
-        """Commit without the usual delay."""
+        """Commit within MIN_INTERVAL, or at once if somebody calls `when_committed`."""
         if not self._is_urgent and self.error is None:
             self._is_urgent = True
-            self._schedule(0.0)
+            self._schedule(max(self._last_commit + MIN_INTERVAL - self._env.now(), 0.0))
 
     def when_committed(self, done: Committed) -> None:
         """Call `done` once the changes before the last `commit_soon` are on disk, or with the error."""
         if self.error is not None:
             done(self.error)
         elif self._is_urgent:
+            if not self._waiters:
+                self._schedule(0.0)
             self._waiters.append(done)
         elif self._in_progress:
             self._current_waiters.append(done)
@@ -111,6 +116,7 @@ class Database:
             self.open()
             return
         self._is_urgent = False
+        self._last_commit = self._env.now()
         self._in_progress, self._pending = self._pending, {}
         self._current_waiters, self._waiters = self._waiters, []
         if self._in_progress:
@@ -126,7 +132,7 @@ class Database:
             return
         if self.is_open:
             self.error = None
-        if self._is_urgent or (self._timer is None and (self._pending or not self.is_open)):
+        if self._timer is None and (self._is_urgent or self._pending or not self.is_open):
             self._schedule(0.0)
         waiters, self._current_waiters = self._current_waiters, []
         for done in waiters:

@@ -2,10 +2,11 @@
 
 import pytest
 
+from roamcast.node.database import MIN_INTERVAL
 from roamcast.node.local_clients import StorageUnavailableError
 from roamcast.node.storage import StorageError
 from roamcast.node.storage.memory import COMMIT_TIME, MemoryStorage
-from tests.node.support.durable_world import chain
+from tests.node.support.durable_world import WRITER, chain
 
 
 def test_the_publications_during_one_commit_share_the_next():
@@ -18,6 +19,23 @@ def test_the_publications_during_one_commit_share_the_next():
     assert world.acknowledged == {first}
     world.run(COMMIT_TIME)
     assert world.acknowledged == {first, *others}
+
+
+def test_publications_for_which_nobody_waits_share_a_commit_until_somebody_does():
+    world = chain(1)
+    rows = world.disks[0].tables["log"]
+    world.publish()
+    for _ in range(5):
+        world.run(2 * COMMIT_TIME)
+        world.brokers[0].publish(WRITER, {"n": 1}, b"")
+    assert len(rows) == 1
+    world.run(MIN_INTERVAL - 5 * COMMIT_TIME)
+    assert len(rows) == 6
+    world.brokers[0].publish(WRITER, {"n": 1}, b"")
+    awaited = world.publish()
+    world.run(2 * COMMIT_TIME)
+    assert awaited in world.acknowledged
+    assert len(rows) == 8
 
 
 @pytest.mark.parametrize(("how", "rows"), [("crash", 0), ("stop", 2)])
