@@ -9,14 +9,10 @@ from typing import TYPE_CHECKING
 
 from roamcast.cli.console import info
 from roamcast.cli.errors import UserError
+from roamcast.node.host.control.paths import VARIABLE as CONTROL_VARIABLE
 
 if TYPE_CHECKING:
     from roamcast.topologies.hosts import Naming
-
-
-CONTROL_VARIABLE = "ROAMCAST_CONTROL_SOCKET"
-DEFAULT_CONTROL = "/run/roamcast/control.sock"
-MAX_SOCKET_PATH = 107  # bytes
 
 
 def host_of(run: Path, text: str) -> int:
@@ -80,7 +76,7 @@ def add_node_options(parser: argparse.ArgumentParser) -> None:
         "--control",
         type=Path,
         metavar="PATH",
-        help=f"control socket of the node (default: ${CONTROL_VARIABLE}, or else {DEFAULT_CONTROL})",
+        help=f"control socket of the node (default: ${CONTROL_VARIABLE}, or else that of this host's node)",
     )
     group.add_argument(
         "--run",
@@ -96,11 +92,11 @@ def describe_client_error(args: NodeArguments, error: Exception) -> str:
     """Return the error's message, with a hint if the default socket was tried."""
     if args.control is not None or args.live is not None or "no node listens here" not in str(error):
         return str(error)
-    return f"{error}; or give --control, or set {CONTROL_VARIABLE}"
+    return f"{error} with --control or {CONTROL_VARIABLE}"
 
 
-def control_of(args: NodeArguments) -> Path:
-    """Return the selected node's control socket. Raises UserError.
+def control_of(args: NodeArguments) -> Path | None:
+    """Return the selected node's control socket, or None for the default. Raises UserError.
 
     May change the working directory, because the path of a Unix socket is limited in length.
     """
@@ -112,11 +108,7 @@ def control_of(args: NodeArguments) -> Path:
     if args.live is None:
         if args.host is not None:
             raise UserError("--host goes with --run, the directory of a live run")
-        control = Path(os.environ.get(CONTROL_VARIABLE) or DEFAULT_CONTROL)
-        if len(bytes(control)) > MAX_SOCKET_PATH and os.access(control.parent, os.X_OK) and control.parent.is_dir():
-            os.chdir(control.parent)
-            return Path(control.name)
-        return control
+        return None
     from roamcast.emulation.realtime.live import control_socket  # not in a node-only install
 
     if args.host is None:

@@ -102,12 +102,14 @@ def test_importing_the_schema_loads_no_other_module_of_the_node():
     assert not list(imports(parsed(ROOT / "node" / "__init__.py")))
 
 
-def test_the_node_needs_only_cbor2_and_trio():
+def test_the_node_needs_only_cbor2_trio_and_anyio():
     wrong = []
     for path in modules("node"):
         allowed = sys.stdlib_module_names | {"node", "errors", "cbor2"}
         if relative(path).startswith(NODE_IO):
             allowed |= {"trio"}
+        if relative(path) == "node/client/asynchronous.py":
+            allowed |= {"anyio"}
         if relative(path) == "node/mypyc.py":
             allowed |= {"mypy_extensions"}  # only for type checkers
         if relative(path) == "node/mqtt/connection.py":

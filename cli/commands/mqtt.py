@@ -76,6 +76,7 @@ def run(args: Arguments) -> int:
     extras.require("mqtt")
     import trio
 
+    from roamcast.node.host.control.paths import default_socket
     from roamcast.node.mqtt import bridge
     from roamcast.node.mqtt.connection import BrokerAddress
 
@@ -85,7 +86,9 @@ def run(args: Arguments) -> int:
     address = BrokerAddress(host, port or (TLS_PORT if tls else DEFAULT_PORT), args.username, _read_password(args), tls)
     given = args.catch_up and args.catch_up.absolute()  # `control_of` may change the working directory
     control = control_of(args)
-    checkpoint = given or _default_checkpoint(control, str(address), is_in_run=args.live is not None)
+    checkpoint = given or _default_checkpoint(
+        control or default_socket(), str(address), is_in_run=args.live is not None
+    )
     trio.run(bridge.run, bridge.Bridge(control, checkpoint, address, both + args.outbound, both + args.inbound, info))
     return 0
 

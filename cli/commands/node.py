@@ -63,7 +63,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--control",
         type=Path,
         metavar="PATH",
-        help="serve local programs at this socket: roamcast pub, roamcast sub, `from roamcast import Client`",
+        help="serve local programs at this socket (default: where pub, sub, status and `Client()` look for it)",
     )
     parser.add_argument(
         "--keys", type=Path, metavar="FILE", help="group keys, from `roamcast key new`; SIGHUP reads the file again"

@@ -28,7 +28,7 @@ from roamcast.cli import arguments, main
 from roamcast.emulation.middleware import mqtt, zenoh
 from roamcast.mobility.models import MODELS
 from roamcast.node import schema
-from roamcast.node.client.core import BaseClient
+from roamcast.node.client.base import BaseClient
 from roamcast.node.host.settings import RADIO_KEYS, TOP_LEVEL_KEYS
 from roamcast.node.mesh.forwarding import MeshForwarding
 from roamcast.node.schema import config, record_values

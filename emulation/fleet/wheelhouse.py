@@ -17,7 +17,7 @@ from typing import NamedTuple
 import roamcast.node
 from roamcast.emulation.fleet import FleetError
 
-REQUIREMENTS = ("trio", "cbor2", "cryptography", "paho-mqtt")
+REQUIREMENTS = ("trio", "anyio", "cbor2", "cryptography", "paho-mqtt")
 PACKAGES = ("analysis", "cli", "emulation", "mobility", "node", "topologies")
 GLIBC_MINORS = range(36, 16, -1)  # Debian 12 has glibc 2.36
 

@@ -3,8 +3,9 @@
 core           the client's side of the control protocol, without I/O
 inbox          its queue of events, which confirms them to a `checkpoint`
 transport      its non-blocking socket
+base           the calls of both clients, and their turns at the socket
 blocking       `Client`, on the standard library alone
-asynchronous   `AsyncClient`, on trio
+asynchronous   `AsyncClient`, for asyncio and trio
 roaming        `RoamingClient`, which needs no node on its host and attaches to brokers by radio
 """
 

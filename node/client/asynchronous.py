@@ -1,24 +1,53 @@
-"""The trio client. It has no background task: the tasks that wait for a reply or an event take turns at the socket."""
+"""The client for asyncio and trio."""
 
 from __future__ import annotations
 
-import contextlib
-import math
-from collections.abc import Callable, Mapping, Sequence
-from pathlib import Path
-from typing import Any, Self
+from collections.abc import Generator, Mapping, Sequence
+from typing import Any, Self, TypeVar
 
-import trio
+import anyio
+import anyio.lowlevel
 
-from roamcast.node.client.core import BaseClient, CatchUp, publication
-from roamcast.node.client.errors import CheckpointError, ClientError
-from roamcast.node.client.inbox import OnGap
+from roamcast.node.client.base import BaseClient, Waiter
+from roamcast.node.client.core import publication
+from roamcast.node.client.errors import ClientError
 from roamcast.node.client.received import Received
-from roamcast.node.client.transport import RETRY_DELAY, Transport
+
+T = TypeVar("T")
 
 
-class AsyncClient(BaseClient):
-    """`Client` for trio, with the same arguments, properties and errors. `async with` connects and closes it.
+class _TaskWaiter(Waiter):
+    def __init__(self) -> None:
+        super().__init__()
+        # Old versions of anyio can mistake asyncio's cancellation of the task for that of this scope.
+        self._scope = anyio.CancelScope()
+
+    async def sleep(self) -> None:
+        self._scope.deadline = anyio.current_time() + self.seconds
+        with self._scope:
+            if self.socket is None:
+                await anyio.sleep_forever()
+            else:
+                await (anyio.wait_writable if self.is_sending else anyio.wait_readable)(self.socket)
+
+    def wake(self) -> None:
+        self._scope.cancel()
+
+
+async def _run(call: Generator[_TaskWaiter, None, T]) -> T:
+    try:
+        await anyio.lowlevel.checkpoint()  # and none after the last step, where a cancellation would lose its result
+        while True:
+            await next(call).sleep()
+    except StopIteration as end:
+        result: T = end.value
+        return result
+    finally:
+        call.close()
+
+
+class AsyncClient(BaseClient[_TaskWaiter]):
+    """`Client` for asyncio and trio, with the same arguments and errors. `async with` connects and closes it.
 
     Several tasks may use one client at once. Cancelling `receive` loses no event. A cancelled request may still take
     effect.
@@ -27,43 +56,18 @@ class AsyncClient(BaseClient):
     ends the block without an exception.
     """
 
-    def __init__(
-        self,
-        path: str | Path,
-        timeout: float = 10.0,
-        on_lost: Callable[[int], object] | None = None,
-        reconnect: bool = True,
-        catch_up: CatchUp = False,
-        on_gap: OnGap | None = None,
-    ) -> None:
-        super().__init__(path, timeout, on_lost, reconnect, catch_up, on_gap)
-        self._transport = Transport(self._session, before_close=trio.lowlevel.notify_closing)
-        self._polling: trio.CancelScope | None = None  # of the task that waits for the socket
-        self._polled = trio.Event()  # wakes the other tasks
+    _create_waiter = _TaskWaiter
 
     async def __aenter__(self) -> Self:
         await self.connect()
         return self
 
     async def connect(self) -> None:
-        """Connect to the node, which must be running."""
-        try:
-            with trio.move_on_after(self._timeout):
-                while not self.connected:
-                    await self._step()
-                return
-            raise self._session.timeout_error(self._timeout)
-        except BaseException:
-            self.close()
-            raise
+        """Connect to the node, and wait for one that is starting."""
+        await _run(self._connecting())
 
     async def __aexit__(self, *failure: object) -> None:
         self.close()
-
-    def close(self) -> None:
-        """Disconnect, which ends the advertisements and any ordinary subscriptions. Confirms no event."""
-        self._interrupt_polling()
-        self._transport.close()
 
     async def subscribe(self, filter: str, area: Sequence[float] | None = None, *, cleared: bool = False) -> str:
         """Receive events that match `filter`. Return its normal form."""
@@ -121,17 +125,7 @@ class AsyncClient(BaseClient):
 
         With `catch_up`, this confirms the earlier events. A program that is still handling them passes `confirm=False`.
         """
-        if confirm:
-            self.confirm()
-        deadline = math.inf if timeout is None else trio.current_time() + timeout
-        await trio.lowlevel.checkpoint()
-        while (event := self._session.next_event(confirm)) is None:
-            if not self._advance():
-                if trio.current_time() >= deadline:
-                    return None
-                with trio.move_on_at(deadline):
-                    await self._wait()
-        return event
+        return await _run(self._receiving(timeout, confirm))
 
     def __aiter__(self) -> Self:
         return self
@@ -139,51 +133,12 @@ class AsyncClient(BaseClient):
     async def __anext__(self) -> Received:
         try:
             event = await self.receive()
-        except CheckpointError:
+        except ClientError as error:
+            if self._ends_iteration(error):
+                raise StopAsyncIteration from None
             raise
-        except ClientError:
-            raise StopAsyncIteration from None
         assert event is not None
         return event
 
     async def _request(self, fields: Mapping[str, object], extra_timeout: float = 0.0) -> dict[str, Any]:
-        await trio.lowlevel.checkpoint_if_cancelled()
-        request = self._session.submit(fields)
-        self._interrupt_polling()
-        try:
-            with trio.move_on_after(self._timeout + extra_timeout):
-                while request.reply is None:
-                    await self._step()
-        finally:
-            self._session.withdraw(request)
-        return self._session.result(request, self._timeout)
-
-    async def _step(self) -> None:
-        await (trio.lowlevel.checkpoint() if self._advance() else self._wait())
-
-    def _advance(self) -> bool:
-        if progress := self._transport.advance(trio.current_time()):
-            self._interrupt_polling()  # the step may have read data that other tasks are waiting for
-        return progress
-
-    def _interrupt_polling(self) -> None:
-        if self._polling is not None:
-            self._polling.cancel()
-
-    async def _wait(self) -> None:
-        """Wait until a step may be possible. Trio lets only one task wait for a socket."""
-        if self._polling is not None:
-            await self._polled.wait()
-            return
-        try:
-            with trio.CancelScope() as self._polling, contextlib.suppress(trio.ClosedResourceError):
-                if self._transport.socket is None:
-                    await trio.sleep(RETRY_DELAY)
-                elif self._session.data_to_send():
-                    await trio.lowlevel.wait_writable(self._transport.socket)
-                else:
-                    await trio.lowlevel.wait_readable(self._transport.socket)
-        finally:
-            self._polled.set()
-            self._polling = None
-            self._polled = trio.Event()
+        return await _run(self._requesting(fields, extra_timeout))

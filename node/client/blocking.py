@@ -3,37 +3,79 @@
 from __future__ import annotations
 
 import contextlib
-import math
+import os
 import select
-import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
+import threading
+from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import Any, Self
+from typing import Any, Self, TypeVar
 
-from roamcast.node.client.core import BaseClient, CatchUp, publication
-from roamcast.node.client.errors import CheckpointError, ClientError
+from roamcast.node.client.base import BaseClient, Waiter
+from roamcast.node.client.core import CatchUp, publication
+from roamcast.node.client.errors import ClientError
 from roamcast.node.client.inbox import OnGap
 from roamcast.node.client.received import Received
-from roamcast.node.client.transport import RETRY_DELAY, Transport
 
 POLL_INTERVAL = 1.0  # s; the longest blocking call, so that signal handlers get to run
 
+T = TypeVar("T")
 
-class Client(BaseClient):
-    """A connection to a node's control socket, for one thread. Every method raises ClientError if it fails."""
+
+class _ThreadWaiter(Waiter):
+    def __init__(self) -> None:
+        super().__init__()
+        # A signal handler may call the client while the leader's sleep is suspended below it.
+        self.always_watches = threading.current_thread() is threading.main_thread()
+        self._pipe = os.pipe()
+        self._is_awake = False
+
+    def sleep(self) -> None:
+        poll = select.poll()
+        poll.register(self._pipe[0], select.POLLIN)
+        if self.socket is not None:
+            poll.register(self.socket, select.POLLOUT if self.is_sending else select.POLLIN)
+        poll.poll(1000 * min(self.seconds, POLL_INTERVAL))
+
+    def wake(self) -> None:
+        if not self._is_awake:
+            self._is_awake = True
+            os.write(self._pipe[1], b"\0")
+
+    def close(self) -> None:
+        super().close()
+        for descriptor in self._pipe:
+            os.close(descriptor)
+
+
+def _run(call: Generator[_ThreadWaiter, None, T]) -> T:
+    try:
+        while True:
+            next(call).sleep()
+    except StopIteration as end:
+        result: T = end.value
+        return result
+    finally:
+        call.close()
+
+
+class Client(BaseClient[_ThreadWaiter]):
+    """A connection to a node's control socket, which threads may share. Every method raises ClientError if it fails."""
+
+    _create_waiter = _ThreadWaiter
 
     def __init__(
         self,
-        path: str | Path,
+        path: str | Path | None = None,
         timeout: float = 10.0,
         on_lost: Callable[[int], object] | None = None,
         reconnect: bool = True,
         catch_up: CatchUp = False,
         on_gap: OnGap | None = None,
     ) -> None:
-        """Connect to the control socket at `path`, where a node must be running.
+        """Connect to the control socket at `path`, by default that of this host's `roamcast node`.
 
-        `timeout` (s) applies to connecting and to each request. `on_lost` is called with each count of lost events.
+        `timeout` (s) limits the wait for a node that is starting, and for its replies. `on_lost` is called with each
+        count of lost events.
         With `reconnect`, calls wait for a node that has gone away, and restore the subscriptions and advertisements
         when it returns. Events published in between do not arrive, unless they are retained.
 
@@ -43,14 +85,7 @@ class Client(BaseClient):
         or had not confirmed.
         """
         super().__init__(path, timeout, on_lost, reconnect, catch_up, on_gap)
-        self._transport = Transport(self._session)
-        try:
-            self._run_until(lambda: self.connected, timeout)
-            if not self.connected:
-                raise self._session.timeout_error(timeout)
-        except BaseException:
-            self.close()
-            raise
+        _run(self._connecting())
 
     def __enter__(self) -> Self:
         return self
@@ -59,10 +94,6 @@ class Client(BaseClient):
         with contextlib.closing(self):
             if error_type is None:
                 self.confirm()
-
-    def close(self) -> None:
-        """Disconnect, which ends the advertisements and any ordinary subscriptions. Confirms no event."""
-        self._transport.close()
 
     def subscribe(self, filter: str, area: Sequence[float] | None = None, *, cleared: bool = False) -> str:
         """Receive events that match `filter`, each once even if several filters match. Returns its normal form.
@@ -162,47 +193,19 @@ class Client(BaseClient):
 
         With `catch_up`, this confirms the earlier events. A program that is still handling them passes `confirm=False`.
         """
-        if confirm:
-            self.confirm()
-        deadline = math.inf if timeout is None else time.monotonic() + timeout
-        while (event := self._session.next_event(confirm)) is None:
-            if not self._transport.advance(now := time.monotonic()):
-                if now >= deadline:
-                    return None
-                self._wait(deadline - now)
-        return event
+        return _run(self._receiving(timeout, confirm))
 
     def __iter__(self) -> Iterator[Received]:
         """Yield events as they arrive, until the client is closed or, without `reconnect`, the node goes away."""
         while True:
             try:
                 event = self.receive()
-            except CheckpointError:
+            except ClientError as error:
+                if self._ends_iteration(error):
+                    return
                 raise
-            except ClientError:
-                return
             if event is not None:
                 yield event
 
     def _request(self, fields: Mapping[str, object], extra_timeout: float = 0.0) -> dict[str, Any]:
-        request = self._session.submit(fields)
-        try:
-            self._run_until(lambda: request.reply is not None, self._timeout + extra_timeout)
-        finally:
-            self._session.withdraw(request)
-        return self._session.result(request, self._timeout)
-
-    def _run_until(self, done: Callable[[], bool], timeout: float) -> None:
-        deadline = (now := time.monotonic()) + timeout
-        while not done() and now <= deadline:
-            if not self._transport.advance(now):
-                self._wait(deadline - now)
-            now = time.monotonic()
-
-    def _wait(self, seconds: float) -> None:
-        if self._transport.socket is None:
-            time.sleep(min(seconds, RETRY_DELAY))
-            return
-        poll = select.poll()
-        poll.register(self._transport.socket, select.POLLOUT if self._session.data_to_send() else select.POLLIN)
-        poll.poll(1000 * min(seconds, POLL_INTERVAL))
+        return _run(self._requesting(fields, extra_timeout))

@@ -7,10 +7,11 @@ from __future__ import annotations
 
 import contextlib
 import logging
+import threading
 from collections import deque
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 from roamcast.node.client.checkpoint import Checkpoint
 from roamcast.node.client.errors import CheckpointError, ClientError, NotStoredError, OutcomeUnknownError
@@ -20,8 +21,38 @@ from roamcast.node.durable.gap import Gap
 from roamcast.node.host.control import protocol
 
 CatchUp = bool | str | Path | Checkpoint
+T = TypeVar("T")
 
 log = logging.getLogger("roamcast")
+
+
+def unlocked(
+    lock: threading.RLock | threading.Condition, callback: Callable[[T], object] | None
+) -> Callable[[T], object] | None:
+    """Wrap a program's callback so that it runs without the client's lock, because it may block or call the client."""
+    if callback is None:
+        return None
+
+    def call(value: T) -> None:
+        lock.release()
+        try:
+            callback(value)
+        finally:
+            lock.acquire()
+
+    return call
+
+
+def check_attribute_names(attributes: object) -> None:
+    """Raise ClientError unless `attributes` is a mapping whose keys are text."""
+    if isinstance(attributes, str):
+        raise ClientError(
+            f'attributes: found text; expected a dict, as in publish({{"topic": {attributes[:60]!r}}}, payload)'
+        )
+    if not isinstance(attributes, Mapping):
+        raise ClientError(f'attributes: found {type(attributes).__name__}; expected a dict, such as {{"value": 31}}')
+    for name in (name for name in attributes if not isinstance(name, str)):
+        raise ClientError(f"attribute name: found {name!r}; expected text")
 
 
 def as_payload(value: object) -> bytes:
@@ -55,8 +86,7 @@ def publication(
     attributes: Mapping[str, object], payload: bytes, synced: bool = True, **options: object
 ) -> dict[str, object]:
     """Return a publish request, without the options that are None or False. Raises ClientError."""
-    for name in (name for name in attributes if not isinstance(name, str)):
-        raise ClientError(f"attribute name: found {name!r}; expected text")
+    check_attribute_names(attributes)
     request: dict[str, object] = {"do": "publish", "attributes": protocol.encode_attributes(attributes)}
     if len(payload := as_payload(payload)) > protocol.MAX_PAYLOAD:
         raise ClientError(f"payload: found {len(payload)} bytes; expected at most {protocol.MAX_PAYLOAD}, so split it")
@@ -75,14 +105,23 @@ class Request:
         self.restores = restores  # repeats a request of an earlier connection
         self.reply: dict[str, Any] | None = None
         self.error_class: type[ClientError] = ClientError
+        self.on_reply: Callable[[], None] | None = None
+        self.shares_sync = False  # a publication that is sent unsynced, and then followed by `sync`
+        self.unsynced_reply: dict[str, Any] | None = None  # between those two steps
         try:
             self.line = protocol.encode(fields)
         except (TypeError, ValueError, RecursionError) as error:
             raise ClientError(
-                f"found an attribute of another type ({error}); give JSON values, or bytes at the top level"
+                f"found an attribute of another type ({error}); give JSON values, or bytes at the top level, and a "
+                "date as time.time() or isoformat()"
             ) from None
         if len(self.line) > protocol.MAX_LINE_BYTES:
             raise ClientError(f"found a request of {len(self.line)} bytes; expected at most {protocol.MAX_LINE_BYTES}")
+
+    def finish(self, reply: dict[str, Any]) -> None:
+        self.reply = reply
+        if self.on_reply is not None:
+            self.on_reply()
 
 
 class Session:
@@ -100,7 +139,10 @@ class Session:
         self.greeting: dict[str, Any] = {}  # of the latest connection
         self.connected = False
         self.ended: str | None = None  # the reason, once there will be no further connection
+        self.connect_error: str | None = None  # why the latest attempt to connect found no node
         self.lost = self.unrecorded = self.reconnects = 0
+        self.replies = 0  # to the program's requests
+        self.is_durable = checkpoint is not None
         self.congested = False
         self.denied: list[str] = []
         self._reconnect = reconnect
@@ -116,12 +158,16 @@ class Session:
     # ---- the program's side ----------------------------------------------------------------------------------------
     def submit(self, fields: Mapping[str, Any]) -> Request:
         """Queue a request. Raises ClientError if it cannot be encoded."""
-        self._waiting.append(request := Request(fields))
+        is_busy = self._in_flight is not None or bool(self._waiting)
+        # Concurrent publications all reach the node before the first of their syncs does, and so share one commit.
+        shares_sync = is_busy and fields["do"] == "publish" and fields.get("synced", True)
+        self._waiting.append(request := Request({**fields, "synced": False} if shares_sync else fields))
+        request.shares_sync = shares_sync
         return request
 
     def withdraw(self, request: Request) -> None:
         """Drop a request that the program no longer waits for, unless it has been sent."""
-        if request in self._waiting:
+        if request.reply is None and request in self._waiting:
             self._waiting.remove(request)
 
     def result(self, request: Request, timeout: float) -> dict[str, Any]:
@@ -133,6 +179,11 @@ class Session:
         return {name: value for name, value in request.reply.items() if name != "ok"}
 
     def timeout_error(self, timeout: float) -> ClientError:
+        if not self.greeting and self.connect_error:
+            return ClientError(
+                f"{self.path}: no node listens here ({self.connect_error}; waited {timeout:g} s); "
+                "start `roamcast node`, or name its control socket"
+            )
         problem = "went away and did not return" if self.greeting and not self.connected else "did not answer"
         return ClientError(f"{self.path}: the node {problem} within {timeout:g} s; try again later")
 
@@ -153,13 +204,6 @@ class Session:
         """Raise ClientError if the session has ended."""
         if self.ended:
             raise ClientError(f"{self.path}: {self.ended}")
-
-    def connect_failed(self, error: OSError) -> None:
-        """End the session if no node has ever answered, unless the node's listen backlog is merely full."""
-        if not self.greeting and not isinstance(error, BlockingIOError):
-            self.ended = (
-                f"no node listens here ({error.strerror or error}); start `roamcast node` with this control socket"
-            )
 
     def data_to_send(self) -> bytes:
         """Return the bytes to write. They remain pending until `data_sent`."""
@@ -182,20 +226,22 @@ class Session:
 
     def connection_lost(self) -> None:
         """Prepare the next connection, which first restores the subscriptions and advertisements."""
-        request = self._in_flight
+        if (sent := self._in_flight) is not None:
+            self._waiting.appendleft(sent)
         self._in_flight = None
-        if request is not None and request.fields["do"] == "publish" and not self._outgoing:
-            error = f"{self.path}: the node went away, and may or may not have published the event"
-            request.reply = {"ok": False, "error": error}  # a repetition could duplicate the event
-            request.error_class = OutcomeUnknownError
-        elif request is not None:
-            self._waiting.appendleft(request)
-        restoring = [Request(fields, restores=True) for fields in self._state.values()]
-        self._waiting = deque(restoring + [request for request in self._waiting if not request.restores])
+        unanswered = [request for request in self._waiting if not request.restores]
+        self._waiting = deque(Request(fields, restores=True) for fields in self._state.values())
+        for request in unanswered:
+            if request.unsynced_reply or (request is sent and request.fields["do"] == "publish" and not self._outgoing):
+                request.error_class = OutcomeUnknownError  # a repetition could duplicate the event
+                error = f"{self.path}: the node went away, and may or may not have published the event"
+                request.finish({"ok": False, "error": error})
+            else:
+                self._waiting.append(request)
         self.connected = False
         self._incoming = bytearray()
         self._outgoing = b""
-        if not self._reconnect or not self.greeting:
+        if self.greeting and not self._reconnect:
             self.ended = self.ended or "the node went away"
 
     def process_line(self) -> bool:
@@ -250,7 +296,12 @@ class Session:
         self._in_flight = None
         if request is None:  # a node at its connection limit refuses the reconnection
             return
-        request.reply = reply
+        self.replies += not request.restores
+        if request.shares_sync:
+            if (final_reply := self._follow_with_sync(request, reply)) is None:
+                return
+            reply = final_reply
+        request.finish(reply)
         operation = request.fields["do"]
         if reply["ok"] and self._checkpoint is not None:
             self._update_checkpoint(self._checkpoint, request.fields, reply)
@@ -272,6 +323,19 @@ class Session:
         elif operation == "publish":
             self.unrecorded += not reply.get("recorded", True)
             self.congested = reply.get("congested", False)
+
+    def _follow_with_sync(self, request: Request, reply: dict[str, Any]) -> dict[str, Any] | None:
+        """Queue the sync of a publication that the node has accepted, or return the reply for the program."""
+        if (published := request.unsynced_reply) is not None:
+            if reply["ok"]:
+                return published
+            return reply | {"error": f"event {published['event']} was sent, but the node {reply['error']}"}
+        if not reply["ok"]:
+            return reply
+        request.unsynced_reply = reply
+        request.line = protocol.encode({"do": "sync"})
+        self._waiting.append(request)
+        return None
 
     def _update_checkpoint(self, checkpoint: Checkpoint, request: Mapping[str, Any], reply: dict[str, Any]) -> None:
         if request["do"] == "resume":
@@ -302,71 +366,3 @@ class Session:
         self.lost += events
         if self._on_lost is not None:
             self._on_lost(events)
-
-
-class BaseClient:
-    """The properties that both clients share."""
-
-    def __init__(
-        self,
-        path: str | Path,
-        timeout: float,
-        on_lost: Callable[[int], object] | None,
-        reconnect: bool,
-        catch_up: CatchUp,
-        on_gap: OnGap | None,
-    ) -> None:
-        self._session = Session(str(path), reconnect, on_lost, open_checkpoint(catch_up), on_gap)
-        self._timeout = timeout
-
-    def confirm(self, event: Received | None = None) -> None:
-        """With `catch_up`, note that the program has handled the events up to this one, by default all so far.
-
-        The next `receive` does this too, and so does the end of a plain `with` block without an exception.
-        """
-        self._session.inbox.confirm(event)
-
-    @property
-    def node(self) -> int:
-        """The node's id."""
-        return int(self._session.greeting["node"])
-
-    @property
-    def epoch(self) -> int:
-        """The node's epoch, which changes at each restart."""
-        return int(self._session.greeting["epoch"])
-
-    @property
-    def name(self) -> str:
-        """This client's name in the node's records."""
-        return str(self._session.greeting["client"])
-
-    @property
-    def connected(self) -> bool:
-        """Whether the node was reachable during the latest call."""
-        return self._session.connected
-
-    @property
-    def reconnects(self) -> int:
-        """The number of times that the client has connected again."""
-        return self._session.reconnects
-
-    @property
-    def lost(self) -> int:
-        """The number of events dropped because the program read too slowly, up to the latest event that it read."""
-        return self._session.lost
-
-    @property
-    def unrecorded(self) -> int:
-        """The number of events published while the node could not write their records, as on a full disk."""
-        return self._session.unrecorded
-
-    @property
-    def congested(self) -> bool:
-        """Whether events piled up at the node, or filled its channel, at the latest `publish`. If so, slow down."""
-        return self._session.congested
-
-    @property
-    def denied(self) -> list[str]:
-        """On a roaming host, the subscriptions that a broker had no capacity for. Each also logs a warning."""
-        return self._session.denied

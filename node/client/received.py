@@ -13,7 +13,7 @@ class Received(NamedTuple):
     attributes: Mapping[str, Any]
     payload: bytes
     hops: int
-    published: float  # s since the run started, by the publisher's clock
+    published: float  # s since the publisher's node or run started; to date a reading, send a time as an attribute
     recovered: bool = False  # delayed, and in an ordinary subscription possibly out of order
     retain: str | None = None  # the key of a retained event
     clear: bool = False  # the event deletes the retained value

@@ -33,7 +33,14 @@ from roamcast.errors import RoamcastError
 from roamcast.node import wire
 from roamcast.node.client.blocking import POLL_INTERVAL
 from roamcast.node.client.checkpoint import Checkpoint
-from roamcast.node.client.core import CatchUp, as_payload, open_checkpoint, report_denied
+from roamcast.node.client.core import (
+    CatchUp,
+    as_payload,
+    check_attribute_names,
+    open_checkpoint,
+    report_denied,
+    unlocked,
+)
 from roamcast.node.client.errors import CheckpointError, ClientError, NotStoredError
 from roamcast.node.client.inbox import Inbox, OnGap
 from roamcast.node.client.received import Received
@@ -140,7 +147,7 @@ class RoamingClient:
             if self._settings.keyed:
                 self._epoch = random_epoch()
             self._checkpoint = open_checkpoint(catch_up)
-            self._inbox = Inbox(self._checkpoint, None if on_gap is None else partial(self._report_gap, on_gap))
+            self._inbox = Inbox(self._checkpoint, unlocked(self._changed, on_gap))
             self._resources.callback(self._close_inbox)
             self._transport = UdpTransport(self._settings)
             self._resources.callback(self._transport.close)
@@ -181,6 +188,7 @@ class RoamingClient:
 
         With `state` and `synced`, this returns once the event is on disk.
         """
+        check_attribute_names(attributes)
         payload = as_payload(payload)
         commits: queue.Queue[StorageError | None] = queue.Queue()
 
@@ -230,14 +238,6 @@ class RoamingClient:
             with suppress(trio.RunFinishedError):
                 self._trio_token.run_sync_soon(self._grant, credit)
         return event
-
-    def _report_gap(self, on_gap: OnGap, gap: Gap) -> None:
-        """Call the program without the lock, because the program may call the device."""
-        self._changed.release()
-        try:
-            on_gap(gap)
-        finally:
-            self._changed.acquire()
 
     def confirm(self, event: Received | None = None) -> None:
         """With `catch_up`, note that the program has handled the events up to this one, by default all so far."""

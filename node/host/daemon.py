@@ -14,8 +14,9 @@ import trio
 
 from roamcast.node import plugins, wire
 from roamcast.node.broker import Broker
-from roamcast.node.host import print_status, reactor
+from roamcast.node.host import DaemonError, print_status, reactor
 from roamcast.node.host.contacts import ContactRecorder
+from roamcast.node.host.control import paths
 from roamcast.node.host.control.server import ControlServer
 from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.host.epoch import default_state, next_epoch, random_epoch
@@ -60,9 +61,7 @@ async def _main(settings: Settings) -> None:
         broker = make_broker(settings, env, journal)
         if isinstance(transport, GatewayTransport):
             transport.keys = lambda: broker.endpoint.keys
-        control = None
-        if settings.control is not None:
-            control = ControlServer(settings.control, broker, env.tick, records, env.totals)
+        if (control := _open_control(settings.control, broker, env, records)) is not None:
             resources.callback(control.close)
         transport.warn()
         tasks: list[Callable[[], Awaitable[None]]] = [env.watch_clock, partial(transport.follow, env.tick)]
@@ -79,6 +78,19 @@ async def _main(settings: Settings) -> None:
             receiver = schedule = ScheduleFilter(receiver, env, settings.schedule)
             tasks.append(schedule.wait_for_schedule)
         await serve(env, broker, control, *tasks, started=partial(_announce, settings, env), receiver=receiver)
+
+
+def _open_control(
+    path: Path | None, broker: Broker, env: HostEnvironment, records: FieldRecordLog
+) -> ControlServer | None:
+    """Listen at `path`, or else at the default socket if that is free. Raises DaemonError."""
+    try:
+        return ControlServer(path or paths.default_socket(), broker, env.tick, records, env.totals)
+    except DaemonError as error:
+        if path is not None:
+            raise
+        print_status(f"this node routes, but programs cannot reach it without --control PATH: {error}")
+        return None
 
 
 def open_transport(settings: Settings) -> UdpTransport | GatewayTransport:

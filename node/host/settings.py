@@ -57,7 +57,7 @@ class Settings:
     family: str = "ipv4"  # or "ipv6": link-local addresses, multicast to all nodes on the link
     broadcast: str | None = None  # default: the interface's
     port: int = schema.header().port
-    control: Path | None = None
+    control: Path | None = None  # default: see control/paths.py
     records: Path | None = None
     state: Path | None = None  # default: below the user's state folder
     journal: Path | None = None

@@ -37,6 +37,7 @@ from roamcast.node.util.containers import BoundedDict
 from roamcast.node.wire.options import VERSION
 
 RETRY_DELAY = 0.25  # s
+CONNECT_TIMEOUT = 0.5  # Seconds after which the bridge reports that it waits for the node.
 TICK = 1.0  # s between periodic checks
 SYNC_TIME = 1.0  # s without a stored event, after which the node has delivered them all
 JOIN_TIME = 8.0  # s after its start by which a node has the retained events of its neighbors
@@ -74,7 +75,7 @@ class Bridge:
 
     def __init__(
         self,
-        control: Path,
+        control: Path | None,
         checkpoint: Path,
         address: BrokerAddress,
         outbound: Sequence[str],
@@ -241,8 +242,10 @@ class Bridge:
         while True:
             client = create_client()
             try:
-                await client.connect()
-                return client
+                with trio.move_on_after(CONNECT_TIMEOUT):
+                    await client.connect()
+                    return client
+                self._warn(f"waiting for the node: none answers at {self._control or 'the default socket'}")
             except ClientError as error:
                 self._warn(f"waiting for the node: {error}")
             await trio.sleep(RETRY_DELAY)

@@ -7,7 +7,7 @@ Experiments need the `lab` extra:
 
 `Client` connects to a node on this host and needs only the standard library:
 
-    with roamcast.Client("/run/roamcast/control.sock") as client:
+    with roamcast.Client() as client:
         client.subscribe('kind = "temp" and value > 30')
         for event in client:
             print(event.id, event.attributes)

@@ -67,7 +67,7 @@ def build(kind: str, source: Path, out: Path) -> Path:
 
 def install(wheel: Path) -> Path:
     """Install the wheel into a new environment beside its folder, and return the environment's `bin`."""
-    for name in closure("trio", "cbor2"):
+    for name in closure("trio", "anyio", "cbor2"):
         repack(name, wheel.parent)
     folder = wheel.parent.parent
     subprocess.run([sys.executable, "-I", "-m", "venv", "--without-pip", folder / "venv"], check=True)
@@ -193,10 +193,10 @@ def test_mypy_checks_a_users_script(request, kind, tmp_path):
 
 def test_the_base_install_has_two_direct_dependencies(site):
     names = {path.name.split("-")[0].lower() for path in site.glob("*.dist-info")}
-    assert names == {name.replace("-", "_") for name in closure("trio", "cbor2")} | {"roamcast"}
+    assert names == {name.replace("-", "_") for name in closure("trio", "anyio", "cbor2")} | {"roamcast"}
     asked = next(site.glob("roamcast-*.dist-info")).joinpath("METADATA").read_text()
     plain = [line for line in re.findall(r"^Requires-Dist: (.*)$", asked, re.MULTILINE) if "extra ==" not in line]
-    assert {re.split(r"[<>=]", line)[0] for line in plain} == {"trio", "cbor2"}
+    assert {re.split(r"[<>=]", line)[0] for line in plain} == {"trio", "anyio", "cbor2"}
 
 
 def test_a_command_with_missing_dependencies_names_the_extra(installed):

@@ -402,6 +402,17 @@ def test_apt_is_advised_for_a_missing_python_but_not_for_an_old_one(checkout, tm
     assert "apt" not in line
 
 
+@pytest.mark.parametrize(("older", "chosen"), [([], "python3"), (["python3.13"], "python3.13")])
+def test_a_python_that_the_lock_file_fits_is_preferred_to_a_newer_one(checkout, tmp_path, older, chosen):
+    (bin := tmp_path / "bin").mkdir()
+    for name, minor in {"python3": 15, **dict.fromkeys(older, 13)}.items():
+        check = f'exec {sys.executable} -S -c "import sys; sys.version_info = (3, {minor}, 0); $2"'
+        (bin / name).write_text(f'#!/bin/sh\n[ "$1" = -c ] && {check}\necho {name}\n')
+        (bin / name).chmod(0o755)
+    environment = launcher_environment(checkout, PATH=str(bin))
+    assert subprocess.check_output([checkout / "roamcast", "--help"], text=True, env=environment) == f"{chosen}\n"
+
+
 def test_a_checkout_that_cannot_be_written(checkout, tmp_path):
     if os.geteuid() == 0:  # root writes everywhere but on a read-only mount
         command = own_mounts(
@@ -523,7 +534,7 @@ def test_a_missing_java_stops_only_analyses(ready):
 
 def test_the_lock_files_are_complete_and_agree():
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
-    assert {re.split(r"[<>=\[;]", line)[0] for line in project["dependencies"]} == {"trio", "cbor2"}
+    assert {re.split(r"[<>=\[;]", line)[0] for line in project["dependencies"]} == {"trio", "anyio", "cbor2"}
     versions = {}
     for extra, requirements in project["optional-dependencies"].items():
         lock = (

@@ -30,7 +30,7 @@ def test_the_public_names_are_those_of_the_node(tmp_path):
 def test_the_client_imports_without_the_dependencies_of_the_node(tmp_path):
     program = (
         "import sys; from roamcast import Client, ClientError, Received; "
-        "print({'trio', 'cbor2', 'tomllib', 'roamcast.api', 'roamcast.analysis'} & set(sys.modules))"
+        "print({'trio', 'anyio', 'cbor2', 'tomllib', 'roamcast.api', 'roamcast.analysis'} & set(sys.modules))"
     )
     done = subprocess.run(
         [sys.executable, "-P", "-c", program], cwd=tmp_path, env=ENVIRONMENT, capture_output=True, text=True

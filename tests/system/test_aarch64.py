@@ -26,7 +26,7 @@ PACKAGES = (
     "python3.11-minimal libpython3.11-minimal libpython3.11-stdlib libc6 libgcc-s1 libssl3 libexpat1 libffi8 zlib1g "
     "libsqlite3-0"
 )
-WHEELS = {"base": ["trio", "cbor2"], "encryption": ["cryptography"], "test": ["pytest", "hypothesis"]}
+WHEELS = {"base": ["trio", "anyio", "cbor2"], "encryption": ["cryptography"], "test": ["pytest", "hypothesis"]}
 
 
 @pytest.fixture(scope="module")

@@ -20,6 +20,7 @@ from typing import Any
 from roamcast.node.broker import Broker
 from roamcast.node.filters import Filter
 from roamcast.node.host import DaemonError
+from roamcast.node.host.control import paths
 from roamcast.node.host.control.connection import Connection
 from roamcast.node.host.control.protocol import encode
 from roamcast.node.host.control.status import Totals, node_status
@@ -67,6 +68,8 @@ class ControlServer:
             with contextlib.ExitStack() as resources:
                 resources.enter_context(file_lock(path))
                 self._socket = resources.enter_context(_listen(path))
+                if path == paths.SYSTEM_SOCKET and (user := paths.sudo_user()) is not None:
+                    os.lchown(path, user.pw_uid, -1)  # after `sudo roamcast node`, programs need no sudo
                 self._resources = resources.pop_all()
         except BlockingIOError:
             raise DaemonError(f"{path}: a node already listens here; stop it, or give another path") from None

@@ -18,7 +18,7 @@ def test_the_default_wheels_fit_both_releases_of_raspberry_pi_os(tmp_path):
     assert result.returncode == 0, result.stderr
     for minor in (11, 13):
         names = {path.name.partition("-")[0]: path.name for path in tmp_path.glob(f"wheelhouse/aarch64-*3.{minor}/*")}
-        assert names.keys() >= {"trio", "attrs", "cbor2", "cryptography", "paho_mqtt"}
+        assert names.keys() >= {"trio", "anyio", "attrs", "cbor2", "cryptography", "paho_mqtt"}
         assert all(name.endswith(("-any.whl", "_aarch64.whl")) for name in names.values())
         assert f"cp3{minor}" in names["cffi"]
 

@@ -138,8 +138,8 @@ def test_pub_reads_lines_and_sub_exits_after_a_count_or_timeout(node):
     assert command("pub").returncode == 2
     assert command("sub", "--host", "3", "*").stderr.startswith("roamcast: --host goes with --run")
     node.end()
-    env["ROAMCAST_CONTROL_SOCKET"] = str(node.socket) + "x"
-    assert "or give --control, or set ROAMCAST_CONTROL_SOCKET" in command("pub", "a=b").stderr
+    env["ROAMCAST_CONTROL_SOCKET"] = f"{node.said}/x"  # no node can ever listen below a file
+    assert "with --control or ROAMCAST_CONTROL_SOCKET" in command("pub", "a=b").stderr
 
 
 # ---- slow readers

@@ -11,6 +11,7 @@ import os
 import signal
 import subprocess
 import sys
+import tempfile
 import time
 from contextlib import contextmanager
 from pathlib import Path
@@ -161,7 +162,9 @@ class Host:
 
 
 def environment() -> dict[str, str]:
-    return {**os.environ, "PYTHONPATH": f"{ROOT}/src:{ROOT}"}
+    """Return the variables for a command. A node without --control stays off this machine's default socket."""
+    control = f"{tempfile.gettempdir()}/roamcast-test-{os.getpid()}.sock"
+    return {**os.environ, "PYTHONPATH": f"{ROOT}/src:{ROOT}", "ROAMCAST_CONTROL_SOCKET": control}
 
 
 @pytest.fixture

@@ -196,7 +196,7 @@ def test_a_late_reply_is_not_matched_to_the_next_request(tmp_path, receives):
 
 def test_a_client_without_a_node(tmp_path):
     with pytest.raises(ClientError, match="no node listens here"):
-        Client(tmp_path / "nobody.sock")
+        Client(tmp_path / "nobody.sock", timeout=0.01)
 
 
 def test_a_publisher_learns_of_congestion(tmp_path):
