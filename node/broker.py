@@ -156,7 +156,7 @@ class Broker:
             self.links.on_overheard = overhearing.overheard
 
         # Storage and durable subscriptions
-        self.database = Database(env)
+        self.database = Database(env, node)
         self._durable_router = DurableRouter(
             endpoint,
             self.neighbors,

@@ -3,11 +3,16 @@
 from __future__ import annotations
 
 import math
+import struct
 from collections.abc import Callable, Hashable
 
 from roamcast.node.environment import Environment, Timer
-from roamcast.node.storage import Change, Committed, Delete, Opened, Put, Row, StorageError
+from roamcast.node.storage import EPOCHS, HEADER, Change, Committed, Delete, Opened, Put, Row, StorageError
+from roamcast.node.types import NodeId
 
+# The version of the rows' format. Rows hold events in their wire encoding, so a change of EVENT needs a new version.
+FORMAT = 1
+_HEADER = struct.Struct("!HI")  # the format and the node
 LAZY_DELAY = 1.0  # Seconds for which changes gather if nobody waits for them.
 MIN_INTERVAL = 0.25  # Seconds between two commits of publications for which nobody waits.
 RETRY_DELAY = 1.0  # Seconds between two attempts after an error.
@@ -21,11 +26,12 @@ class Database:
         on_open: Called at the start, and again after damage, which drops all uncommitted changes.
     """
 
-    def __init__(self, env: Environment) -> None:
+    def __init__(self, env: Environment, node: NodeId) -> None:
         self.error: StorageError | None = None
         self.is_open = False
         self.on_open: list[Callable[[Opened], None]] = []
         self._env = env
+        self._node = node
         self._clock_offset = 0.0  # s
         self._pending: dict[Hashable, Change] = {}  # by table and first key, so that repeated changes take no room
         self._in_progress: dict[Hashable, Change] = {}
@@ -38,9 +44,9 @@ class Database:
     def open(self) -> None:
         """Open the storage, and keep trying if that fails."""
         try:
-            opened = self._env.storage.open()
-            self._clock_offset = opened.clock_offset
             self._pending.clear()
+            opened = self._claim(self._env.storage.open())
+            self._clock_offset = opened.clock_offset
             self.is_open = True
             for callback in self.on_open:
                 callback(opened)
@@ -48,6 +54,20 @@ class Database:
         except StorageError as error:
             self.is_open = False
             self._fail(error)
+
+    def _claim(self, opened: Opened) -> Opened:
+        """Write the header, and first set aside the rows of another node or format."""
+        storage = self._env.storage
+        header = _HEADER.pack(FORMAT, self._node)
+        found = b"".join(row.data for row in storage.read(HEADER, 0, 1))
+        if found == header:
+            return opened
+        if len(found) == _HEADER.size and (owner := _HEADER.unpack(found)[1]) != self._node:
+            opened = storage.set_aside(f"found the events of node {owner}, as on a copied card")
+        elif found or storage.read(EPOCHS, 0, 1):
+            opened = storage.set_aside("found a format that this version cannot read")._replace(was_damaged=True)
+        self.put(HEADER, Row(1, 0.0, header))
+        return opened
 
     def close(self) -> None:
         """Commit the remaining changes at once."""
@@ -127,7 +147,9 @@ class Database:
     def _committed(self, error: StorageError | None) -> None:
         changes, self._in_progress = self._in_progress, {}
         if error is not None:
-            self._pending = changes | self._pending
+            # A repeated key must keep its later place, or a deletion would precede the rows that it covers.
+            older = {key: change for key, change in changes.items() if key not in self._pending}
+            self._pending = older | self._pending
             self._fail(error)
             return
         if self.is_open:

@@ -77,7 +77,7 @@ class Radio(Broadcaster):
 
     Attributes:
         counter: The number of datagrams sent in this incarnation.
-        keyed: Whether the node has a group key. Epochs are then random, and challenges identify the incarnation.
+        keyed: Whether the node has a group key. Challenges then identify the incarnation.
     """
 
     def __init__(self, local: Peer, config: NodeConfig, env: Runtime, keyed: bool = False) -> None:

@@ -6,7 +6,7 @@ from functools import lru_cache
 from typing import NamedTuple, final
 
 NodeId = int  # 0 <= id < 2**32, unique in a network
-Epoch = int  # 1 <= epoch < 2**32; changes at every start: it increases, or is random with a group key
+Epoch = int  # 1 <= epoch < 2**32; random at every start of a real node, so epochs have no order
 Route = tuple[NodeId, ...]
 Address = bytes  # on a routed network: the IPv4 address and UDP port (schema/seeds.py)
 

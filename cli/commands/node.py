@@ -88,7 +88,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--state",
         type=Path,
         metavar="FILE",
-        help="keep the boot epoch in FILE (default: node-ID.json in /var/lib/roamcast or ~/.local/state)",
+        help="keep the node's state in FILE (default: node-ID.json in /var/lib/roamcast or ~/.local/state)",
     )
     parser.add_argument(
         "--began", type=float, metavar="UNIXTIME", help="Unix time from which record timestamps count (default: now)"

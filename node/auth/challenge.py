@@ -2,7 +2,7 @@
 
 A valid MAC shows that a key holder sent a datagram, but not when. So a peer is *verified* only after it has returned a
 fresh nonce. The reply's packet counter excludes all earlier datagrams, and a sliding window excludes repeats of later
-ones. The RFC's index is our epoch. With a key, epochs are random and unordered: the incarnation that replies is the
+ones. The RFC's index is our epoch. Epochs are random and unordered: the incarnation that replies is the
 current one.
 
 Verification expires, which limits how long an attacker can delay a datagram. To make renewal cheap, a node piggybacks

@@ -52,8 +52,8 @@ from roamcast.node.filters import Filter, FilterError, parse
 from roamcast.node.filters.nested import flatten, unflatten
 from roamcast.node.host import DaemonError
 from roamcast.node.host.environment import HostEnvironment
-from roamcast.node.host.epoch import next_epoch, random_epoch
 from roamcast.node.host.files import lock_files
+from roamcast.node.host.identity import claim_state, random_epoch
 from roamcast.node.host.keys import credentials
 from roamcast.node.host.network.udp import UdpTransport
 from roamcast.node.host.recording.logs import FieldRecordLog
@@ -102,7 +102,7 @@ class RoamingClient:
 
         `id` must be unique among all devices and nodes; it is random by default. `config` is the network's
         configuration, needed for its beacons and secret. `keys` is the network's key file, in place of a secret.
-        `state` is a file that stores the epoch and the session token, so that a restarted program is the same
+        `state` is a file that keeps the device's identity, so that a restarted program is the same
         device. `records` is a file for the device's records (JSON Lines), rotated within a node's default disk budget.
         With `config.signatures`, give `id`, and the files `signing_key` and `roster` from `roamcast key sign`.
         `catch_up` and `on_gap` are as for `Client`. The log of the device's own events lies beside `state`, or else in
@@ -143,9 +143,9 @@ class RoamingClient:
             self._settings = credentials.load(settings, "RoamingClient")
             state = files["state"]
             self._resources.enter_context(lock_files({"records": self._settings.records, "state": state}))
-            self._epoch, self._session_token = _load_identity(self.id, state)
-            if self._settings.keyed:
-                self._epoch = random_epoch()
+            self._epoch = random_epoch()
+            self._has_run_before = state is not None and claim_state(state, self.id)
+            self._session_token = _load_token(state)
             self._checkpoint = open_checkpoint(catch_up)
             self._inbox = Inbox(self._checkpoint, unlocked(self._changed, on_gap))
             self._resources.callback(self._close_inbox)
@@ -304,7 +304,7 @@ class RoamingClient:
         records = FieldRecordLog(settings.records, self.id, settings.disk * MEGABYTE, None)
         self._env = env = HostEnvironment(settings, self._transport, self._epoch, records)
         if settings.state is not None:
-            env.storage = SqliteStorage(database_path(settings.state), env.callbacks, env.tick)
+            env.storage = SqliteStorage(database_path(settings.state), env.callbacks, env.tick, self._has_run_before)
         self._transport.record = env.record
         token = self._session_token
         keys = settings.keys
@@ -416,11 +416,10 @@ def _check_config(config: NodeConfig) -> None:
         _LOG.warning("config.%s: %s", key, warning)
 
 
-def _load_identity(node: NodeId, state: Path | None) -> tuple[int, bytes]:
-    """Return the epoch and the session token: new ones, or the next epoch and the stored token."""
+def _load_token(state: Path | None) -> bytes:
+    """Return the session token that lies beside the state file, or a new one."""
     if state is None:
-        return max(int(time.time()), 1), os.urandom(TOKEN_BYTES)
-    epoch = next_epoch(state, node)
+        return os.urandom(TOKEN_BYTES)
     path = state.with_name(state.name + ".key")
     if not path.exists():
         descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
@@ -429,4 +428,4 @@ def _load_identity(node: NodeId, state: Path | None) -> tuple[int, bytes]:
     token = path.read_bytes()
     if len(token) != TOKEN_BYTES:
         raise DaemonError(f"{path}: not the token of a device; if you remove it, the device gets a new identity")
-    return epoch, token
+    return token

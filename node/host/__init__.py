@@ -2,7 +2,7 @@
 
 daemon, environment, reactor, timerfd    the process and its event loop
 settings, startup, checks, systemd       its configuration and start
-epoch, boot, sqlite_storage, files       its state on the disk
+identity, boot, sqlite_storage, files    its state on the disk
 gpsd, contacts, schedule                 its position, the nodes that it hears, and the desk replay
 control, keys, network, recording        see these packages
 """

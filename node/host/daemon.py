@@ -19,9 +19,9 @@ from roamcast.node.host.contacts import ContactRecorder
 from roamcast.node.host.control import paths
 from roamcast.node.host.control.server import ControlServer
 from roamcast.node.host.environment import HostEnvironment
-from roamcast.node.host.epoch import default_state, next_epoch, random_epoch
 from roamcast.node.host.files import lock_files
 from roamcast.node.host.gpsd import GpsdClient
+from roamcast.node.host.identity import claim_state, default_state, random_epoch
 from roamcast.node.host.keys import keyfile, roster
 from roamcast.node.host.network.gateway import GatewayTransport
 from roamcast.node.host.network.routed import RoutedTransport
@@ -48,12 +48,11 @@ async def _main(settings: Settings) -> None:
     state = settings.state or default_state(settings.node)
     with lock_files({"records": settings.records, "journal": settings.journal, "state": state}) as resources:
         transport = resources.enter_context(closing(open_transport(settings)))
-        has_run_before = state.exists()
-        epoch = random_epoch() if settings.keyed else next_epoch(state, settings.node)
+        has_run_before = claim_state(state, settings.node)
         budget = settings.disk * MEGABYTE // (2 if settings.journal else 1)
         journal = None if settings.journal is None else JournalFile(settings.journal, budget)
         records = resources.enter_context(closing(FieldRecordLog(settings.records, settings.node, budget, journal)))
-        env = HostEnvironment(settings, transport, epoch, records)
+        env = HostEnvironment(settings, transport, random_epoch(), records)
         env.storage = SqliteStorage(database_path(state), env.callbacks, env.tick, should_exist=has_run_before)
         reactor.allow_blocking(records.is_idle)  # only a commit is urgent among the other tasks
         env.logs_neighbors = True

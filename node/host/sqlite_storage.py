@@ -50,6 +50,9 @@ class SqliteStorage:
     def open(self) -> Opened:
         return self._thread.submit(self._open).result()
 
+    def set_aside(self, reason: str) -> Opened:
+        return self._thread.submit(self._replace, f"{self._path}: {reason}", "foreign").result()
+
     def uptime(self) -> float:
         return uptime()
 
@@ -100,13 +103,16 @@ class SqliteStorage:
         except StorageError as error:
             if not error.is_damage:
                 raise
-            print_status(f"{error}; moving it to {self._path}.damaged, and starting an empty log")
+            self._was_damaged = True
+            return self._replace(str(error), "damaged")
+
+    def _replace(self, problem: str, extension: str) -> Opened:
+        print_status(f"{problem}; moving it to {self._path}.{extension}, and starting an empty log")
         with self._errors():
             self._disconnect()
             for suffix in ("-shm", "-wal", ""):
                 with suppress(FileNotFoundError):
-                    os.replace(f"{self._path}{suffix}", f"{self._path}.damaged{suffix}")
-            self._was_damaged = True
+                    os.replace(f"{self._path}{suffix}", f"{self._path}.{extension}{suffix}")
             return self._connect()
 
     def _connect(self) -> Opened:

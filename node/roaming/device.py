@@ -123,7 +123,7 @@ class Device:
         self.uplink = Uplink(self.endpoint, self.links, self)
         self.signatures = Signatures(self.endpoint, signing) if config.signatures else None
         self.clients = LocalClients(self.endpoint, self.uplink, signer=self.signatures)
-        self.database = Database(env)
+        self.database = Database(env, node)
         self.durable = DurableParticipant(
             self.endpoint,
             self.database,

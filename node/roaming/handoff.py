@@ -425,11 +425,11 @@ class Handoffs:
             self._hand_over(message, listed)
 
     def _is_stale(self, message: wire.Stop, known: Session | StoppedBuffer, listed: bool) -> bool:
-        if self._endpoint.keyed and message.epoch != known.epoch:
-            return listed  # random epochs are unordered, but an incarnation that lists this broker is the older one
+        if message.epoch != known.epoch:
+            return listed  # epochs are unordered, but an incarnation that lists this broker is the older one
         if isinstance(known, Session):
-            return (message.epoch, message.attach_sequence) <= (known.epoch, known.attach_sequence)
-        return (message.epoch, message.attach_sequence) < (known.epoch, known.attach_sequence)
+            return message.attach_sequence <= known.attach_sequence
+        return message.attach_sequence < known.attach_sequence
 
     def _stop_session(self, session: Session, message: wire.Stop, listed: bool) -> None:
         """End the session, and keep its undelivered events for the new broker."""

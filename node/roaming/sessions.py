@@ -144,8 +144,8 @@ class Sessions(Component):
             return ""
         if message.token != session.token:
             return "identity"
-        restarted = self._endpoint.keyed and sender.epoch != session.epoch  # the challenge has verified the epoch
-        if not restarted and (sender.epoch, message.attach_sequence) <= (session.epoch, session.attach_sequence):
+        # Another epoch is a restart, because the link layer accepts only the current incarnation.
+        if sender.epoch == session.epoch and message.attach_sequence <= session.attach_sequence:
             return "moved"
         return ""
 

@@ -13,7 +13,8 @@ LOG = "log"  # the events published at this node
 EPOCHS = "epochs"  # the node's incarnations
 TRUNCATION = "truncation"  # the end of the part that the log no longer has
 CARRIED = "carried"  # carried events and retained values
-TABLES = LOG, EPOCHS, TRUNCATION, CARRIED
+HEADER = "header"  # the format of the rows, and the node that owns them
+TABLES = LOG, EPOCHS, TRUNCATION, CARRIED, HEADER
 MAX_KEY = 2**63 - 1
 ROW_OVERHEAD = 32  # Bytes that a row takes beside its data.
 
@@ -65,6 +66,9 @@ class Storage(Protocol):
 
     def open(self) -> Opened:
         """Open the storage, or open it again while no commit is in progress. Raises StorageError."""
+
+    def set_aside(self, reason: str) -> Opened:
+        """Replace an open storage by an empty one, and keep its content for the operator. Raises StorageError."""
 
     def uptime(self) -> float:
         """Return the real seconds since the host booted, including any time in suspend."""

@@ -45,6 +45,11 @@ class MemoryStorage:
     def open(self) -> Opened:
         return Opened(0.0, sum(len(row.data) + ROW_OVERHEAD for row in self._disk.tables[LOG]))
 
+    def set_aside(self, reason: str) -> Opened:
+        for rows in self._disk.tables.values():
+            rows.clear()
+        return self.open()
+
     def uptime(self) -> float:
         return self._uptime()
 

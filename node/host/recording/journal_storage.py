@@ -23,6 +23,9 @@ class JournaledStorage:
     def open(self) -> Opened:
         return self._query("open", self._storage.open, list)
 
+    def set_aside(self, reason: str) -> Opened:
+        return self._query("open", partial(self._storage.set_aside, reason), list)
+
     def uptime(self) -> float:
         return self._query("uptime", self._storage.uptime, float)
 
@@ -77,6 +80,9 @@ class ReplayStorage:
         return partial(self._commits.popleft(), _error_of(line))
 
     def open(self) -> Opened:
+        return self._next(Opened)
+
+    def set_aside(self, reason: str) -> Opened:
         return self._next(Opened)
 
     def uptime(self) -> float:

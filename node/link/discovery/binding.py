@@ -41,7 +41,11 @@ class Binding:
         return True
 
     def takes_over(self, new: Neighbor, old: Neighbor) -> bool:
-        """Return whether another incarnation or address takes over the id of `old`."""
+        """Return whether another incarnation or address takes over the id of `old`.
+
+        Epochs have no order, so any epoch but the previous one counts as a restart.
+        """
+        new.previous_epoch = old.previous_epoch if new.peer == old.peer else old.peer.epoch
         if self._endpoint.keyed:
             return True
         now = self._env.now()
@@ -49,7 +53,7 @@ class Binding:
             old.claimant = old.claimant or (new.peer.epoch, now)
             min_timeout = (self._config.hello_losses + JITTER_MARGIN) * self._config.hello_interval
             return now - old.heard_at > (old.timeout if self._is_established(old) else min_timeout)
-        if new.peer.epoch > old.peer.epoch:
+        if new.peer.epoch != old.previous_epoch:
             return True
         old.outdated += now - old.first_heard_at > 2 * old.interval  # late datagrams are normal just after a restart
         return old.outdated >= CONFLICT_THRESHOLD and self._yields_to_older(old, new.peer.epoch)

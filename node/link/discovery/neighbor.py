@@ -88,7 +88,7 @@ class Neighbor:
         "unanswered", "unanswered_silence", "check_at", "decoder", "digests", "claimant", "outdated", "counter", "seen",
         "in_order", "sequence", "_aligned", "_wrap_assumed", "beacons", "loss", "_samples", "undecoded", "unlisted",
         "max_unlisted", "steady_checksum", "_lowest_loss", "timeout", "probe_after", "probes", "misses_before_probe",
-        "_own_interval",
+        "_own_interval", "previous_epoch",
     )  # fmt: skip
 
     def __init__(self, peer: Peer, counter: int, now: float, interval: float, source: bytes = b"") -> None:
@@ -106,7 +106,8 @@ class Neighbor:
         self.digests: list[Digest] = []  # those in its latest beacon that are meant for us
         # Evidence of a duplicate id (binding.py)
         self.claimant: tuple[Epoch, float] | None = None  # epoch and time of a datagram from another address
-        self.outdated = 0  # datagrams with an older epoch, or a counter below the window
+        self.previous_epoch: Epoch | None = None  # of the incarnation that this one has replaced
+        self.outdated = 0  # datagrams with the previous epoch, or a counter below the window
         self.reset_window(counter)
         self.reset_beacons()
 

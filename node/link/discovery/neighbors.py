@@ -401,7 +401,7 @@ class Neighbors(Neighborhood):
             if not entry.beacons & 0b10:
                 entry.unlisted = 0  # the previous beacon was lost, and may have listed us
         entry.max_unlisted = max(max_unlisted, entry.max_unlisted if entry.unlisted else 0)  # the list may have shrunk
-        if self._lists_us(heard or ()):
+        if self._lists_us(entry, heard or ()):
             entry.unlisted = 0
             if not entry.two_way and (entry.beacons & self._window_mask).bit_count() >= self._config.hello_up:
                 self._up(entry)
@@ -450,11 +450,12 @@ class Neighbors(Neighborhood):
         delay = TRIGGER_DELAY * self._interval * self._env.random.uniform(0.5, 1.0)
         self._timer = self._env.call_later(self._schedule.first_delay(delay), self._on_beacon_timer)
 
-    def _lists_us(self, heard: HeardList) -> bool:
+    def _lists_us(self, entry: Neighbor, heard: HeardList) -> bool:
         local_node, local_epoch = self._local
         for node, epoch in heard:
             if node == local_node:
-                if epoch > local_epoch and not self._endpoint.keyed:
+                # A two-way neighbor has listed our epoch before, so this epoch is not an earlier one of ours.
+                if epoch != local_epoch and entry.two_way and not self._endpoint.keyed:
                     self._binding.record_conflict(node, local_epoch, epoch)
                 return epoch == local_epoch
         return False

@@ -288,13 +288,11 @@ class RootedTree(Tree, ABC):
         ):
             self._endpoint.dropped("bad_path")
             return
-        same_leader = message.leader == self.leader
-        received = (message.epoch, message.sequence)
-        known = (self.leader_epoch, self.sequence)
-        if same_leader and received < known:
+        same_leader = message.leader == self.leader and message.epoch == self.leader_epoch
+        if same_leader and message.sequence < self.sequence:
             self._endpoint.dropped("stale_beacon")
             return
-        fresh = not same_leader or received > known
+        fresh = not same_leader or message.sequence > self.sequence
         root_path = (self.local, *message.path)[:MAX_PATH]
         state = TreeState.DETACHED if message.seeking else TreeState.MEMBER
         if not fresh and state is self.state and root_path == self.root_path:

@@ -14,7 +14,7 @@ from roamcast.cli.main import main
 from roamcast.emulation import runner
 from roamcast.emulation.guest import cache
 from roamcast.node.config import NodeConfig
-from roamcast.node.host import daemon, epoch, startup
+from roamcast.node.host import daemon, identity, startup
 
 PARK = "[run]\nduration = 9000\n[hosts]\ncount = 3\n[mobility]\narea = [300, 200]\n"
 
@@ -59,7 +59,7 @@ def test_relative_xdg_paths_are_ignored(monkeypatch, tmp_path, capsys):
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
     for variable in ("XDG_STATE_HOME", "XDG_CACHE_HOME"):
         monkeypatch.setenv(variable, f"~/{tmp_path.name}")
-    assert epoch.default_state(1) == Path.home() / ".local/state/roamcast/node-1.json"
+    assert identity.default_state(1) == Path.home() / ".local/state/roamcast/node-1.json"
     assert cache.root() == cache.root() == Path.home() / ".cache/roamcast/guest"
 
 

@@ -17,7 +17,7 @@ from roamcast.emulation import addresses
 from roamcast.emulation.linux import kernel, netlink
 from roamcast.node import wire
 from roamcast.node.client import ClientError
-from roamcast.node.client.roaming import RoamingClient, _load_identity
+from roamcast.node.client.roaming import RoamingClient, _load_token
 from roamcast.node.config import NodeConfig
 from roamcast.node.host import DaemonError
 from roamcast.node.host.files import file_lock
@@ -89,16 +89,14 @@ def test_unsent_events_and_failures_are_reported(caplog):
 
 def test_the_state_file_keeps_the_identity(tmp_path):
     state = tmp_path / "device.json"
-    epoch, key = _load_identity(70, state)
-    assert _load_identity(70, state) == (epoch + 1, key)
+    key = _load_token(state)
+    assert _load_token(state) == key
     assert len(key) == 16
     assert (tmp_path / "device.json.key").stat().st_mode & 0o777 == 0o600
-    assert _load_identity(70, None)[1] != _load_identity(70, None)[1]
+    assert _load_token(None) != _load_token(None)
     (tmp_path / "device.json.key").write_bytes(b"short")
     with pytest.raises(DaemonError, match="not the token of a device"):
-        _load_identity(70, state)
-    with pytest.raises(DaemonError, match="the state of node 70, not of 71"):
-        _load_identity(71, state)
+        _load_token(state)
 
 
 @pytest.mark.parametrize("option", ["state", "records"])

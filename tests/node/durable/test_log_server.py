@@ -24,7 +24,7 @@ class Publisher(LoneNode):
 
     def boot(self, epoch):
         self.epoch = epoch
-        self.database = Database(self.env)
+        self.database = Database(self.env, 1)
         self.log = PublicationLog(self.database, epoch, self.log_bytes)
         self.server = LogServer(self.local, self.database, self.log, SilenceTable(), None)
         self.database.open()

@@ -33,6 +33,7 @@ def subscribed_chain(hosts=3, **config):
     first = world.publish()
     world.run(4)
     assert program.ids == [first]
+    program.first = first
     program.events.clear()
     return world, program
 
@@ -201,7 +202,7 @@ def test_a_hole_is_reported_after_a_bounded_wait_and_filled_late():
     world.run(MAX_WAIT - 5)
     assert (program.ids, program.gaps) == ([other], [])
     world.run(6)
-    assert program.gaps == [Gap(0, "0.1.1", held, "timeout")]
+    assert program.gaps == [Gap(0, program.first, held, "timeout")]
     world.crash(2)
     world.boot(2)
     world.boot(0)
@@ -221,7 +222,7 @@ def test_a_full_log_keeps_the_latest_events_and_reports_the_others():
     program.start()
     world.run(3)
     assert program.ids == sent[-10:]
-    assert program.gaps == [Gap(0, "0.1.1", sent[-10], "overflow")]
+    assert program.gaps == [Gap(0, program.first, sent[-10], "overflow")]
     assert len(world.disks[0].tables["log"]) == 10
 
 
@@ -232,7 +233,7 @@ def test_a_publisher_with_a_new_disk_causes_a_notice():
     world.boot(0)
     event = world.publish()
     world.run(10)
-    assert (program.ids, program.gaps) == ([event], [Gap(0, "0.1.1", event, "log_lost")])
+    assert (program.ids, program.gaps) == ([event], [Gap(0, program.first, event, "log_lost")])
 
 
 def test_a_program_that_stalls_leaves_its_backlog_in_the_log():
@@ -313,9 +314,10 @@ def test_a_backlog_does_not_undo_a_newer_retained_value():
     assert [gap.reason for gap in program.gaps] == ["replaced"]
 
 
-@pytest.mark.parametrize("forged", [LogPosition(1, 10**6), LogPosition(77, 5)])
-def test_a_cursor_that_a_forgery_has_moved_recovers_within_a_minute(forged):
+@pytest.mark.parametrize("is_same_epoch", [True, False])
+def test_a_cursor_that_a_forgery_has_moved_recovers_within_a_minute(is_same_epoch):
     world, program = subscribed_chain()
+    forged = LogPosition(world.brokers[0].local.epoch, 10**6) if is_same_epoch else LogPosition(77, 5)
     world.brokers[2].durable.subscriber(READER).stream(0).cursor.advance(forged)
     world.run(60)
     event = world.publish()

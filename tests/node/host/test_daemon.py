@@ -79,7 +79,7 @@ def test_three_hosts_publish_subscribe_and_restart(three):
     b.ready()
     with Client(a.socket) as one, Client(b.socket) as two:
         with safety():
-            assert two.epoch != before  # with a key it is drawn at random
+            assert two.epoch != before
         one.subscribe('kind = "again"')
         assert received(two, one, {"kind": "again"})[1].id.startswith(f"2.{two.epoch}.")
     assert {1, 3} <= {record["neighbor"] for record in b.kinds("neighbor_up")}

@@ -95,22 +95,19 @@ def test_a_node_follows_an_address_change(three):
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
 @as_root
-@pytest.mark.parametrize("copied", [False, True], ids=["other-epoch", "copied-card"])
 @pytest.mark.expensive
-def test_both_nodes_detect_a_duplicate_id(three, tmp_path, copied):
+def test_both_nodes_detect_a_duplicate_id(three, tmp_path):
     a, b, _ = three
     b.node = a.node
     b.socket = tmp_path / "twin.sock"
     b.records = tmp_path / "twin.jsonl"
     states = [tmp_path / "one.state", tmp_path / "two.state"]
-    states[0].write_text(json.dumps({"node": a.node, "epoch": 7}))
-    states[1].write_text(json.dumps({"node": a.node, "epoch": 7 if copied else 9}))
     for host, state in zip((a, b), states, strict=True):
         host.start("--state", str(state))
         host.ready()
     for host in (a, b):
         until(lambda host=host: host.kinds("identity_conflict"), "a twin is not noticed")
-    epochs = {host.kinds("node_started")[0]["epoch"] for host in (a, b)}  # with a key they are drawn at random
+    epochs = {host.kinds("node_started")[0]["epoch"] for host in (a, b)}
     assert len(epochs) == 2
     for host in (a, b):
         assert {r["peer"] for r in host.kinds("identity_conflict")} == {a.node}

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import time
 from functools import partial
 
 import pytest
 
 from roamcast.node.host import DaemonError
-from roamcast.node.host.epoch import next_epoch
+from roamcast.node.host.identity import claim_state
 from roamcast.node.host.recording.log_compaction import compact
 from roamcast.node.host.recording.logs import JournalFile, RecordLog
 
@@ -53,21 +52,15 @@ def test_stale_temporary_files_are_replaced(tmp_path, link):
     (segment := tmp_path / "3.jsonl.1").write_bytes(LINE)
     for name in ".state.new", ".3.jsonl.1.new":
         getattr(tmp_path / name, link)(victim)
-    next_epoch(tmp_path / "state", 3)
+    claim_state(tmp_path / "state", 3)
     list(compact(segment))
     assert victim.read_text() == "mine"
 
 
-def test_the_epoch_increases_at_every_start_with_and_without_a_clock(tmp_path, monkeypatch, capsys):
+def test_the_state_file_tells_whether_the_node_has_run_before(tmp_path):
     state = tmp_path / "deep/down/state"
-    first = next_epoch(state, 3)
-    assert abs(first - time.time()) < 60
-    monkeypatch.setattr(time, "time", lambda: 0.0)  # a Pi without a clock
-    assert [next_epoch(state, 3) for _ in range(3)] == [first + 1, first + 2, first + 3]
-    assert next_epoch(tmp_path / "fresh", 3) == 1
-    with pytest.raises(DaemonError, match="the state of node 3"):
-        next_epoch(state, 4)
-    for damaged in ('{"node": 3, "epoch": "x"}', '{"node": 3, "epoch": 900, "epoch": 3}'):
-        state.write_text(damaged)
-        with pytest.raises(DaemonError, match="not a node's state"):
-            next_epoch(state, 3)
+    assert [claim_state(state, node) for node in (3, 3, 4, 4)] == [False, True, False, True]
+    state.write_text("mine")
+    with pytest.raises(DaemonError, match="not a node's state"):
+        claim_state(state, 3)
+    assert state.read_text() == "mine"

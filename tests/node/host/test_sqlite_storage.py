@@ -77,6 +77,21 @@ def test_a_deleted_database_is_reported_even_to_a_subscriber_without_a_cursor(no
     assert (gap.after, gap.reason) == (None, "log_lost")
 
 
+@pytest.mark.extended
+def test_the_database_of_another_node_is_set_aside(nodes, tmp_path):
+    original, clone = nodes("original", 1), nodes("clone", 2)
+    clone.state = original.state
+    publish_for_an_absent_subscriber(original, tmp_path)
+    original.end()
+    clone.start()
+    clone.ready()
+    with Client(clone.socket) as client:
+        assert client.status()["log"]["bytes"] == 0
+    [kept] = tmp_path.glob("*.events.db.foreign")
+    assert b"reading 050" in kept.read_bytes()
+    assert "found the events of node 1" in clone.said.read_text()
+
+
 @pytest.fixture
 def small_disk(tmp_path):
     (path := tmp_path / "disk").mkdir()

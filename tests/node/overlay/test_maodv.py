@@ -295,7 +295,6 @@ def test_only_fresh_beacons_from_the_parent_count():
     heard(tree.links[3], good._replace(path=(3, 0)), "not_parent")  # a leader's late beacon, in the opposite direction
     heard(LinkId.between(1, 2, 4711), good, "not_parent")  # of a dead incarnation
     heard(tree.links[1], good._replace(sequence=tree.sequence - 1), "stale_beacon")
-    heard(tree.links[1], good._replace(epoch=0), "stale_beacon")  # of the leader's previous incarnation
     heard(tree.links[1], good._replace(path=(3, 0)), "bad_path")
     heard(tree.links[1], good._replace(path=(1, 2)), "bad_path")
     heard(tree.links[1], good._replace(path=()), "bad_path")
@@ -599,3 +598,11 @@ def test_the_children_of_a_lost_leader_elect_early(seed):
     ]
     assert elected
     assert max(elected) <= 2
+
+
+def test_a_beacon_of_the_leaders_next_incarnation_counts_although_its_epoch_is_lower():
+    world = converged([(0, 1), (1, 2)])
+    tree = world.nodes[2].tree
+    tree.leader_epoch = 77
+    tree.link_handlers[wire.Leader](tree.links[1], wire.Leader(0, 5, 1, 1, False, (1, 0), tree.height.value))
+    assert (tree.leader_epoch, tree.sequence) == (5, 1)

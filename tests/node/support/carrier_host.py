@@ -35,7 +35,7 @@ class CarrierHost(LoneHost):
                 budget=self.budget,
                 tree=SimpleNamespace(status=self.tree_status),
                 store=EventStore(self),
-                database=Database(self),
+                database=Database(self, 1),
                 signatures=None,
                 tree_links=lambda: self.tree_links,
                 subscribers=lambda attributes: self.clients,

@@ -9,6 +9,7 @@ from roamcast.node.client.checkpoint import Checkpoint
 from roamcast.node.client.inbox import Inbox
 from roamcast.node.client.received import Received
 from roamcast.node.roaming.device import TOKEN_BYTES, Device
+from roamcast.node.storage import StorageError
 from roamcast.node.wire.events import id_text
 from roamcast.node.wire.options import EventOptions
 from tests.node.support.radio_world import RadioWorld
@@ -73,7 +74,7 @@ class Program:
 
 
 class DurableWorld(RadioWorld):
-    """With a key, epochs are random, as on real hosts."""
+    """Epochs are random, as on real hosts."""
 
     def __init__(self, hosts, devices=(), **options):
         self.programs = {}
@@ -83,7 +84,7 @@ class DurableWorld(RadioWorld):
         super().__init__(hosts, make=self._make_node, **options)
 
     def _make_node(self, host, count, config, env, decode):
-        epoch = env.random.randrange(1, 2**32) if config.secret else count
+        epoch = env.random.randrange(1, 2**32)
         self.incarnations[host, epoch] = count
         if host in self._devices:
             return Device(host, epoch, config, env, decode, bytes([host]) * TOKEN_BYTES)
@@ -117,6 +118,36 @@ class DurableWorld(RadioWorld):
         event = str(node.publish(WRITER, {"n": n}, payload, EventOptions(**options)))
         node.database.when_committed(lambda error: error or self.acknowledged.add(event))
         return event
+
+    def fail_commits(self, host, seconds):
+        """Let the commits of a running node fail that end within this time."""
+        storage = self.envs[host].storage
+        finish = storage._finish
+        until = self.time + seconds
+
+        def finish_or_fail(done):
+            if self.time >= until:
+                finish(done)
+            else:
+                storage._in_progress = ()
+                done(StorageError("disk I/O error"))
+
+        storage._finish = finish_or_fail
+
+    def rank(self, event):
+        """Return the publisher, and the event's place among that publisher's events."""
+        host, epoch, sequence = map(int, event.split("."))
+        return host, self.incarnations[host, epoch], sequence
+
+    def reasons(self, program, event):
+        """Return the reasons of the notices that cover an event."""
+        return {
+            gap.reason
+            for gap in program.gaps
+            if ((gap.publisher,) if gap.after is None else self.rank(gap.after))
+            < self.rank(event)
+            < self.rank(gap.before)
+        }
 
     def sent(self):
         """Return the number of messages of each type so far."""

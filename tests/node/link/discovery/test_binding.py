@@ -1,4 +1,4 @@
-"""Restarts and duplicate node ids. The peer is node 2 in epoch 5, first heard at 10 s, with a timeout of 5 s."""
+"""Restarts and duplicate node ids. The peer is node 2 in epoch 5 after 4, heard at 10 s, with a timeout of 5 s."""
 
 import pytest
 
@@ -9,7 +9,9 @@ from tests.node.support.lossy_air import LoneHost
 
 
 def entry(epoch=5, source=b"a"):
-    return Neighbor(Peer(2, epoch), 100, 10.0, 0.5, source)
+    neighbor = Neighbor(Peer(2, epoch), 100, 10.0, 0.5, source)
+    neighbor.previous_epoch = 4
+    return neighbor
 
 
 def bound(silence=0, established=True, **config):
@@ -30,6 +32,14 @@ def test_another_address_takes_over_only_after_a_timeout(established, timeout):
     assert binding.takes_over(entry(6, b"b"), old)
 
 
+@pytest.mark.parametrize("epoch", [3, 6])
+def test_a_lower_or_higher_epoch_takes_over_at_once_and_the_replaced_one_stays_out(epoch):
+    _, binding, old = bound()
+    new = entry(epoch)
+    assert binding.takes_over(new, old)
+    assert not binding.takes_over(entry(), new)
+
+
 def test_a_peer_that_keeps_sending_after_a_claim_is_in_conflict():
     host, binding, old = bound()
     binding.takes_over(entry(6, b"b"), old)
@@ -45,7 +55,7 @@ def test_a_peer_that_keeps_sending_after_a_claim_is_in_conflict():
 @pytest.mark.parametrize(
     ("silence", "conflict", "takeover"), [(1, False, False), (1.1, True, False), (5, True, False), (5.1, True, True)]
 )
-def test_four_datagrams_of_an_older_epoch_are_a_conflict_unless_the_restart_was_recent(silence, conflict, takeover):
+def test_four_datagrams_of_the_previous_epoch_are_a_conflict_unless_the_restart_was_recent(silence, conflict, takeover):
     host, binding, old = bound(silence)
     assert [binding.takes_over(entry(4), old) for _ in range(8)] == [False, False, False, takeover] * 2
     assert conflicts(host) == [[4, 5]] * conflict

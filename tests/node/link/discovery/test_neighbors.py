@@ -260,7 +260,7 @@ def test_duplicate_id_is_recorded_without_flapping():
     assert {(c["peer"], tuple(c["epochs"])) for c in conflicts} == {(2, (1, 3))}
     assert 1 <= len(conflicts) <= 8
     assert [c for c in changes(a) if c[0] == "down"] == [("down", 2, "restarted")]
-    assert a.two_way() == {2: Peer(2, 3)}  # from the same address, a higher epoch is a restart
+    assert a.two_way() == {2: Peer(2, 3)}  # from the same address, a new epoch is a restart
     # Both duplicates detect the conflict too, directly or from their neighbors' lists.
     for clone in (one, other):
         assert clone.recorded("identity_conflict")[0]["epochs"] == [1, 3]
@@ -302,11 +302,14 @@ def test_own_id_in_a_neighbors_list_is_a_conflict():
     air.run(5.0)
     a.neighbors.heard(Peer(3, 1), 1)
     a.neighbors._on_hello(Peer(3, 1), hello(1, ((1, 9),)))
+    assert not a.recorded("identity_conflict")  # the stranger may have heard our previous incarnation
+    a.neighbors.heard(b.local, 40)
+    a.neighbors._on_hello(b.local, hello(40, ((1, 9),)))
     (conflict,) = a.recorded("identity_conflict")
     assert conflict["peer"] == 1
     assert conflict["epochs"] == [1, 9]
-    a.neighbors.heard(Peer(3, 1), 2)
-    a.neighbors._on_hello(Peer(3, 1), hello(2, ((1, 9),)))
+    a.neighbors.heard(b.local, 41)
+    a.neighbors._on_hello(b.local, hello(41, ((1, 9),)))
     assert len(a.recorded("identity_conflict")) == 1
 
 
