@@ -9,10 +9,11 @@ from typing import TYPE_CHECKING
 
 from roamcast.cli.console import info
 from roamcast.cli.errors import UserError
-from roamcast.node.host.control.paths import VARIABLE as CONTROL_VARIABLE
 
 if TYPE_CHECKING:
     from roamcast.topologies.hosts import Naming
+
+CONTROL_VARIABLE = "ROAMCAST_CONTROL_SOCKET"
 
 
 def host_of(run: Path, text: str) -> int:
