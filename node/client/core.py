@@ -106,8 +106,7 @@ class Request:
         self.reply: dict[str, Any] | None = None
         self.error_class: type[ClientError] = ClientError
         self.on_reply: Callable[[], None] | None = None
-        self.shares_sync = False  # a publication that is sent unsynced, and then followed by `sync`
-        self.unsynced_reply: dict[str, Any] | None = None  # between those two steps
+        self.shares_sync = False  # a publication that is sent unsynced, and is answered after a later `sync`
         try:
             self.line = protocol.encode(fields)
         except (TypeError, ValueError, RecursionError) as error:
@@ -152,6 +151,8 @@ class Session:
         self._state: dict[tuple[str, str], Mapping[str, Any]] = {}  # requests to repeat, by operation and filter
         self._waiting: deque[Request] = deque()
         self._in_flight: Request | None = None
+        self._unsynced: list[tuple[Request, dict[str, Any]]] = []  # accepted publications, with their replies
+        self._sync = Request({"do": "sync"}, restores=True)  # is queued or in flight while there are any
         self._incoming = bytearray()
         self._outgoing = b""  # the rest of the request in flight
 
@@ -159,7 +160,7 @@ class Session:
     def submit(self, fields: Mapping[str, Any]) -> Request:
         """Queue a request. Raises ClientError if it cannot be encoded."""
         is_busy = self._in_flight is not None or bool(self._waiting)
-        # Concurrent publications all reach the node before the first of their syncs does, and so share one commit.
+        # The node handles one request at a time, so concurrent publications would otherwise take a commit each.
         shares_sync = is_busy and fields["do"] == "publish" and fields.get("synced", True)
         self._waiting.append(request := Request({**fields, "synced": False} if shares_sync else fields))
         request.shares_sync = shares_sync
@@ -226,18 +227,19 @@ class Session:
 
     def connection_lost(self) -> None:
         """Prepare the next connection, which first restores the subscriptions and advertisements."""
-        if (sent := self._in_flight) is not None:
+        in_doubt = [request for request, _ in self._unsynced]
+        if (sent := self._in_flight) is not None and sent.fields["do"] == "publish" and not self._outgoing:
+            in_doubt.append(sent)
+        elif sent is not None:
             self._waiting.appendleft(sent)
+        for request in in_doubt:  # a repetition could duplicate the event
+            error = f"{self.path}: the node went away, and may or may not have published the event"
+            request.error_class = OutcomeUnknownError
+            request.finish({"ok": False, "error": error})
+        restoring = [Request(fields, restores=True) for fields in self._state.values()]
+        self._waiting = deque(restoring + [request for request in self._waiting if not request.restores])
         self._in_flight = None
-        unanswered = [request for request in self._waiting if not request.restores]
-        self._waiting = deque(Request(fields, restores=True) for fields in self._state.values())
-        for request in unanswered:
-            if request.unsynced_reply or (request is sent and request.fields["do"] == "publish" and not self._outgoing):
-                request.error_class = OutcomeUnknownError  # a repetition could duplicate the event
-                error = f"{self.path}: the node went away, and may or may not have published the event"
-                request.finish({"ok": False, "error": error})
-            else:
-                self._waiting.append(request)
+        self._unsynced = []
         self.connected = False
         self._incoming = bytearray()
         self._outgoing = b""
@@ -297,11 +299,14 @@ class Session:
         if request is None:  # a node at its connection limit refuses the reconnection
             return
         self.replies += not request.restores
-        if request.shares_sync:
-            if (final_reply := self._follow_with_sync(request, reply)) is None:
-                return
-            reply = final_reply
-        request.finish(reply)
+        if request is self._sync:
+            self._on_synced(reply)
+        elif request.shares_sync and reply["ok"]:
+            if not self._unsynced:
+                self._waiting.append(self._sync)
+            self._unsynced.append((request, reply))
+        else:
+            request.finish(reply)
         operation = request.fields["do"]
         if reply["ok"] and self._checkpoint is not None:
             self._update_checkpoint(self._checkpoint, request.fields, reply)
@@ -324,18 +329,13 @@ class Session:
             self.unrecorded += not reply.get("recorded", True)
             self.congested = reply.get("congested", False)
 
-    def _follow_with_sync(self, request: Request, reply: dict[str, Any]) -> dict[str, Any] | None:
-        """Queue the sync of a publication that the node has accepted, or return the reply for the program."""
-        if (published := request.unsynced_reply) is not None:
-            if reply["ok"]:
-                return published
-            return reply | {"error": f"event {published['event']} was sent, but the node {reply['error']}"}
-        if not reply["ok"]:
-            return reply
-        request.unsynced_reply = reply
-        request.line = protocol.encode({"do": "sync"})
-        self._waiting.append(request)
-        return None
+    def _on_synced(self, outcome: dict[str, Any]) -> None:
+        for request, reply in self._unsynced:
+            if not outcome["ok"]:
+                request.error_class = NotStoredError
+                reply = outcome | {"error": f"event {reply['event']} was sent, but the node {outcome['error']}"}
+            request.finish(reply)
+        self._unsynced = []
 
     def _update_checkpoint(self, checkpoint: Checkpoint, request: Mapping[str, Any], reply: dict[str, Any]) -> None:
         if request["do"] == "resume":

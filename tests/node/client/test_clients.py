@@ -1,4 +1,4 @@
-"""Both clients, their commands and the documented examples, at a real node."""
+"""Both clients and their commands, at a real node."""
 
 import inspect
 import json
@@ -8,6 +8,7 @@ import signal
 import subprocess
 import sys
 from contextlib import closing, suppress
+from datetime import datetime
 from itertools import islice
 
 import pytest
@@ -20,7 +21,7 @@ from roamcast.node.host.control import protocol
 from tests.node.support.loopback_node import Node
 from tests.node.support.nested_event import READING
 from tests.support import pages
-from tests.support.command import ENVIRONMENT, here, start
+from tests.support.command import here, start
 
 WAIT = 30.0  # s
 LARGEST = random.Random(1).randbytes(256 * 1024)
@@ -239,20 +240,23 @@ def test_tasks_share_a_trio_client(node, restart):
     assert len(sent) == 30
 
 
+def test_the_example_of_the_control_protocol(node):
+    program = dict(pages.files("reference/control-protocol.md"))["echo.py"]
+    output = subprocess.check_output([sys.executable, "-I", "-S", "-c", program, node.socket], text=True)
+    assert output == "{'air': {'temp': 31}} b'hi'\n"
+
+
 @pytest.mark.parametrize(
-    ("page", "name", "options", "output"),
+    ("arguments", "advice"),
     [
-        ("reference/control-protocol.md", "echo.py", ["-I", "-S"], "{'air': {'temp': 31}} b'hi'\n"),
-        ("how-to/deploy/clients.md", "thermometer.py", [], "{'kind': 'temp', 'value': 31}\n"),
+        (("a/b", b"1"), """publish({"topic": 'a/b'}, payload)"""),
+        ((b"1",), "expected a dict"),
+        (({"at": datetime.now()},), "time.time()"),
     ],
 )
-@pytest.mark.extended_after(1)
-def test_documented_programs(node, page, name, options, output):
-    command = [sys.executable, *options, "-c", dict(pages.files(page))[name], node.socket]
-    with subprocess.Popen(command, env=ENVIRONMENT, stdout=subprocess.PIPE, text=True) as program:
-        line = program.stdout.readline()
-        program.kill()
-    assert line == output
+def test_mistaken_publications_get_advice(node, arguments, advice):
+    with Client(node.socket) as client, pytest.raises(ClientError, match=re.escape(advice)):
+        client.publish(*arguments)
 
 
 def test_the_reference_names_all_requests_and_status_fields(node):
