@@ -41,7 +41,7 @@ def run(settings: Settings) -> None:
     """Run a node until SIGTERM or SIGINT. Raises DaemonError, or PluginError for an unusable plugin."""
     plugins.check(settings.config)
     gc.freeze()  # shortens the pauses of full collections
-    trio.run(_main, settings)
+    reactor.Reactor().run_as_host(partial(_main, settings))
 
 
 async def _main(settings: Settings) -> None:
@@ -54,7 +54,6 @@ async def _main(settings: Settings) -> None:
         records = resources.enter_context(closing(FieldRecordLog(settings.records, settings.node, budget, journal)))
         env = HostEnvironment(settings, transport, random_epoch(), records)
         env.storage = SqliteStorage(database_path(state), env.callbacks, env.tick, should_exist=has_run_before)
-        reactor.allow_blocking(records.is_idle)  # only a commit is urgent among the other tasks
         env.logs_neighbors = True
         transport.record = env.record
         broker = make_broker(settings, env, journal)

@@ -25,7 +25,7 @@ from roamcast.node.storage.memory import Disk, MemoryStorage
 from roamcast.node.types import Address, Epoch, NodeId
 from roamcast.node.util.ratelimit import Rate, RateLimiter, TokenBucket
 
-SYNC_INTERVAL = 0.5  # s
+FLUSH_INTERVAL = 0.5  # s between writes of the records, after which they survive a kill
 CLOCK_INTERVAL = 60.0  # s between records of the wall clock
 CLOCK_TOLERANCE = 0.05  # s; a larger step of the wall clock is recorded at once
 MAX_WARNINGS = 256  # distinct ones on standard error
@@ -205,15 +205,15 @@ class HostEnvironment(Environment):
         Raises the error of a timer or a datagram that failed. No timer fires afterwards.
         """
         self.transport.listen(self, receiver)
-        self.call_later(SYNC_INTERVAL, self._commit_records)
+        self.call_later(FLUSH_INTERVAL, self._poll_records)
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self.records.run_commits)
             await self.callbacks.run()
             nursery.cancel_scope.cancel()
 
-    def _commit_records(self) -> None:
-        self.records.commit_soon()
-        self.call_later(SYNC_INTERVAL, self._commit_records)
+    def _poll_records(self) -> None:
+        self.records.poll()
+        self.call_later(FLUSH_INTERVAL, self._poll_records)
 
     async def watch_clock(self) -> None:
         """Record the machine's monotonic clock once, and the wall clock periodically and after each step."""

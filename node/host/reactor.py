@@ -3,17 +3,20 @@
 A task switch or a cancel scope costs more than handling a datagram. So the sockets are in an epoll set, the timers in
 a heap with one timerfd, and trio waits only for the epoll set. Times are those of `time.monotonic`.
 
-Even then, each wake-up costs a pass of trio's scheduler. `allow_blocking` lets many wake-ups share one.
+Even then, each wake-up costs a pass of trio's scheduler, which is most of an idle node's work. The daemon therefore
+uses `Reactor.run_as_host`: the reactor is the main loop, and trio's scheduler runs only when one of its tasks has work.
 """
 
 from __future__ import annotations
 
 import math
+import os
 import select
-from collections.abc import Callable
+from collections import deque
+from collections.abc import Awaitable, Callable
 from heapq import heapify, heappop, heappush
 from time import monotonic
-from typing import Final
+from typing import Any, Final
 
 import trio
 
@@ -23,8 +26,7 @@ from roamcast.node.host.timerfd import TimerFd
 READ: Final = select.POLLIN
 WRITE: Final = select.POLLOUT
 TIME_SLICE: Final = 0.01  # s for which one source of work may keep the others waiting
-BLOCKING_SLICE: Final = 0.2  # s after which a blocking reactor returns to trio
-IDLE_TIME: Final = 0.02  # s without work after which it returns sooner
+MAX_WAIT: Final = 3600.0  # s; epoll refuses a timeout of more than 24 days
 MAX_READY: Final = 32  # sockets handled between two timer checks
 MIN_SWEEP_SIZE: Final = 1024  # timers
 
@@ -48,8 +50,6 @@ class Reactor:
     """Each pass handles the ready sockets, then the due timers, and then the deferred callbacks."""
 
     def __init__(self) -> None:
-        self.may_block: Callable[[], bool] | None = None
-        self._worked_at = -math.inf
         self._epoll = select.epoll()
         self._alarm = TimerFd()
         self._epoll.register(self._alarm.fd, READ | select.EPOLLET)  # edge-triggered, so it need not be read
@@ -99,24 +99,44 @@ class Reactor:
             self._epoll.close()
             self._alarm.close()
 
+    def run_as_host(self, main: Callable[[], Awaitable[None]]) -> None:
+        """Replace `trio.run` for a process's whole life: run `main` with trio as a guest, and raise its error.
+
+        Timers are up to a millisecond late, which is the resolution of epoll's timeout.
+        """
+        steps: deque[Callable[[], object]] = deque()  # of trio's scheduler
+        outcomes: list[Any] = []
+        wakeup = os.eventfd(0)
+        self._epoll.register(wakeup, READ | select.EPOLLET)
+
+        def step_soon(step: Callable[[], object]) -> None:
+            steps.append(step)
+            os.eventfd_write(wakeup, 1)
+
+        trio.lowlevel.start_guest_run(
+            self._run_guest, main, run_sync_soon_threadsafe=step_soon, done_callback=outcomes.append
+        )
+        due = 0.0
+        while not outcomes:
+            timeout = min(max(due - monotonic(), 0.0), MAX_WAIT)
+            due = self._run_pass(self._epoll.poll(timeout, MAX_READY))
+            if steps:
+                steps.popleft()()
+                due = 0.0  # a task may have set a timer
+        outcomes[0].unwrap()
+
+    async def _run_guest(self, main: Callable[[], Awaitable[None]]) -> None:
+        _current.set(self)
+        await main()
+
     def _run_slice(self) -> None:
         """Run passes until the work or the time slice is over, and set the alarm."""
         self._waiting = False
-        began = monotonic()
-        may_block = self.may_block if began - self._worked_at < IDLE_TIME else None
-        timeout = 0.0
+        end = monotonic() + TIME_SLICE
         while True:
-            ready = self._epoll.poll(timeout, MAX_READY)
-            due = self._run_pass(ready)
+            due = self._run_pass(self._epoll.poll(0, MAX_READY))
             now = monotonic()
-            if not ready and timeout == IDLE_TIME:
-                break
-            self._worked_at = now
-            timeout = 0.0 if due <= now else min(due - now, IDLE_TIME)
-            if may_block is not None and may_block():
-                if now - began > BLOCKING_SLICE:
-                    break
-            elif timeout or now - began > TIME_SLICE:
+            if due > now or now > end:
                 break
         self._waiting = True
         self._wake_by(due)
@@ -155,14 +175,6 @@ def _current_reactor() -> Reactor:
         _current.set(reactor := Reactor())
         trio.lowlevel.spawn_system_task(reactor.run)
     return reactor
-
-
-def allow_blocking(condition: Callable[[], bool]) -> None:
-    """Let a busy reactor wait for its next input without returning to trio, whenever `condition` holds.
-
-    Each step of another task may then be late by BLOCKING_SLICE plus IDLE_TIME, and a timer by a millisecond.
-    """
-    _current_reactor().may_block = condition
 
 
 class CallbackGroup:

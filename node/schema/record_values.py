@@ -16,6 +16,10 @@ from roamcast.node.schema import messages
 MAX_UPTIME = 1e8  # s, three years; the packet counter of an incarnation runs out sooner
 TABLE_POLL = 0.1  # s between checks of a watched table, and so the delay of `table_changed`
 MAX_BEACON_INTERVAL = 4.0  # s, of a backoff; replies on a beacon must arrive within auth/challenge.py's NONCE_LIFETIME
+# A real node syncs its records at this interval (s). On ext4, each sync of a growing file writes about 17 kB.
+RECORD_SYNC_INTERVAL = 5.0
+# A node may have run for this long (s) after the last record that survives a power cut. A sync takes time too.
+MAX_UNSYNCED_TIME = RECORD_SYNC_INTERVAL + 2.0
 ID = (0, 2**32 - 1)
 EPOCH = (1, 2**32 - 1)
 COUNT, NUMBER = (0, 2**53), (-1e15, 1e15)  # default ranges of integers and floats

@@ -21,6 +21,7 @@ from roamcast.emulation.field.collect import collect
 from roamcast.node.client import Client
 from roamcast.node.config import NodeConfig
 from roamcast.node.host.recording.logs import rotated_files
+from roamcast.node.schema.record_values import RECORD_SYNC_INTERVAL
 from tests.node.support.field_hosts import Host, as_root, environment, hosts, received
 from tests.support.field_logs import lines
 from tests.support.runs import of_kind
@@ -105,7 +106,7 @@ def exchange_events(a: Device, b: Device, least: float, most: float = 120.0) -> 
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
 @as_root
-def test_a_power_cut_costs_the_last_second_and_the_rest_is_analysed(hosts, tmp_path):
+def test_a_power_cut_costs_the_last_seconds_and_the_rest_is_analysed(hosts, tmp_path):
     devices = [Device(name, node, tmp_path / f"device-{node}") for node, name in enumerate(hosts[:2])]
     try:
         for device in devices:
@@ -120,9 +121,8 @@ def test_a_power_cut_costs_the_last_second_and_the_rest_is_analysed(hosts, tmp_p
                 device.process.kill()
                 device.process.communicate()
     for device, (gone, slowest) in zip(devices, cuts, strict=True):
-        assert_only_the_last_second_is_lost(
-            device, tmp_path / f"card-{device.node}", gone, 1.0 + max(slowest - 0.5, 0.0)
-        )
+        allowed = RECORD_SYNC_INTERVAL + max(slowest, 0.5)
+        assert_only_the_last_seconds_are_lost(device, tmp_path / f"card-{device.node}", gone, allowed)
     cards = [tmp_path / f"card-{device.node}" / f"{device.node}.jsonl" for device in devices]
     assert all(rotated_files(card) for card in cards)
     shared = collect(cards, tmp_path / "one machine", NodeConfig())
@@ -150,7 +150,7 @@ def lose_the_last_seconds(records: Path, seconds: float) -> None:
     records.write_bytes(b"".join(kept))
 
 
-def assert_only_the_last_second_is_lost(device: Device, card: Path, gone: float, allowed: float) -> None:
+def assert_only_the_last_seconds_are_lost(device: Device, card: Path, gone: float, allowed: float) -> None:
     recorded = [json.loads(line) for line in lines(device.records)]
     kept = [json.loads(line) for line in lines(card / device.records.name)]
     assert kept == recorded[: len(kept)]

@@ -1,7 +1,7 @@
 """A node's record log and journal file: within a disk budget, and safe from power cuts.
 
-A thread syncs both files every half second, so a power cut loses about the last second, and a slow card does not block
-the node. On a full disk, records are counted as lost and the node continues.
+A thread syncs both files every RECORD_SYNC_INTERVAL, so a power cut loses about that much, and a slow card does not
+block the node. On a full disk, records are counted as lost and the node continues.
 
 A full record file is rotated to the segment `NAME.1`, `NAME.2`, and so on. The new file begins with a `segment_started`
 record and the node's current state, so old segments can be compacted and then deleted. A journal with a gap would not
@@ -28,6 +28,7 @@ from roamcast.node.host.recording import log_compaction
 from roamcast.node.host.recording.journal import open_journal
 from roamcast.node.host.recording.log_compaction import compact
 from roamcast.node.schema import checksum
+from roamcast.node.schema.record_values import RECORD_SYNC_INTERVAL
 from roamcast.node.types import NodeId
 from roamcast.node.util import compact_json
 
@@ -92,7 +93,6 @@ class RecordLog:
         self._pending: list[str] = []
         self._file: FileIO | None = None
         self._sync_requested = trio.Event()
-        self._idle = True
         if path is not None:
             try:
                 path.parent.mkdir(parents=True, exist_ok=True)
@@ -120,26 +120,17 @@ class RecordLog:
         self._pending = []
         return not lines or self._write(lines)
 
-    def is_idle(self) -> bool:
-        """Return whether no commit is requested or in progress."""
-        return self._idle
-
-    def _request_commit(self) -> None:
-        self._idle = False
-        self._sync_requested.set()
-
-    def commit_soon(self) -> None:
-        """Start the periodic commit. This log only flushes, and so wakes no task."""
+    def poll(self) -> None:
+        """Flush, and request a commit if one is due. This log needs none, and so wakes no task."""
         self.flush()
 
     async def run_commits(self) -> None:
-        """Commit whenever `commit_soon` asks for it, until cancelled."""
+        """Commit whenever `poll` asks for it, until cancelled."""
         try:
             while True:
                 await self._sync_requested.wait()
                 self._sync_requested = trio.Event()
                 await self.commit()
-                self._idle = not self._sync_requested.is_set()
         finally:
             self.flush()
 
@@ -195,6 +186,7 @@ class FieldRecordLog(RecordLog):
         self._from_thread: list[str] = []  # records of the sync thread, which must not touch `_pending`
         self._carried = 0  # bytes of state repeated at the head of this segment
         self._can_sync = self._file is not None and self._path.is_file()
+        self._next_sync = 0.0  # s on the monotonic clock
         self._reported_slow = False
         self._compacted: set[Path] = set()
         self._cleanup: Generator[None, None, None] | None = None  # in progress
@@ -254,8 +246,11 @@ class FieldRecordLog(RecordLog):
                 self._unchecked_since = None
                 self._synced = False
 
-    def commit_soon(self) -> None:
-        self._request_commit()
+    def poll(self) -> None:
+        self.flush()
+        if (now := time.monotonic()) >= self._next_sync:
+            self._next_sync = now + RECORD_SYNC_INTERVAL
+            self._sync_requested.set()
 
     async def commit(self) -> None:
         """Flush, rotate if the file is full, and sync in a thread."""
@@ -290,7 +285,7 @@ class FieldRecordLog(RecordLog):
             self._reported_slow = True
             print_status(
                 f"the disk took {took:.1f} s to sync {self._path}: a power cut may lose that much more than "
-                "the last second"
+                f"the last {RECORD_SYNC_INTERVAL:g} s"
             )
             self._from_thread.append(self._line(self._now, "slow_sync", {"seconds": round(took, 3)}))
         self._advance_cleanup()
@@ -310,7 +305,8 @@ class FieldRecordLog(RecordLog):
         except OSError as error:
             self._can_sync = self._synced = False
             print_status(
-                f"{self._path}: cannot be synced ({error.strerror}); a power cut may lose more than the last second"
+                f"{self._path}: cannot be synced ({error.strerror}); a power cut may lose more than the last "
+                f"{RECORD_SYNC_INTERVAL:g} s"
             )
 
     def _size(self) -> int:

@@ -5,20 +5,23 @@ from __future__ import annotations
 import socket
 from functools import partial
 from time import monotonic
-from types import SimpleNamespace
 
 import pytest
 import trio
 
-from roamcast.node.host.reactor import MIN_SWEEP_SIZE, READ, CallbackGroup, allow_blocking
+from roamcast.node.host.reactor import MIN_SWEEP_SIZE, READ, CallbackGroup, Reactor
 
 
-def run(main) -> None:
-    async def limited() -> None:
+@pytest.fixture(params=["in a task of trio", "as trio's host"])
+def run(request):
+    """A function that runs an async function, with the reactor in either role."""
+    runner = trio.run if request.param == "in a task of trio" else Reactor().run_as_host
+
+    async def limited(main) -> None:
         with trio.fail_after(20):
             await main()
 
-    trio.run(limited)
+    return lambda main: runner(partial(limited, main))
 
 
 async def passes(seconds: float = 0.0) -> None:
@@ -28,7 +31,7 @@ async def passes(seconds: float = 0.0) -> None:
     await group.run()
 
 
-def test_timers_fire_in_order_and_never_early():
+def test_timers_fire_in_order_and_never_early(run):
     fired = []
     lateness = []
 
@@ -47,7 +50,7 @@ def test_timers_fire_in_order_and_never_early():
     assert min(lateness) >= 0
 
 
-def test_cancelled_timers_do_not_pile_up():
+def test_cancelled_timers_do_not_pile_up(run):
     async def main() -> None:
         group = CallbackGroup()
         group.call_at(monotonic(), group.close)
@@ -59,7 +62,7 @@ def test_cancelled_timers_do_not_pile_up():
     run(main)
 
 
-def test_endless_callbacks_starve_neither_timers_nor_tasks():
+def test_endless_callbacks_starve_neither_timers_nor_tasks(run):
     async def main() -> None:
         def again() -> None:
             group.call_soon(again)
@@ -71,7 +74,7 @@ def test_endless_callbacks_starve_neither_timers_nor_tasks():
     run(main)
 
 
-def test_an_error_ends_only_its_group():
+def test_an_error_ends_only_its_group(run):
     fired = []
 
     async def main() -> None:
@@ -89,7 +92,7 @@ def test_an_error_ends_only_its_group():
     assert fired == ["other"]
 
 
-def test_a_paused_group_catches_up():
+def test_a_paused_group_catches_up(run):
     fired = []
 
     async def main() -> None:
@@ -110,26 +113,23 @@ def test_a_paused_group_catches_up():
     assert fired == ["socket", "timer", "deferred"]
 
 
-@pytest.mark.parametrize("allowed", [False, True])
-def test_a_busy_reactor_blocks_only_if_allowed_and_still_lets_tasks_run(monkeypatch, allowed):
-    waits = []
+def test_a_host_runs_timers_without_the_scheduler_of_trio_and_raises_its_error():
+    class Steps(trio.abc.Instrument):
+        def before_io_wait(self, timeout: float) -> None:
+            steps.append(timeout)
+
+    steps = []
 
     async def main() -> None:
-        def again() -> None:
-            group.call_at(monotonic() + 0.005, again)
-
-        def poll(timeout, limit):
-            waits.append(timeout)
-            return epoll.poll(timeout, limit)
+        def again(left: int) -> None:
+            group.call_at(monotonic() + 0.001, partial(again, left - 1) if left else group.close)
 
         group = CallbackGroup()
-        epoll = group._reactor._epoll
-        group._reactor._epoll = SimpleNamespace(poll=poll, fileno=epoll.fileno, close=epoll.close)
-        allow_blocking(lambda: allowed)
-        again()
-        while len(waits) < 10:
-            await trio.sleep(0.01)
+        again(30)
+        trio.lowlevel.add_instrument(Steps())
+        await group.run()
+        raise LookupError
 
-    monkeypatch.setattr("roamcast.node.host.reactor.IDLE_TIME", 60.0)  # a loaded machine must not look idle
-    run(main)
-    assert any(waits) == allowed
+    with pytest.raises(LookupError):
+        Reactor().run_as_host(main)
+    assert 0 < len(steps) < 10

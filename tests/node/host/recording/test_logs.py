@@ -11,6 +11,7 @@ from types import SimpleNamespace
 
 import pytest
 import trio
+import trio.testing
 
 from roamcast.emulation.field.logs import scan
 from roamcast.node.host.recording import log_compaction, logs
@@ -27,6 +28,10 @@ pytestmark = pytest.mark.usefixtures("quick_disk")
 
 def commit_log(records: FieldRecordLog) -> None:
     trio.run(records.commit)
+
+
+async def call_here(function, *arguments):
+    return function(*arguments)
 
 
 def bytes_on_disk(path) -> int:
@@ -233,6 +238,33 @@ def test_old_journals_are_deleted_before_the_current_one_ends(tmp_path, capsys):
     assert capsys.readouterr().err.count("budget is used up; the journal ends here") == 1
     assert rotated_files(path) == []
     assert list(replay(path))[0]["kind"] == "node_started"
+
+
+def test_polls_write_the_records_at_once_and_sync_them_every_five_seconds(tmp_path, monkeypatch):
+    path = tmp_path / "3.jsonl"
+    records = FieldRecordLog(path, 3, None, None)
+    clock = SimpleNamespace(monotonic=lambda: now)
+    monkeypatch.setattr(logs, "time", clock)
+    synced = []
+    monkeypatch.setattr(logs.os, "fsync", lambda _: synced.append(now))
+    monkeypatch.setattr(trio.to_thread, "run_sync", call_here)
+    now = 0.0
+
+    async def main() -> None:
+        nonlocal now
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(records.run_commits)
+            for step in range(1, 23):
+                now = step / 2
+                records.append(now, "datagram_sent", {"counter": step})
+                records.poll()
+                assert f'"counter":{step}}}' in path.read_text()
+                await trio.testing.wait_all_tasks_blocked()
+            nursery.cancel_scope.cancel()
+
+    trio.run(main)
+    assert synced == [0.5, 5.5, 10.5]
+    records.close()
 
 
 def test_a_concurrent_sync_does_not_mark_an_unsynced_write_as_durable(tmp_path, monkeypatch):
