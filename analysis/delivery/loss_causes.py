@@ -537,6 +537,8 @@ class LossClassifier:
         return any(reported - RADIO_REPORT_INTERVAL <= at <= reported for reported in reports)
 
     def _records_missing(self, hosts: set[int], at: float) -> bool:
+        if not hosts.isdisjoint(self._state.unknown_periods.hosts(self._event.published, at)):
+            return True
         return any(host in hosts and end <= at for host, end in self._evidence.log_ends.items())
 
     def _subscriptions_withheld(self, hops: list[Hop], at: float) -> bool:

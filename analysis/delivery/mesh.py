@@ -28,6 +28,7 @@ class MeshTrace:
         self._holders = holders
         self._selfish = selfish
         deadline = event.published + state.config.deadline
+        self._unrecorded = state.unknown_periods.hosts(event.published, deadline)
         self._sent = sorted((row for row in event.records("event_sent") if row[0] <= deadline), key=lambda row: row[:2])
         devices = state.attachments.devices if state.attachments else ()
         self._hears: defaultdict[int, set[int]] = defaultdict(set)  # by receiver
@@ -40,6 +41,8 @@ class MeshTrace:
         if finding := self._failure([broker], "the subscriber's host"):
             return finding
         region = self._region(broker)
+        if self._unrecorded and (not self._state.config.radio_known or not self._unrecorded.isdisjoint(region)):
+            return ("unknown", "records of a host on its way are missing"), (None, None)
         if self._selfish:
             beside = {sender for host in region for sender in self._hears[host]} & self._selfish
             if beside or not self._state.config.radio_known:

@@ -21,6 +21,8 @@ def interested_brokers(state: NetworkState, event: Event, subscribers: Subscribe
     A roaming client counts for a broker until its session ends, even if it gets the event elsewhere or never.
     """
     brokers = set(state.unrecorded_nodes)
+    if times := [record[0] for record in event.records("forwarded")]:
+        brokers |= state.unknown_periods.hosts(min(times), max(times))
     if state.attachments is None or state.sessions is None:
         return brokers.union([host for host, _ in event.deliveries])
     for t, host, _, _, _, published in event.records("delivered"):

@@ -25,6 +25,7 @@ from roamcast.analysis.delivery.event import (
 from roamcast.analysis.delivery.expected import Subscribers
 from roamcast.analysis.delivery.loss_causes import LossClassifier
 from roamcast.analysis.delivery.misrouting import count_messages, interested_brokers
+from roamcast.analysis.delivery.reasons import MAYBE_DELIVERED
 from roamcast.analysis.delivery.safety import SafetyLog
 from roamcast.analysis.delivery.state import NetworkState
 from roamcast.analysis.io.schema import arrow_schema
@@ -143,7 +144,10 @@ def _demands(state: NetworkState, event: PublishedEvent, subscribers: Subscriber
         yield _Demand(published, deadline, subscribers.expected(round_time(published - config.grace), deadline))
     if (replaced := state.retained_until.get(event.id)) is not None:
         for client, subscribed in subscribers.joining(round_time(published - config.grace)):
-            if start <= (since := max(subscribed, published)) <= end and since < min(replaced, event.expires):
+            since = max(subscribed, published)
+            if state.unknown_periods.overlaps(event.source, published, since):  # the value may have been replaced
+                continue
+            if start <= since <= end and since < min(replaced, event.expires):
                 deadline = round_time(min(since + config.deadline, event.expires))
                 if subscribers.is_subscribed(client, since, deadline):
                     yield _Demand(since, deadline, [(client, False)])
@@ -185,7 +189,10 @@ def _outcomes(
             in_time = True
             if clock_error != math.inf:  # leaving out the delays below a finite error would bias the rest
                 latency = delivered - published
-        elif not node_down and state.evidence is not None:
+        elif node_down:
+            if state.unknown_periods.overlaps(host, earliest if config.radio_known else published, deadline):
+                loss = (*MAYBE_DELIVERED, None, None)
+        elif state.evidence is not None:
             classifier = classifier or LossClassifier(state, state.evidence, event, filters, published, transmissions)
             loss = classifier.classify(client, bound, source_down)
             if loss[0] == "corrupted":

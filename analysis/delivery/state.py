@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 import numpy as np
@@ -19,7 +19,7 @@ from roamcast.analysis.network import roaming
 from roamcast.analysis.network.intervals import Intervals, Tables, iter_rows, strong_links
 from roamcast.analysis.network.reachability import ContactGraph
 from roamcast.analysis.network.roaming import AssociationIndex
-from roamcast.analysis.network.uptime import records_complete
+from roamcast.analysis.network.uptime import UnknownPeriods, records_complete
 
 if TYPE_CHECKING:
     from roamcast.analysis.io.ingest import RecordSummary
@@ -48,6 +48,7 @@ class NetworkState:
     missing_routes: MissingRoutes | None = None  # None unless tables were corrupted
     publications: RecordedPublications = RecordedPublications()
     unrecorded_nodes: frozenset[int] = frozenset()
+    unknown_periods: UnknownPeriods = field(default_factory=UnknownPeriods)
     trajectories: Sequence[Trajectory] = ()  # by host; empty if positions are unknown
 
     @classmethod
@@ -101,6 +102,7 @@ def build_state(
         missing_routes=missing_routes,
         publications=_recorded_publications(run, records),
         unrecorded_nodes=outsiders.brokers | outsiders.devices,
+        unknown_periods=UnknownPeriods(truncated),
         trajectories=() if movement is None or run.contacts_only else movement.trajectories,
     )
 

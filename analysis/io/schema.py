@@ -104,7 +104,12 @@ TABLES = {
                 "s",
                 "maximum offset between the two hosts' clocks; null if both times come from one clock",
             ),
-            Column("reason", "string", "", "why it was lost; null if delivered in time or with `node_down`"),
+            Column(
+                "reason",
+                "string",
+                "",
+                "why it was lost; null if delivered in time; with `node_down`, null or `unknown`",
+            ),
             Column("detail", "string", "", "the evidence in the records"),
             Column("near", "int64", "", "the near host of the hop where the event was lost"),
             Column("far", "int64", "", "the far host of that hop"),

@@ -32,14 +32,15 @@ _GROUP_KEYS = {  # by field of Breakdown
     "hops": ["hops"],
 }
 _WITH_LATENCY = ("classes", "kinds", "nodes", "sources")
-_SUMS = ["expected", "reachable", "delivered", "repeats", "impossible", "early", "withheld", "recovered", "hops_sum"]
+_SUMS = "expected undecided reachable delivered repeats impossible early withheld recovered hops_sum".split()
 
 
 class Breakdown(NamedTuple):
     """Counts of pairs. All frames but `classes` cover only the class "counted". Their columns are:
 
     expected      all pairs of the group
-    reachable     within the physical bound
+    undecided     whose subscriber's host may have lost the record of the delivery in a power cut
+    reachable     within the physical bound, and not undecided
     repeats       deliveries after the first
     delivered     in time; the remaining columns cover only these pairs
     impossible    delivered before the bound, or without one
@@ -104,10 +105,11 @@ def delivery_facts(row: Mapping[str, Any], radio_known: bool) -> Delivered:
 
 
 def all_pairs(classes: pd.DataFrame, radio_known: bool) -> AllPairs:
-    """Count the remote pairs in `Breakdown.classes`, whether or not the subscriber's host stayed up."""
+    """Count the decided remote pairs in `Breakdown.classes`, whether or not the subscriber's host stayed up."""
     remote = classes[classes["class"].isin(["counted", "node_down"])]
     reachable = int(remote["reachable"].sum()) if radio_known else math.nan
-    return AllPairs(int(remote["expected"].sum()), int(remote["delivered"].sum()), reachable)
+    pairs = remote["expected"].sum() - remote["undecided"].sum()
+    return AllPairs(int(pairs), int(remote["delivered"].sum()), reachable)
 
 
 def bin_width(window: tuple[float, float]) -> float:
@@ -127,9 +129,11 @@ def _indicators(outcomes: pa.Table, window: tuple[float, float]) -> pa.Table:
     bound = values("bound", math.inf)
     in_time = values("in_time")
     hops = values("hops", 0)
+    undecided = values("node_down") & np.asarray(outcomes["reason"].is_valid())
     summands = {
         "expected": np.ones_like(in_time),
-        "reachable": bound < math.inf,
+        "undecided": undecided,
+        "reachable": (bound < math.inf) & ~undecided,
         "delivered": in_time,
         "repeats": np.maximum(values("times") - 1, 0),
         "impossible": in_time & (delivered < bound - TIME_TOLERANCE),

@@ -26,7 +26,7 @@ class Intervals(NamedTuple):
     """The intervals of one run. Each frame has `up` and `down` (s) besides the columns named here."""
 
     uptime: pd.DataFrame  # `node`: one row per incarnation
-    radio_links: pd.DataFrame  # `tail`, `head`: both were up, and head could receive from tail
+    radio_links: pd.DataFrame  # `tail`, `head`: both were or may have been up, and head could receive from tail
     contacts: pd.DataFrame  # `i` < `j`: radio links in both directions, as a channel needs them
     tree_links: pd.DataFrame  # `link`, `i` < `j`: open at both ends
     tree_ends: pd.DataFrame  # `link`, `near`, `far`: open at `near`, or `near` went down and `far` had not noticed
@@ -43,9 +43,13 @@ def build_intervals(tables: Tables, end: float, truncated: pd.DataFrame | None =
     """Return the intervals of a run that ended at `end` (s). `truncated` is from `uptime.truncated_incarnations`."""
     uptime = _pair_changes(_uptime_changes(tables, truncated), {"node": "int64"}, end)
 
-    changes = _changes(tables["radio_up"], tables["radio_down"], "from", "to")
-    radio = _pair_changes(changes, {"tail": "int64", "head": "int64"}, end)
-    radio = _while_up(_while_up(radio, "tail", uptime), "head", uptime)
+    recorded = radio_intervals(tables, end)
+    radio = _between_up_hosts(recorded, uptime)
+    contacts = _contacts(radio)
+    if truncated is not None and (truncated["unknown_until"] > truncated["t"]).any():
+        # A host can have relayed events in the time whose records are lost.
+        extended = _uptime_changes(tables, truncated.assign(t=truncated["unknown_until"]))
+        radio = _between_up_hosts(recorded, _pair_changes(extended, {"node": "int64"}, end))
 
     changes = _changes(tables["link_gained"], tables["link_lost"], "node", "neighbor", "link")
     ends = _pair_changes(changes, {"near": "int64", "far": "int64", "link": "object"}, end)
@@ -55,12 +59,18 @@ def build_intervals(tables: Tables, end: float, truncated: pd.DataFrame | None =
     return Intervals(
         uptime=uptime,
         radio_links=radio,
-        contacts=_contacts(radio),
+        contacts=contacts,
         tree_links=_tree_links(ends, uptime),
         tree_ends=_tree_ends(ends, uptime),
         requested=_until_departure(_without_lapses(requested, subscribed, uptime), tables["host_left"]),
         registered=_registered(requested, subscribed, uptime),
     )
+
+
+def radio_intervals(tables: Tables, end: float) -> pd.DataFrame:
+    """Return the recorded radio links (`tail`, `head`) until `end` (s), whether or not their hosts were up."""
+    changes = _changes(tables["radio_up"], tables["radio_down"], "from", "to")
+    return _pair_changes(changes, {"tail": "int64", "head": "int64"}, end)
 
 
 def strong_links(tables: Tables, radio_links: pd.DataFrame) -> pd.DataFrame:
@@ -218,6 +228,10 @@ def _until_stop(links: pd.DataFrame, host: str, uptime: pd.DataFrame) -> pd.Data
     """End each interval with the incarnation in which it began. `host` names a column."""
     both = overlapping(links, uptime.rename(columns={"node": host}), [host])
     return intersect(both[both["up"] >= both["up2"]]).reset_index(drop=True)
+
+
+def _between_up_hosts(radio: pd.DataFrame, uptime: pd.DataFrame) -> pd.DataFrame:
+    return _while_up(_while_up(radio, "tail", uptime), "head", uptime)
 
 
 def _while_up(links: pd.DataFrame, host: str, uptime: pd.DataFrame) -> pd.DataFrame:

@@ -1,7 +1,8 @@
 """Host uptime: measured churn, and incarnations or record files that end without a stop record.
 
 After a power cut, a full disk or a kill, an incarnation is taken to end with its last record. The world's `host_down`
-records take precedence where they exist.
+records take precedence where they exist. A power cut also takes a field node's unsynced records, so its activity in the
+next seconds is unknown: for MAX_UNSYNCED_TIME at most, and only while other nodes still heard it.
 """
 
 from __future__ import annotations
@@ -11,11 +12,12 @@ from collections import defaultdict
 from itertools import zip_longest
 from typing import TYPE_CHECKING
 
+import numpy as np
 import pandas as pd
 
 from roamcast.analysis.metrics.facts import Churn
-from roamcast.analysis.network.intervals import iter_rows
-from roamcast.node.schema.record_values import MAX_BEACON_INTERVAL
+from roamcast.analysis.network.intervals import iter_rows, radio_intervals
+from roamcast.node.schema.record_values import MAX_BEACON_INTERVAL, MAX_UNSYNCED_TIME
 
 if TYPE_CHECKING:
     from roamcast.analysis.io.ingest import RecordSummary
@@ -62,7 +64,11 @@ def records_complete(run: Run) -> bool:
 def truncated_incarnations(run: Run, records: RecordSummary) -> pd.DataFrame:
     """Return the incarnations whose stop was not recorded.
 
-    Columns: `node`, `epoch`, `t` (s, the last record) and `back` (s, the host's next start, or NaN).
+    Columns: `node`, `epoch`, and these times (s):
+
+        t               the last record
+        back            the host's next start, or NaN
+        unknown_until   the end of the time after `t` in which the node may have run without leaving records
     """
     tables = records.tables
     last_down = dict(sorted(iter_rows(tables["host_down"], "host", "t")))
@@ -88,7 +94,40 @@ def truncated_incarnations(run: Run, records: RecordSummary) -> pd.DataFrame:
             if restarts and (run.world == "field" or tables["host_up"].empty):
                 last = max(last for line, last in segments[node] if start_line <= line < next_line)
                 rows.append((node, epoch, min(last, next_time), next_time))
-    return pd.DataFrame(rows, columns=list(_TRUNCATED)).astype(_TRUNCATED)
+    truncated = pd.DataFrame(rows, columns=list(_TRUNCATED)).astype(_TRUNCATED)
+    if run.world != "field":
+        return truncated.assign(unknown_until=truncated["t"])
+    truncated["unknown_until"] = np.fmin(truncated["t"] + MAX_UNSYNCED_TIME, truncated["back"])
+    if run.links_observed:
+        truncated["unknown_until"] = _last_heard(truncated, radio_intervals(tables, math.inf))
+    return truncated
+
+
+def _last_heard(truncated: pd.DataFrame, radio: pd.DataFrame) -> np.ndarray:
+    """Return when (s) another node last heard each incarnation, within its columns `t` and `unknown_until`."""
+    times = []
+    for node, t, limit in iter_rows(truncated, "node", "t", "unknown_until"):
+        ends = radio.loc[(radio["tail"] == node) & (radio["up"] < limit), "down"]
+        times.append(min(max([t, *ends]), limit))
+    return np.array(times, dtype=float)
+
+
+class UnknownPeriods:
+    """The times in which hosts may have run without leaving records, from `truncated_incarnations`."""
+
+    def __init__(self, truncated: pd.DataFrame | None = None) -> None:
+        self._by_host: dict[int, list[tuple[float, float]]] = {}
+        for host, start, end in () if truncated is None else iter_rows(truncated, "node", "t", "unknown_until"):
+            if start < end:
+                self._by_host.setdefault(host, []).append((start, end))
+
+    def overlaps(self, host: int, start: float, end: float) -> bool:
+        """Return whether a period of the host overlaps [start, end] (s)."""
+        return host in self._by_host and any(first < end and start <= last for first, last in self._by_host[host])
+
+    def hosts(self, start: float, end: float) -> set[int]:
+        """Return the hosts with a period that overlaps [start, end] (s)."""
+        return {host for host in self._by_host if self.overlaps(host, start, end)}
 
 
 def truncated_logs(run: Run, records: RecordSummary, uptime: pd.DataFrame, truncated: pd.DataFrame) -> dict[int, float]:

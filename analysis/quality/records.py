@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from roamcast.analysis.network import uptime
 from roamcast.analysis.quality.messages import enumerate_briefly, list_counts, list_names
 from roamcast.diagnostics import Diagnostic
+from roamcast.node.schema.record_values import MAX_UNSYNCED_TIME
 
 if TYPE_CHECKING:
     from roamcast.analysis.io.ingest import RecordSummary
@@ -118,7 +119,8 @@ def _missing_publications(result: RunResult) -> Iterator[str]:
 def _check_unclean_stops(result: RunResult) -> Iterator[Diagnostic]:
     run = result.run
     truncated = result.truncated
-    early = truncated[(truncated["t"] < run.ended - END_TOLERANCE) | truncated["back"].notna()]
+    tolerance = MAX_UNSYNCED_TIME if run.world == "field" else END_TOLERANCE
+    early = truncated[(truncated["t"] < run.ended - tolerance) | truncated["back"].notna()]
     if len(early):
         hosts = enumerate_briefly(
             _describe_end(row.node, row.t, run.ended)

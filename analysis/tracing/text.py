@@ -7,6 +7,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
+from roamcast.analysis.delivery.reasons import MAYBE_DELIVERED
 from roamcast.analysis.report.text import format_seconds
 from roamcast.analysis.tracing.trace import Trace
 from roamcast.analysis.tracing.transmission import Action, Transmission
@@ -136,6 +137,8 @@ def _describe_outcome(outcome: Outcome, names: Names) -> str:
         return f"{subscriber}: delivered after {format_seconds(outcome['delivered'] - outcome['published'])}"
     if outcome["reason"] is None:
         return f"{subscriber}: not counted, because the host was down"
+    if (outcome["reason"], outcome["detail"]) == MAYBE_DELIVERED:
+        return f"{subscriber}: not counted, because {outcome['detail']}"
     hop = ""
     if outcome["near"] is not None and outcome["far"] is not None and not _HOST_IDS.search(outcome["detail"]):
         hop = f" between {_hosts([outcome['near']], names)} and {_hosts([outcome['far']], names)}"

@@ -10,14 +10,16 @@ import math
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from itertools import zip_longest
 from typing import NamedTuple
 
-from roamcast.emulation.field.history import History, Interval, union
+from roamcast.emulation.field.history import History, Interval, by_node, union
 from roamcast.emulation.field.logs import MAX_NODE_ID, Record
 from roamcast.emulation.radio.link_records import LinkRecords
 from roamcast.mobility.link_table import LinkRow, LinkTable
 from roamcast.node.config import NodeConfig
 from roamcast.node.host.contacts import beacon_interval
+from roamcast.node.schema.record_values import MAX_UNSYNCED_TIME
 from roamcast.node.types import NodeId
 
 # Two nodes send beacons at independent phases. The first follows a link's start by a third of an interval on average.
@@ -62,6 +64,8 @@ def observe(histories: Sequence[History], config: NodeConfig, duration: float) -
                 heard[sender, history.node].append((round(up, 6), round(down, 6)))
     unrecorded = sorted({sender for sender, _ in heard} - recorded)
     heard |= {(receiver, sender): spans for (sender, receiver), spans in heard.items() if sender in unrecorded}
+    for link, span in list(_unsynced_receptions(histories, heard)):
+        heard[link].append(span)
     ratios = _delivery_ratios(histories)
     ratios |= {(receiver, sender): own for (sender, receiver), own in ratios.items() if sender in unrecorded}
     rows: list[LinkRow] = []
@@ -71,6 +75,21 @@ def observe(histories: Sequence[History], config: NodeConfig, duration: float) -
             steps = _steps(union(heard[link] + both), ratios.get(link, []))
             rows += [(t, *link, ratio, math.nan) for t, ratio in steps if t < duration]
     return Contacts(LinkTable(rows), unrecorded) if rows else None
+
+
+def _unsynced_receptions(
+    histories: Sequence[History], heard: Links
+) -> Iterator[tuple[tuple[NodeId, NodeId], Interval]]:
+    """Yield the links into each node whose last records a power cut may have taken, as the reverse of its own."""
+    for node, own in by_node(histories).items():
+        for history, following in zip_longest(own, own[1:]):
+            if history.records("node_stopped"):
+                continue
+            end = min(history.end + MAX_UNSYNCED_TIME, following.start if following else math.inf)
+            for (sender, receiver), spans in heard.items():
+                for up, down in spans if sender == node else ():
+                    if up < end and history.end < down:
+                        yield (receiver, node), (max(up, history.end), min(down, end))
 
 
 def _delivery_ratios(histories: Sequence[History]) -> dict[tuple[NodeId, NodeId], list[Step]]:

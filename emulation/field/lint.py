@@ -16,7 +16,7 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.host.files import LOCK_SUFFIX
 from roamcast.node.host.recording.logs import rotated_files
 from roamcast.node.schema.config import as_text, keys
-from roamcast.node.schema.record_values import MAX_BEACON_INTERVAL
+from roamcast.node.schema.record_values import MAX_BEACON_INTERVAL, RECORD_SYNC_INTERVAL
 from roamcast.node.types import NodeId
 
 MAX_LISTED = 6  # items in one warning
@@ -114,7 +114,7 @@ def check_ends(logs: Sequence[NodeLog], ends: Mapping[IncarnationId, float], con
     """Report logs that end early without a clean shutdown. `ends` holds the run time (s) of each last record."""
     duration = max(ends.values())
     beacon_interval = max(config.hello_interval, 0.0 if config.carry == "none" else MAX_BEACON_INTERVAL)
-    max_silence = 2 * max(config.traffic_interval, beacon_interval * config.time_scale)
+    max_silence = RECORD_SYNC_INTERVAL + 2 * max(config.traffic_interval, beacon_interval * config.time_scale)
     for log in logs:
         last = next((incarnation for incarnation in reversed(log.incarnations) if incarnation.id in ends), None)
         if last and not last.stopped and ends[last.id] < duration - max_silence:

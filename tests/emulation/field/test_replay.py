@@ -36,7 +36,8 @@ def test_the_scenario_has_the_contacts_outages_and_workload_of_nodes_with_any_id
     scenario = topologies.load(tmp_path / "walk" / "scenario.toml")
     assert (scenario.run.world, scenario.names, scenario.node.root) == ("sim", ["ann", "17"], 1)
     rows = [(round(t), *link) for t, *link, _ in scenario.link_table().rows.tolist()]
-    assert rows == [(1, 0, 1, 1), (1, 1, 0, 1), (40, 0, 1, 0)]  # node 3 never records the end of its contact
+    # Node 3 never records the end of its contact, so node 17 may have heard it in the 7 s after its last record.
+    assert rows == [(1, 0, 1, 1), (1, 1, 0, 1), (47, 0, 1, 0)]
     assert [(fault.host, fault.action, round(fault.at)) for fault in scenario.faults] == [(1, "crash", 40)]
     assert [(table.hosts, round(table.until)) for table in scenario.workload.subscribe] == [((0,), 75), ((1,), 40)]
     assert [round(row.time) for row in scenario.logged_publications() if row.host == 1] == list(range(1, 41))
