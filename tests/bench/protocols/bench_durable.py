@@ -1,4 +1,4 @@
-"""The cost of durability: a real node's publishing rate and writes, and the airtime of park-30.
+"""The cost of durability: a real node's publishing rate, and the airtime of park-30.
 
 Run by name: python -m tests.bench.protocols.bench_durable [--write]
 --write puts the tables into docs/concepts/guarantees.md. Set TMPDIR to a folder on the disk that you want to measure.
@@ -7,7 +7,6 @@ Run by name: python -m tests.bench.protocols.bench_durable [--write]
 from __future__ import annotations
 
 import argparse
-import re
 import statistics
 import tempfile
 import time
@@ -24,42 +23,34 @@ COMMAND = "tests/bench/protocols/bench_durable.py --write"
 EVENTS = 4000  # Events per row, enough for many of SQLite's checkpoints.
 PUBLISHERS = {"one program": (1, True), "eight programs": (8, True), "one program, `synced=False`": (1, False)}
 SEEDS = range(11, 16)
-DAY = 86400  # s
 
 
-def written_bytes(node: Node) -> int:
-    """Return the bytes that the node has sent to the disk, without the file system's own journal."""
-    return int(re.findall(r"^write_bytes: (\d+)", Path(f"/proc/{node.process.pid}/io").read_text(), re.MULTILINE)[0])
-
-
-def publish(node: Node, programs: int, synced: bool) -> tuple[float, float]:
-    """Return the events per second, and the bytes written per event."""
+def publish(node: Node, programs: int, synced: bool) -> float:
+    """Return the events per second."""
 
     def run_program(number: int) -> None:
         with Client(node.socket) as client:
             for _ in range(EVENTS // programs):
                 client.publish({"topic": f"sensors/{number}/temp"}, bytes(100), synced)
 
-    written = written_bytes(node)
     began = time.monotonic()
     with ThreadPoolExecutor(programs) as pool:
         list(pool.map(run_program, range(programs)))
-    return EVENTS / (time.monotonic() - began), (written_bytes(node) - written) / EVENTS
+    return EVENTS / (time.monotonic() - began)
 
 
 def disk_table() -> str:
-    text = "| publishing 100 bytes | events per second | MB written per 86,400 events |\n|---|---|---|\n"
+    text = "| publishing 100 bytes | events per second |\n|---|---|\n"
     with tempfile.TemporaryDirectory() as folder:
         node = Node(Path(folder))
         node.start(records=False)
         try:
             node.ready()
             for label, options in PUBLISHERS.items():
-                rate, size = publish(node, *options)
-                text += f"| {label} | {rate:,.0f} | {size * DAY / 1e6:,.0f} |\n"
+                text += f"| {label} | {publish(node, *options):,.0f} |\n"
         finally:
             node.end()
-    return text + "\nAt one event a second, no sync is shared, so the first row gives the bytes written in a day.\n"
+    return text
 
 
 def airtime_table() -> str:
