@@ -31,6 +31,7 @@ DEBIAN_PACKAGES = {
     "mosquitto_pub": "mosquitto-clients",
     "gpsfake": "gpsd-clients",
     "qemu-aarch64": "qemu-user",
+    "qemu-arm": "qemu-user",
     "qemu-system-x86_64": "qemu-system-x86",
     "iwconfig": "wireless-tools",
     "mke2fs": "e2fsprogs",
@@ -57,6 +58,7 @@ EXTENDED_PROGRAMS = (
     "openssl",
     "mmdebstrap",
     "qemu-aarch64",
+    "qemu-arm",
 )
 STATIC_CHECKS = ("ruff check", "ruff format --check", "lint-imports", "mypy", "mkdocs build --strict")
 REGRESSION_CHECK = (sys.executable, "-m", "tests.baseline")

@@ -72,14 +72,12 @@ def copy_clone(target: Path) -> None:
 
 def create(root: Path, release: int, packages: Iterable[str]) -> None:
     """Make a minimal root with these packages, a checkout and the account `user`, and without package lists."""
-    proxies = root.with_name("apt.conf")
-    proxies.write_bytes(subprocess.check_output(["apt-config", "dump", "Acquire::http", "Acquire::https"]))
     command = own_mounts(
         'exec mmdebstrap "$@"',
         "--variant=minbase",
         f"--include={','.join(packages)}",
         "--dpkgopt=force-unsafe-io",
-        f"--aptopt={proxies}",
+        _proxy_option(root),
         '--customize-hook=chroot "$1" useradd --create-home --shell /bin/bash user',
         CODENAMES[release],
         root,
@@ -88,6 +86,24 @@ def create(root: Path, release: int, packages: Iterable[str]) -> None:
     subprocess.run(command, stdin=subprocess.DEVNULL, check=True)
     copy_network_settings(root)
     copy_clone(root / CHECKOUT)
+
+
+def extract(root: Path, release: int, architecture: str, packages: Iterable[str]) -> None:
+    """Unpack these packages and their dependencies. This runs none of their programs, so any architecture works."""
+    root.parent.mkdir(parents=True, exist_ok=True)
+    options = ["--mode=chrootless", "--skip=check/chrootless", "--variant=extract", f"--architectures={architecture}"]
+    options += [f"--include={','.join(packages)}", _proxy_option(root)]
+    command = ["mmdebstrap", "--quiet", *options, CODENAMES[release], root, debian_mirror()]
+    subprocess.run(command, stdin=subprocess.DEVNULL, check=True)
+    if not (root / "lib").exists():  # since Debian 13, the link belongs to the package base-files
+        (root / "lib").symlink_to("usr/lib")
+
+
+def _proxy_option(root: Path) -> str:
+    """Return the option that gives mmdebstrap this machine's proxies."""
+    proxies = root.with_name("apt.conf")
+    proxies.write_bytes(subprocess.check_output(["apt-config", "dump", "Acquire::http", "Acquire::https"]))
+    return f"--aptopt={proxies}"
 
 
 def run_in(root: Path, account: str, command: str) -> str:
