@@ -250,6 +250,7 @@ class Broker:
         self.neighbors.periodic_extensions.append(self.routing.beacon_messages)
         self.neighbors.periodic_extensions.append(self._durable_router.heartbeats.beacon_messages)
         self.sessions.device_handlers.update(self._durable_router.device_handlers)
+        self.sessions.greeting = self.durable.greeting
         self.neighbors.is_idle = self._is_idle
         self.core.link_handlers = self.settings_check.wrap_handlers(self.core.link_handlers)
         if self.signatures is not None:
@@ -300,7 +301,14 @@ class Broker:
         """
         if self.config.is_active("planned_stop"):
             PlannedStop(
-                self.env, self.neighbors, self.links, self.routing, self._session_handover, self._link_handover, done
+                self.env,
+                self.neighbors,
+                self.links,
+                self.routing,
+                self._session_handover,
+                self._link_handover,
+                self.durable,
+                done,
             ).start()
         else:
             done()

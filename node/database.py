@@ -90,6 +90,11 @@ class Database:
             self._fail(error)
             raise
 
+    def latest(self, table: str, row: Row) -> Row:
+        """Return a committed row, or its replacement if that is not yet committed."""
+        change = self._pending.get((table, row.key)) or self._in_progress.get((table, row.key))
+        return change.row if isinstance(change, Put) else row
+
     def put(self, table: str, row: Row) -> None:
         """Add or replace a row."""
         self._change((table, row.key), Put(table, row))

@@ -3,13 +3,15 @@
 1. The attached devices move to other brokers, while the tree is still unchanged (roaming/session_handover.py).
 2. The tree links are exchanged until the broker is a leaf (exchange/link_handover.py).
 3. A neighbor adopts the remaining sessions.
-4. The broker waits until its neighbors have acknowledged all messages.
+4. The broker waits until its neighbors have acknowledged all messages, and durable subscribers have fetched its last
+   events.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
 
+from roamcast.node.durable.participant import DurableParticipant
 from roamcast.node.environment import Runtime
 from roamcast.node.exchange.link_handover import LinkHandover
 from roamcast.node.interfaces import Neighborhood
@@ -36,6 +38,7 @@ class PlannedStop:
         routing: Strategy,
         sessions: SessionHandover,
         links: LinkHandover | None,
+        durable: DurableParticipant,
         done: Callable[[], object],
     ) -> None:
         self._env = env
@@ -43,11 +46,13 @@ class PlannedStop:
         self._routing = routing
         self._sessions = sessions
         self._links = links
+        self._durable = durable
         self._done = done
         self._started_at = env.now()
         self._min_duration = REPAIR_TIME if routing.mode() != "tree" and neighbors.two_way else 0.0
 
     def start(self) -> None:
+        self._durable.prepare_stop()
         self._sessions.begin()
         if self._links is not None:
             self._links.begin()
@@ -58,7 +63,7 @@ class PlannedStop:
         if not self._advance(elapsed):
             self._min_duration = max(self._min_duration, elapsed + SETTLING_TIME)
         is_finished = elapsed >= self._min_duration and self._is_drained()
-        if not is_finished and elapsed + POLL_INTERVAL < DEADLINE:
+        if (not is_finished or self._durable.is_needed()) and elapsed + POLL_INTERVAL < DEADLINE:
             self._env.call_later(POLL_INTERVAL, self._poll)
             return
         links = max(len(self._routing.links) - 1, 0)

@@ -103,6 +103,8 @@ def format_status(status: Mapping[str, Any]) -> Iterator[str]:
     yield from _describe_durability(status)
     neighbors = [_neighbor_row(neighbor, status) for neighbor in status["neighbors"]]
     yield from _table(("neighbor", "loss", "signal", "heard", "tree"), neighbors, "no neighbors")
+    if lags := [_lag_row(lag) for lag in status["lags"]]:
+        yield from _table(("publisher", "lag", "heard", "durable subscriber"), lags, "")
     queues = [
         (f"node {queue['neighbor']}", queue["bytes"], f"{queue['delay']:.2f} s", queue["filters"])
         for queue in status["queues"]
@@ -150,6 +152,11 @@ def _neighbor_row(neighbor: Mapping[str, Any], status: Mapping[str, Any]) -> tup
     signal = "-" if neighbor["signal"] is None else f"{neighbor['signal']} dBm"
     role = "parent" if node == status["parent"] else "child" if node in status["children"] else ""
     return node, f"{neighbor['loss']:.0%}", signal, f"{neighbor['last_heard']:.1f} s ago", role
+
+
+def _lag_row(lag: Mapping[str, Any]) -> tuple[object, ...]:
+    heard = "-" if lag["last_heard"] is None else f"{lag['last_heard']:,.0f} s ago"
+    return lag["publisher"], f"{lag['events']:,} events", heard, lag["client"]
 
 
 def _table(header: Sequence[str], rows: Sequence[Sequence[object]], if_empty: str) -> Iterator[str]:

@@ -368,7 +368,7 @@ GENERATORS = {
         *_api("roamcast", "RoamcastError", "ScenarioError", "AnalysisError"),
     ],
     "api-clients": lambda: _api(
-        "roamcast", "Client", "AsyncClient", "Gap", "Received", "ClientError", "RoamingClient", "NodeConfig"
+        "roamcast", "Client", "AsyncClient", "Gap", "Lag", "Received", "ClientError", "RoamingClient", "NodeConfig"
     ),
     "api-mininet": lambda: _api("roamcast.mininet", "attach", "import_mininet_wifi"),
     "api-middleware": lambda: _api("roamcast.emulation.middleware", "Adapter", "Host", "Settings", "start_babel"),

@@ -13,5 +13,6 @@ from roamcast.node.client.blocking import Client
 from roamcast.node.client.errors import ClientError
 from roamcast.node.client.received import Received
 from roamcast.node.durable.gap import Gap
+from roamcast.node.durable.lag import Lag
 
-__all__ = ["Client", "ClientError", "Gap", "Received"]
+__all__ = ["Client", "ClientError", "Gap", "Lag", "Received"]

@@ -12,6 +12,7 @@ from roamcast.node.client.base import BaseClient, Waiter
 from roamcast.node.client.core import publication
 from roamcast.node.client.errors import ClientError
 from roamcast.node.client.received import Received
+from roamcast.node.durable.lag import Lag
 
 T = TypeVar("T")
 
@@ -119,6 +120,10 @@ class AsyncClient(BaseClient[_TaskWaiter]):
     async def status(self) -> dict[str, Any]:
         """Return the node's neighbors, place in the tree, subscriptions, queues and drops."""
         return await self._request({"do": "status"})
+
+    async def lag(self) -> list[Lag]:
+        """With `catch_up`, return how far this client is behind each publisher, and when each was last heard."""
+        return self._own_lags(await self.status())
 
     async def receive(self, timeout: float | None = None, *, confirm: bool = True) -> Received | None:
         """Return the next event, or None if none arrives within `timeout` s (None: wait forever; 0: do not wait).

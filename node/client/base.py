@@ -21,6 +21,7 @@ from roamcast.node.client.errors import CheckpointError, ClientError
 from roamcast.node.client.inbox import OnGap
 from roamcast.node.client.received import Received
 from roamcast.node.client.transport import RETRY_DELAY, Transport
+from roamcast.node.durable.lag import Lag
 
 
 class Waiter:
@@ -80,6 +81,10 @@ class BaseClient(Generic[W]):
         if os.getpid() == self._process:  # a forked child must not end its parent's connection
             with self._lock:
                 self._transport.close()
+
+    def _own_lags(self, status: dict[str, Any]) -> list[Lag]:
+        rows = (row for row in status["lags"] if row["client"] == self._session.greeting["client"])
+        return [Lag(*(row[name] for name in Lag._fields)) for row in rows]
 
     def confirm(self, event: Received | None = None) -> None:
         """With `catch_up`, note that the program has handled the events up to this one, by default all so far.

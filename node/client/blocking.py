@@ -15,6 +15,7 @@ from roamcast.node.client.core import CatchUp, publication
 from roamcast.node.client.errors import ClientError
 from roamcast.node.client.inbox import OnGap
 from roamcast.node.client.received import Received
+from roamcast.node.durable.lag import Lag
 
 POLL_INTERVAL = 1.0  # s; the longest blocking call, so that signal handlers get to run
 
@@ -187,6 +188,10 @@ class Client(BaseClient[_ThreadWaiter]):
         docs/reference/control-protocol.md lists the fields.
         """
         return self._request({"do": "status"})
+
+    def lag(self) -> list[Lag]:
+        """With `catch_up`, return how far this client is behind each publisher, and when each was last heard."""
+        return self._own_lags(self.status())
 
     def receive(self, timeout: float | None = None, *, confirm: bool = True) -> Received | None:
         """Return the next event, or None if none arrives within `timeout` s (None: wait forever; 0: do not wait).

@@ -46,6 +46,7 @@ from roamcast.node.client.inbox import Inbox, OnGap
 from roamcast.node.client.received import Received
 from roamcast.node.config import NodeConfig
 from roamcast.node.durable.gap import Gap
+from roamcast.node.durable.lag import Lag
 from roamcast.node.durable.participant import STORAGE_ADVICE
 from roamcast.node.durable.subscriber import Update
 from roamcast.node.filters import Filter, FilterError, parse
@@ -275,10 +276,17 @@ class RoamingClient:
         """The number of publications that no broker has acknowledged."""
         return self._call(lambda: self._device.unsent)
 
+    def lag(self) -> list[Lag]:
+        """With `catch_up`, return how far this client is behind each publisher, and when each was last heard."""
+        return self._call(lambda: self._device.durable.lags().get(self._name, []))
+
     def close(self) -> None:
-        """Leave permanently: the broker forgets the device and its buffered events. `unsent` events log a warning."""
+        """Leave permanently: the broker forgets the device and its buffered events. `unsent` events log a warning.
+
+        After a recent publication, this first waits 3 to 5 s if other nodes have durable subscribers, which may fetch.
+        """
         with suppress(ClientError):  # already closed
-            self._call(self._cancel_scope.cancel)
+            self._call(lambda: self._device.hand_over(self._cancel_scope.cancel))
         self._thread.join()
 
     def __enter__(self) -> Self:

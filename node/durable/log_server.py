@@ -6,7 +6,7 @@ from roamcast.node import schema, wire
 from roamcast.node.auth.signatures import Signatures
 from roamcast.node.database import Database
 from roamcast.node.durable.cursor import LogPosition
-from roamcast.node.durable.log import PublicationLog
+from roamcast.node.durable.log import STUB_PREFIX, PublicationLog
 from roamcast.node.durable.reply_entry import GAPS, Entry, Kind
 from roamcast.node.durable.silence import CLOCK_DRIFT, SilenceTable
 from roamcast.node.storage import Row
@@ -87,14 +87,14 @@ class LogServer:
 
     def _entry_for(self, request: wire.LogRequest, row: Row, now: float) -> Entry | None:
         """Return a row's entry, or None if the filters hide the event."""
-        if (event := decode_event(row.data)) is None:
+        if (event := decode_event(row.data.removeprefix(STUB_PREFIX))) is None:
             return self._entry(Kind.LOG_LOST, row, now)
         if not any(subscription.matches(event.attributes) for subscription in request.filters):
             return None
         if (event.epoch, event.sequence) in request.held:
             return self._entry(Kind.HELD, row, now)
         lifetime = options_of(event).lifetime
-        if lifetime and row.time + lifetime < now:
+        if row.data.startswith(STUB_PREFIX) or (lifetime and row.time + lifetime < now):
             return self._entry(Kind.EXPIRED, row, now)
         # The log holds no signatures, because a change of the group key would invalidate them.
         data = row.data if self._signer is None else wire.encode_message(self._signer.sign(event))

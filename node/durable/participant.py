@@ -11,6 +11,7 @@ from roamcast.node import capacity, wire
 from roamcast.node.auth.signatures import Signatures
 from roamcast.node.database import Database
 from roamcast.node.durable.cursor import Cursor
+from roamcast.node.durable.lag import Lag
 from roamcast.node.durable.log import PublicationLog
 from roamcast.node.durable.log_server import LogServer
 from roamcast.node.durable.scheduler import FetchScheduler
@@ -30,6 +31,8 @@ HEARTBEAT_INTERVAL = 15.0  # Seconds between two heartbeats, at most.
 ABSENCE = 2.5 * HEARTBEAT_INTERVAL  # Seconds without a heartbeat after which a node counts as absent.
 TRIGGER_DELAY = 0.5  # Seconds for which a triggered heartbeat waits for further causes.
 MAX_ANNOUNCED_BYTES = 256  # Bytes of the filters in a heartbeat. Other subscribers register by their requests.
+# A stopping node waits for requests until it has had none for this many seconds, which allows for two retries.
+LINGER = 3.0
 TRIGGERS = Rate(burst=3, per_second=1 / 30)
 STORAGE_ADVICE = "free some space on the node's disk if it is full"
 
@@ -78,6 +81,9 @@ class DurableParticipant:
         self._subscribers: dict[str, Subscriber] = {}
         self._heartbeats: BoundedDict[NodeId, tuple[wire.Heartbeat, float]] = BoundedDict(capacity.DURABLE_PUBLISHERS)
         self._subscriber_heard_at = -math.inf  # s
+        self._subscriber_heartbeat: wire.Heartbeat | None = None  # the latest of a node with subscribers
+        self._news_at = -math.inf  # s, when the log last had events of which subscribers may not know
+        self._needed_until = -math.inf  # s
         self._triggers = TokenBucket(TRIGGERS, self._env.now())
         self._timer: Timer | None = None
         self._heartbeat_at = math.inf  # s
@@ -91,6 +97,7 @@ class DurableParticipant:
         is_first = not self.log.has_published
         now = self._database.now()
         self.log.append(event, now)
+        self._news_at = self._env.now()
         if is_first:
             self.trigger_heartbeat()
         return self._slots.stamp(event, now)
@@ -108,8 +115,15 @@ class DurableParticipant:
         self._subscribers[client] = subscriber
         subscriber.seek(Cursor(self._node.local.node))
         for publisher, (heartbeat, _) in self._heartbeats.items():
-            if heartbeat.sequence is not None and self._is_present(publisher, ABSENCE):
-                subscriber.seek(Cursor(publisher))
+            if heartbeat.sequence is not None:
+                self._seek(subscriber, Cursor(publisher), must_fetch=self._is_present(publisher, ABSENCE))
+
+    def _seek(self, subscriber: Subscriber, cursor: Cursor, must_fetch: bool = True) -> None:
+        """Open a stream, which learns of the last heartbeat, because the publisher may never send another."""
+        subscriber.seek(cursor, must_fetch)
+        latest = self._heartbeats.get(cursor.publisher)
+        if latest is not None and latest[0].sequence is not None:
+            subscriber.stream(cursor.publisher).end.heartbeat_received(*latest)
 
     def subscriber(self, client: str) -> Subscriber:
         """Return a client that has resumed."""
@@ -121,9 +135,17 @@ class DurableParticipant:
         """Continue from the cursor of an earlier update."""
         subscriber = self.subscriber(client)
         try:
-            subscriber.seek(Cursor.decode(cursor))
+            self._seek(subscriber, Cursor.decode(cursor))
         except ValueError:
             raise RequestError(f"cursor: found {cursor!r:.60}; expected a cursor as a node has sent it") from None
+
+    def lags(self) -> dict[str, list[Lag]]:
+        """Return each durable subscriber's lags. This node counts as a publisher once it has published."""
+        hidden = None if self.log.has_published else self._node.local.node
+        return {
+            client: [lag for lag in subscriber.lags() if lag.publisher != hidden]
+            for client, subscriber in self._subscribers.items()
+        }
 
     def detach(self, client: str) -> None:
         if client in self._subscribers:
@@ -137,6 +159,8 @@ class DurableParticipant:
         elif isinstance(message, wire.LogReply):
             self._scheduler.reply_received(message, self._database.uptime())
         elif self._node.limiter.allow("log_requests"):
+            if message.subscriber != self._node.local.node:
+                self._needed_until = self._env.now() + LINGER
             self._database.when_committed(partial(self._answer, message, self.log.end))
 
     def _send_to(self, destination: NodeId, message: Message) -> bool:
@@ -144,6 +168,34 @@ class DurableParticipant:
             return self._send(message)
         self._env.call_later(0.0, partial(self.received, message))
         return True
+
+    # ---- a short life, as of a sensor that wakes, publishes and ends
+    def greeting(self) -> list[wire.Message]:
+        """Return the messages that tell a newly attached device whether any node has durable subscribers."""
+        if self._subscriber_heartbeat is None or not self._has_audience():
+            return []
+        return [self._subscriber_heartbeat._replace(filters=(), route=())]
+
+    def greeting_received(self, heartbeat: wire.Heartbeat) -> None:
+        if not self._has_remote_audience():  # otherwise the greeting may be older than a heartbeat that has arrived
+            self._heartbeat_received(heartbeat)
+
+    def announce_now(self) -> None:
+        """Send a heartbeat at once if one is about to leave, so that it precedes a device's buffered events."""
+        self.trigger_heartbeat()
+        if self._heartbeat_at <= self._env.now() + TRIGGER_DELAY:
+            self._send_heartbeat()
+
+    def prepare_stop(self) -> None:
+        """Announce the end of a log that has recent events, and let subscribers fetch them; see `is_needed`."""
+        now = self._env.now()
+        if self.log.has_published and self._has_remote_audience() and now - self._news_at < HEARTBEAT_INTERVAL:
+            self._needed_until = now + LINGER
+            self._send_heartbeat()
+
+    def is_needed(self) -> bool:
+        """Return whether a subscriber may be about to send a request."""
+        return self._env.now() < self._needed_until
 
     # ---- heartbeats
     def neighbor_up(self, neighbor: NodeId) -> None:
@@ -165,7 +217,10 @@ class DurableParticipant:
         if heartbeat.filters:
             self._register(heartbeat.filters)
         if heartbeat.has_subscribers:
+            if not self._has_remote_audience():
+                self._news_at = self._env.now()
             self._subscriber_heard_at = self._env.now()
+            self._subscriber_heartbeat = heartbeat
             if previous is None or previous.epoch != heartbeat.epoch or not previous.has_subscribers:
                 self.trigger_heartbeat()
         self._notify_streams(heartbeat)
@@ -206,7 +261,10 @@ class DurableParticipant:
             self._schedule_heartbeat(TRIGGER_DELAY)
 
     def _has_audience(self) -> bool:
-        return bool(self._subscribers) or self._env.now() - self._subscriber_heard_at <= ABSENCE
+        return bool(self._subscribers) or self._has_remote_audience()
+
+    def _has_remote_audience(self) -> bool:
+        return self._env.now() - self._subscriber_heard_at <= ABSENCE
 
     def _schedule_heartbeat(self, max_delay: float) -> None:
         if self._timer is not None:
@@ -235,5 +293,7 @@ class DurableParticipant:
             silences=self._slots.silences(self.log.sequence),
             route=(),
         )
+        if self._subscribers:
+            self._subscriber_heartbeat = heartbeat
         self._send(heartbeat)
         self._notify_streams(heartbeat)

@@ -11,6 +11,7 @@ from typing import NamedTuple, Protocol
 from roamcast.node import schema, wire
 from roamcast.node.durable.cursor import Cursor, LogPosition, Registration
 from roamcast.node.durable.gap import Gap
+from roamcast.node.durable.log_end import LogEnd
 from roamcast.node.durable.reply_entry import GAPS, Entry, Kind
 from roamcast.node.durable.silence import hash_filters, last_match, match_before, silences_of
 from roamcast.node.environment import Runtime, Timer
@@ -18,7 +19,7 @@ from roamcast.node.filters import Filter
 from roamcast.node.types import AGE_ERROR, Epoch, EventId, NodeId
 from roamcast.node.wire.events import decode_event, size_of
 
-MAX_WAIT = 60.0  # Seconds without progress after which the held events are delivered despite a hole.
+MAX_WAIT = 60.0  # Seconds without progress after which missing events are reported, and held ones delivered.
 REORDER_DELAY = 1.0  # Seconds in which the routing usually fills a hole by itself.
 SAVE_DISTANCE = 256  # Hidden events after which the program gets a cursor without an event.
 MAX_LISTED = schema.bound("LOG_REQUEST", "held")
@@ -65,6 +66,7 @@ class Stream:
     def __init__(self, env: Runtime, sink: Sink, cursor: Cursor, must_fetch: bool) -> None:
         self.cursor = cursor
         self.hops = 1  # to the publisher, roughly
+        self.end = LogEnd()
         self._env = env
         self._sink = sink
         self._held: dict[LogPosition, Arrival] = {}
@@ -78,14 +80,19 @@ class Stream:
         self._hidden = 0  # events that heartbeats have skipped since the last cursor without an event
         self._waiting_since = 0.0  # s
         self._timer: Timer | None = None
+        self._is_unanswered = False  # the last request has had no reply
+        self._restored_in: Epoch | None = None  # the publisher's epoch, while a restored log is read from its start
+        self._missing_since = env.now()  # s
+        self._missing_timer: Timer | None = None
 
     def close(self) -> None:
         """Drop the held events, and fetch no more."""
         for position in list(self._held):
             self._take(position)
         self._set_partial(b"")
-        if self._timer is not None:
-            self._timer.cancel()
+        for timer in (self._timer, self._missing_timer):
+            if timer is not None:
+                timer.cancel()
 
     def is_behind(self) -> bool:
         """Return whether the log may have events for which the subscriber is ready."""
@@ -99,6 +106,8 @@ class Stream:
         if position in self._held or self.cursor.is_handled(position):
             return
         self._is_silent = False
+        if not arrival.recovered:
+            self.end.event_received(position, self._env.now())
         if not self._held:
             self._waiting_since = self._env.now()
         self.hops = arrival.event.hop_count
@@ -114,6 +123,10 @@ class Stream:
     def heartbeat_received(self, heartbeat: wire.Heartbeat) -> None:
         """Skip the hidden events, or fetch the missing ones."""
         earlier = self._at_heartbeat
+        # Without a slot, a heartbeat may show only hidden events. No notice is due while a probe can still tell.
+        if self._last_missing() is None or not (self._needs_fetch() or self._is_unanswered):
+            self._missing_since = self._env.now()
+        self.end.heartbeat_received(heartbeat, self._env.now())
         if earlier is not None and earlier.epoch == heartbeat.epoch and earlier.sequence > (heartbeat.sequence or 0):
             self._must_fetch = True  # events overtake one heartbeat, but not two
         self._at_heartbeat = LogPosition(heartbeat.epoch, self.cursor.highest(heartbeat.epoch))
@@ -131,15 +144,21 @@ class Stream:
     def extend_wait(self, seconds: float) -> None:
         """Discount a time in which the subscriber was not ready, so that nothing was fetched."""
         self._waiting_since = min(self._waiting_since + seconds, self._env.now())
+        self._missing_since = min(self._missing_since + seconds, self._env.now())
+
+    def _needs_fetch(self) -> bool:
+        has_slot = self._heartbeat is not None and self._slot(self._heartbeat.epoch) is not None
+        return has_slot or self._must_fetch or bool(self._held) or self.cursor.has_hole()
 
     def _fetch_if_behind(self, epoch: Epoch | None) -> None:
         """Fetch, unless the only sign is a heartbeat without a slot. The scheduler then probes when it can."""
         if self.is_behind():
-            has_slot = self._heartbeat is not None and self._slot(self._heartbeat.epoch) is not None
-            if not self._is_silent and (has_slot or self._must_fetch or self._held or self.cursor.has_hole()):
+            if not self._is_silent and self._needs_fetch():
                 self._sink.fetch(self, 0.0 if self._slot(epoch) is None else REORDER_DELAY)
             if self._held and self._timer is None:
                 self._check_wait()
+        if self._missing_timer is None:
+            self._check_missing()
 
     # ---- delivering in order
     def _registration(self) -> Registration | None:
@@ -180,7 +199,7 @@ class Stream:
                 previous = match_before(self._held[position].event, self._slot(epoch))
                 if not self._sink.is_ready() or previous > cursor.highest(epoch):
                     break
-                self._waiting_since = self._env.now()
+                self._waiting_since = self._missing_since = self._env.now()
                 if self._is_next(previous, position):
                     self._deliver_next(self._take(position))
                 else:
@@ -236,7 +255,7 @@ class Stream:
         cursor = self.cursor
         position = LogPosition(arrival.event.epoch, arrival.event.sequence)
         is_new = not cursor.is_handled(position)
-        is_late = cursor.is_overtaken(position)
+        is_late = cursor.is_overtaken(position) or self._restored_in not in (None, position.epoch)
         cursor.advance(position)
         if is_new:
             cursor.mark(position.epoch, position.sequence, position.sequence)
@@ -267,6 +286,29 @@ class Stream:
         for epoch in sorted(self._held_numbers, key=self._estimated_order):
             self._give_up(epoch)
 
+    def _last_missing(self) -> LogPosition | None:
+        registration = self._registration()
+        return self.end.last_missing(self.cursor, None if registration is None else registration.slot)
+
+    def _check_missing(self) -> None:
+        """Report the announced events that neither arrive nor precede a held event."""
+        self._missing_timer = None
+        if not self._sink.is_ready() or (last := self._last_missing()) is None:
+            return
+        now = self._env.now()
+        if self._sink.age(self.end.announced_at - now) < 0:  # the events precede all subscriptions
+            return
+        remaining = self._missing_since + MAX_WAIT - now
+        if remaining > REORDER_DELAY or self._held:  # `_give_up` comes first, and may leave nothing to report
+            self._missing_timer = self._env.call_later(max(remaining, REORDER_DELAY), self._check_missing)
+            return
+        self.end.mark_reported(last)
+        self._report_gap(self._last_before_hole(last.epoch), LogPosition(last.epoch, last.sequence + 1), "timeout")
+
+    def _last_before_hole(self, epoch: Epoch) -> LogPosition | None:
+        highest = self.cursor.highest(epoch)
+        return self.cursor.position if highest < 0 else LogPosition(epoch, highest)
+
     def _estimated_order(self, epoch: Epoch) -> float:
         return -math.inf if self.cursor.is_in(epoch) else self._held[next(self._first_held(epoch))].published_at
 
@@ -274,13 +316,12 @@ class Stream:
         """Report one gap up to the epoch's last hole, and deliver the held events."""
         cursor = self.cursor
         highest = cursor.highest(epoch)
-        after = cursor.position if highest < 0 else LogPosition(epoch, highest)
         before = self._held_numbers[epoch][0]
         for sequence in self._held_numbers[epoch]:
             if match_before(self._held[LogPosition(epoch, sequence)].event, self._slot(epoch)) > highest:
                 before = sequence
             highest = sequence
-        self._report_gap(after, LogPosition(epoch, before), "timeout")
+        self._report_gap(self._last_before_hole(epoch), LogPosition(epoch, before), "timeout")
         if cursor.highest(epoch) < 0:
             cursor.epochs_ahead.append(epoch)
         for position in self._first_held(epoch):
@@ -294,7 +335,7 @@ class Stream:
     # ---- fetching
     def request(self, local: NodeId, number: int, max_bytes: int, timeout: float) -> Request:
         """Return the request for the next batch. Its reply is expected within `timeout` (s)."""
-        self._is_silent = True
+        self._is_silent = self._is_unanswered = True
         cursor = self.cursor
         if self._partial_after != cursor.position:
             self._set_partial(b"")
@@ -322,7 +363,7 @@ class Stream:
     def reply_received(self, request: Request, reply: wire.LogReply, uptime: float) -> bool:
         """Deliver a batch, and return whether the stream has advanced. `uptime` (s) is the host's."""
         cursor = self.cursor
-        self._is_silent = False
+        self._is_silent = self._is_unanswered = False
         asked_at = request.message.position
         is_in_same_epoch = cursor.position is None if asked_at is None else cursor.is_in(asked_at[0])
         if request.digest != self._sink.digest or not is_in_same_epoch:  # the reply would move the position back
@@ -331,19 +372,32 @@ class Stream:
         end = LogPosition(*reply.end)
         if request.highest.get(end.epoch, 0) > end.sequence:
             self._forget_beyond(end)
-        for entry in map(Entry._make, reply.entries):
+        entries = list(map(Entry._make, reply.entries))
+        if asked_at is not None and entries and entries[0].kind == Kind.LOG_LOST and entries[0].epoch != asked_at[0]:
+            self._restart(entries.pop(0), end.epoch)
+        for entry in entries:
             if not self._apply(entry, request.message, reply.hop_count, uptime - entry.age / 1000):
                 return False
         cursor.advance(LogPosition(*reply.position))
         self._partial_after = LogPosition(*reply.position)
         self._must_fetch = not reply.is_last
+        self.end.reply_received(reply, request.sent_at, self._env.now())
         if reply.is_last:
             self._finish(request, reply)
         self._sink.report(cursor, None)
         self._release()
         if has_advanced := before != (cursor.position, len(self._partial)):
-            self._waiting_since = self._env.now()
+            self._waiting_since = self._missing_since = self._env.now()
+        if self._missing_timer is None:
+            self._check_missing()
         return has_advanced
+
+    def _restart(self, start: Entry, current: Epoch) -> None:
+        """Go to the start of a log that lacks the position's epoch. Its events may precede those already delivered."""
+        after = self.cursor.position
+        self.cursor.skip(LogPosition(start.epoch, start.sequence))
+        self._restored_in = current
+        self._report_gap(after, LogPosition(current, 1 + (start.sequence if start.epoch == current else 0)), "log_lost")
 
     def _apply(self, entry: Entry, request: wire.LogRequest, hop_count: int, published_at: float) -> bool:
         """Handle an entry, and return whether it was valid."""
@@ -390,12 +444,17 @@ class Stream:
         cursor = self.cursor
         current = reply.end[0]
         cursor.registration = Registration(request.digest, current, reply.slot)
+        self._restored_in = None
         if self._heartbeat is request.heartbeat:
             self._heartbeat = None
         for epoch in request.highest:
             if epoch != current:
+                # The fetch would have passed through an epoch with matching events, had the log still known it.
+                is_lost = epoch in cursor.epochs_ahead or (epoch in self._held_numbers and cursor.highest(epoch) < 0)
                 if epoch in cursor.epochs_ahead:
                     cursor.epochs_ahead.remove(epoch)
+                if is_lost:
+                    self._report_gap(LogPosition(epoch, 0), LogPosition(current, 1), "log_lost")
                 for position in self._first_held(epoch):
                     self._deliver_out_of_turn(self._take(position), is_late=True)
 

@@ -13,6 +13,7 @@ from roamcast.node.auth.signatures import Signatures
 from roamcast.node.durable.credit import UPDATE_COST
 from roamcast.node.durable.cursor import Cursor, LogPosition
 from roamcast.node.durable.gap import Gap
+from roamcast.node.durable.lag import Lag
 from roamcast.node.durable.scheduler import FetchScheduler
 from roamcast.node.durable.stream import Arrival, Stream
 from roamcast.node.filters import Filter, Index
@@ -119,6 +120,15 @@ class Subscriber:
         self._credit += credit
         if not was_ready:
             self._resume_soon()
+
+    def lags(self) -> list[Lag]:
+        """Return the lag behind each known publisher."""
+        lags = []
+        for publisher, stream in sorted(self._streams.items()):
+            heard_at = stream.end.heard_at
+            silence = None if heard_at is None else round((self._env.now() - heard_at) * self._time_scale, 3)
+            lags.append(Lag(publisher, stream.end.lag(stream.cursor), silence))
+        return lags
 
     def close(self) -> None:
         self._credit = 0

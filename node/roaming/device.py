@@ -41,6 +41,8 @@ TOKEN_BYTES = 16
 MAX_PREVIOUS_BROKERS = 8
 ATTACH_TIMEOUTS = (0.05, 0.1, 0.2, 0.4)  # s, for each transmission
 MOVE_OUT_TIMEOUTS = (0.05, 0.1, 0.1)
+STOP_DEADLINE = 5.0  # Real seconds after which a device stops although subscribers still fetch, as a broker does.
+STOP_POLL_INTERVAL = 0.1  # Seconds between two checks whether a stopping device is still needed.
 
 
 class Phase(State):
@@ -156,6 +158,7 @@ class Device:
             wire.MoveOn: self._on_move_on,
             wire.Denied: lambda attachment, message: self.denied(message.filters),
             wire.HandOut: self._on_hand_out,
+            wire.Heartbeat: lambda attachment, message: self.durable.greeting_received(message),
             wire.LogRequest: self._on_durable_message,
             wire.LogReply: self._on_durable_message,
         }
@@ -169,8 +172,17 @@ class Device:
         self.env.call_later(self.config.hello_interval * self.env.random.uniform(0.25, 0.5), self._poll)
 
     def hand_over(self, done: Callable[[], object]) -> None:
-        """Call `done` at once, because a device holds nothing for other hosts."""
-        done()
+        """Call `done` once durable subscribers have fetched from the log: at once, or within `STOP_DEADLINE`."""
+        deadline = self.env.now() + STOP_DEADLINE / self.config.time_scale
+
+        def poll() -> None:
+            if self.broker is not None and self.durable.is_needed() and self.env.now() + STOP_POLL_INTERVAL < deadline:
+                self.env.call_later(STOP_POLL_INTERVAL, poll)
+            else:
+                done()
+
+        self.durable.prepare_stop()
+        poll()
 
     def stop(self) -> None:
         """Shut down, and notify the broker that the device will not return."""
@@ -420,8 +432,8 @@ class Device:
                 timed_out=message.waited,
                 seconds=seconds,
             )
+            self.durable.announce_now()
             self.uplink.serve()
-            self.durable.trigger_heartbeat()
 
     def _on_settled(self, attachment: Attachment, message: wire.Settled) -> None:
         key = message.broker, message.session

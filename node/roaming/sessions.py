@@ -51,6 +51,7 @@ class Sessions(Component):
         self._verifier = verifier
         self._quota = capacity.FilterQuota(capacity.DEVICE_FILTERS)
         self.on_subscribed: Callable[[str, list[Filter]], None] = lambda hop, filters: None
+        self.greeting: Callable[[], list[wire.Message]] = list  # the messages that precede READY
         self.on_served: Callable[[Session, bool], None] = lambda session, waited: None
         self.by_device: dict[NodeId, Session] = {}
         self.links: dict[LinkId, Session] = {}
@@ -228,7 +229,8 @@ class Sessions(Component):
         if not session.is_served:
             session.enter(Phase.SERVED_EARLY if session.is_registering else Phase.SERVED)
             if session.link is not None:
-                self._channels.send([session.link], wire.Ready(waited))
+                for message in (*self.greeting(), wire.Ready(waited)):
+                    self._channels.send([session.link], message)
                 session.digest_check.position = self._channels.sent_position(session.link)
             session.send_buffered()
             self.on_served(session, waited)

@@ -74,7 +74,7 @@ GAP_REASONS = {
     "timeout": "the publisher is out of reach, and they may still arrive",
     "overflow": "its log was full",
     "expired": "their lifetime is over",
-    "log_lost": "its log was damaged or deleted",
+    "log_lost": "its log was damaged, deleted or restored from a copy",
     "replaced": "a newer retained value has arrived first",
 }
 LINK_LOST = {

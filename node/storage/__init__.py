@@ -12,9 +12,10 @@ from typing import NamedTuple, Protocol
 LOG = "log"  # the events published at this node
 EPOCHS = "epochs"  # the node's incarnations
 TRUNCATION = "truncation"  # the end of the part that the log no longer has
+EXPIRY = "expiry"  # the lifetimes (ms) of the log's payloads, under the same keys
 CARRIED = "carried"  # carried events and retained values
 HEADER = "header"  # the format of the rows, and the node that owns them
-TABLES = LOG, EPOCHS, TRUNCATION, CARRIED, HEADER
+TABLES = LOG, EPOCHS, TRUNCATION, EXPIRY, CARRIED, HEADER
 MAX_KEY = 2**63 - 1
 ROW_OVERHEAD = 32  # Bytes that a row takes beside its data.
 

@@ -31,7 +31,7 @@ _build.activate()
 
 from roamcast.errors import RoamcastError
 from roamcast.node import __version__
-from roamcast.node.client import Client, ClientError, Gap, Received
+from roamcast.node.client import Client, ClientError, Gap, Lag, Received
 
 __all__ = [
     "AnalysisError",
@@ -39,6 +39,7 @@ __all__ = [
     "Client",
     "ClientError",
     "Gap",
+    "Lag",
     "NodeConfig",
     "Received",
     "Results",

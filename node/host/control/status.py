@@ -86,6 +86,7 @@ def node_status(node: Broker | Device, totals: Totals, records_lost: int) -> dic
             "max_bytes": node.config.log_bytes,
             "error": None if node.database.error is None else str(node.database.error),
         },
+        "lags": [{"client": client, **lag._asdict()} for client, lags in node.durable.lags().items() for lag in lags],
         "gaps": list(totals.gaps),
         "queues": [_queue(node, channel) for channel in node.links.channels()],
         "congested": node.is_congested(),

@@ -299,3 +299,19 @@ def test_a_subscriber_can_ask_for_earlier_deletions(node):
         event = client.receive(WAIT)
     assert event.clear
     assert event.age >= 0.04
+
+
+@pytest.mark.extended
+def test_a_durable_client_reads_its_own_lag(node):
+    node.start()
+    node.ready()
+    with Client(node.socket, catch_up=True) as slow, Client(node.socket) as writer:
+        slow.subscribe("n exists")
+        for n in range(8):
+            writer.publish({"n": n}, bytes(100_000))
+        [lag] = slow.lag()
+        assert (lag.publisher, writer.lag()) == (1, [])
+        assert lag.events >= 2
+        assert lag.last_heard < 60
+        assert [event.attributes["n"] for event in islice(slow, 8)] == list(range(8))
+        assert slow.lag()[0].events == 0

@@ -1,11 +1,15 @@
 """The guarantee of durable subscriptions under random faults, checked against the list of all publications."""
 
 import random
+from contextlib import suppress
+from copy import deepcopy
 from typing import NamedTuple
 
 import pytest
 
 from roamcast.node.durable.participant import HEARTBEAT_INTERVAL
+from roamcast.node.durable.stream import MAX_WAIT
+from roamcast.node.local_clients import StorageUnavailableError
 from tests.node.support.adaptive_world import destabilize
 from tests.node.support.durable_world import DurableWorld
 
@@ -46,17 +50,34 @@ class History:
         world.link(*self.hosts[: self.rng.choice([2, 5])])
         for host in self.rng.sample(self.hosts, 3):
             self.subscribe(host)
-        actions = [self.publish, self.move, self.restart, self.disturb_program, self.subscribe, self.broadcast]
+        weights = self.weights()
         for _ in range(STEPS):
             host = self.rng.choice(self.hosts)
             if host in world.brokers:
-                self.rng.choices(actions, [20, 8, 3, 4, 1, 1])[0](host)
+                self.rng.choices(list(weights), weights.values())[0](host)
             else:
-                world.boot(host)
+                self.boot(host)
             world.run(self.rng.choices([0.002, 0.05, 1.5, 65.0], [60, 60, 80, 1])[0])
+        self.settle()
+
+    def weights(self):
+        return {
+            self.publish: 20,
+            self.move: 8,
+            self.restart: 3,
+            self.disturb_program: 4,
+            self.subscribe: 1,
+            self.broadcast: 1,
+        }
+
+    def boot(self, host):
+        self.world.boot(host)
+
+    def settle(self):
+        world = self.world
         for host in self.hosts:
             if host not in world.brokers:
-                world.boot(host)
+                self.boot(host)
         world.link(*self.hosts)
         for program in world.programs.values():
             self.continue_program(program)
@@ -70,7 +91,8 @@ class History:
             new = Publication(
                 self.world.time, rng.randrange(6), rng.randbytes(size), rng.choices([None, 5], [19, 1])[0]
             )
-            self.published[self.world.publish(host, new.n, new.payload, lifetime=new.lifetime)] = new
+            with suppress(StorageUnavailableError):
+                self.published[self.world.publish(host, new.n, new.payload, lifetime=new.lifetime)] = new
 
     def move(self, host):
         for other in self.hosts:
@@ -112,25 +134,14 @@ class History:
             destabilize(self.world.brokers[host], 10.0)
 
     # ---- the oracle
-    def rank(self, event):
-        """Return the publisher, and the event's place among that publisher's events."""
-        host, epoch, sequence = map(int, event.split("."))
-        return host, self.world.incarnations[host, epoch], sequence
-
-    def reasons(self, program, event):
-        """Return the reasons of the notices that cover an event."""
-        return {
-            gap.reason
-            for gap in program.gaps
-            if ((gap.publisher,) if gap.after is None else self.rank(gap.after))
-            < self.rank(event)
-            < self.rank(gap.before)
-        }
-
     def is_logged(self, event):
         host, epoch, sequence = map(int, event.split("."))
         stored = self.world.brokers[host].durable.log
         return (epoch, sequence) in [stored.position_of(row.key) for row in self.world.disks[host].tables["log"]]
+
+    def is_gone(self, event):
+        """Return whether the event's log has died, or was replaced by an older copy."""
+        return False
 
     def check_safety(self, host, program):
         assert len(set(program.ids)) == len(program.ids), "twice"
@@ -139,10 +150,10 @@ class History:
             publication = self.published[event.id]
             assert event.payload == publication.payload
             assert (host, publication.n) in self.subscribed_at, "not subscribed"
-            rank = self.rank(event.id)
+            rank = self.world.rank(event.id)
             if rank < latest.get(rank[0], rank):
                 assert event.late, f"{event.id} is out of order"
-                assert self.reasons(program, event.id) or not self.is_due(host, event.id), (
+                assert self.world.reasons(program, event.id) or not self.is_due(host, event.id), (
                     f"{event.id} was not reported"
                 )
             latest[rank[0]] = max(rank, latest.get(rank[0], rank))
@@ -153,11 +164,11 @@ class History:
 
     def check_completeness(self, host, program):
         for event in self.published.keys() - set(program.ids):
-            if self.is_due(host, event):
+            if self.is_due(host, event) and not self.is_gone(event):
                 allowed = {"expired"} if self.published[event].lifetime else set()
                 if self.world.config.log_bytes == SMALL_LOG and not self.is_logged(event):
                     allowed.add("overflow")
-                assert allowed & self.reasons(program, event), f"host {host} lacks {event}"
+                assert allowed & self.world.reasons(program, event), f"host {host} lacks {event}"
 
     def check_messages(self):
         world = self.world
@@ -171,8 +182,71 @@ class History:
         assert not (world.sent() - sent).keys() & {"LOG_REQUEST", "LOG_REPLY", "PUBLISHER_SEARCH"}, "never settles"
 
 
-def check_history(seed):
-    history = History(seed)
+class PiHistory(History):
+    """Adds failed commits, power cuts that restart the uptime, and restored cards. One host finally stays down."""
+
+    def __init__(self, seed):
+        super().__init__(seed)
+        self.images = {}  # by host: a disk, and the number of starts before it was copied
+        self.forgotten = set()  # the incarnations that a restored card lacks, by host and number
+        self.dead = None
+
+    def weights(self):
+        return super().weights() | {self.restart: 5, self.fail_commits: 3}
+
+    def fail_commits(self, host):
+        self.world.fail_commits(host, self.rng.choice([0.01, 0.5, 5.0]))
+        self.publish(host)
+        self.world.run(0.002)  # the commit is in progress
+        self.publish(host)
+
+    def boot(self, host):
+        world = self.world
+        if host not in self.images:
+            self.images[host] = deepcopy(world.disks[host]), world.epochs[host]
+        elif self.rng.random() < 0.5:
+            disk, starts = self.images[host]
+            world.disks[host] = deepcopy(disk)
+            self.forgotten |= {(host, number + 1) for number in range(starts, world.epochs[host])}
+        self.rng.choice([world.power_on, world.power_on, world.boot])(host)
+
+    def settle(self):
+        world = self.world
+        self.dead = self.rng.choice(list(world.brokers) or [None])
+        if self.dead is not None:
+            self.publish(self.dead)
+            world.run(self.rng.choice([0.0, 2.0, HEARTBEAT_INTERVAL]))
+            world.crash(self.dead)
+            world.programs.pop(self.dead, None)
+        self.hosts = [host for host in self.hosts if host != self.dead]
+        super().settle()
+        world.run(2 * MAX_WAIT - SETTLING_TIME)
+
+    def check_completeness(self, host, program):
+        """Check the events that no log has any more, and then the others."""
+        world = self.world
+        heartbeat, _ = world.brokers[host].durable._heartbeats.get(self.dead, (None, None))
+        announced = () if heartbeat is None else world.rank(f"{self.dead}.{heartbeat.epoch}.{heartbeat.sequence or 0}")
+        received = [world.rank(event) for event in program.ids]
+        for event in self.published.keys() - set(program.ids):
+            rank = world.rank(event)
+            if not self.is_gone(event) or not self.is_due(host, event):
+                continue
+            is_known = any(other[:2] == rank[:2] and other > rank for other in received)
+            if rank[:2] not in self.forgotten:
+                is_known = is_known or rank <= announced
+            elif rank[0] != self.dead:
+                is_known = is_known or any(other[:2] == rank[:2] for other in received)
+            assert not is_known or world.reasons(program, event), f"host {host} has no notice for {event}"
+        super().check_completeness(host, program)
+
+    def is_gone(self, event):
+        rank = self.world.rank(event)
+        return rank[0] == self.dead or rank[:2] in self.forgotten
+
+
+def check_history(seed, kind=History):
+    history = kind(seed)
     history.run()
     for host, program in history.world.programs.items():
         history.check_safety(host, program)
@@ -183,3 +257,9 @@ def check_history(seed):
 @pytest.mark.seeds(12)
 def test_each_event_is_delivered_or_reported(seed):
     check_history(seed)
+
+
+@pytest.mark.extended
+@pytest.mark.seeds(24)
+def test_each_event_is_delivered_or_reported_despite_the_faults_of_a_raspberry_pi(seed):
+    check_history(seed, PiHistory)

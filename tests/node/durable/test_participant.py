@@ -10,7 +10,7 @@ from roamcast.node.durable.scheduler import FetchScheduler
 from roamcast.node.durable.stream import MAX_WAIT
 from roamcast.node.local_clients import RequestError
 from tests.node.support.adaptive_world import destabilize
-from tests.node.support.durable_world import READER, DurableWorld, chain
+from tests.node.support.durable_world import READER, DurableWorld, chain, publish_unrouted, subscribed_chain
 
 OTHER_CONFIGS = [
     {"secret": "emulated", "signatures": True},
@@ -23,26 +23,6 @@ OTHER_CONFIGS = [
     {"strategy": "flood", "carry": "epidemic"},
     {"preset": "published"},
 ]
-
-
-def subscribed_chain(hosts=3, **config):
-    """Return a chain and the program at its end, which has received the first host's first event."""
-    world = chain(hosts, **config)
-    program = world.subscribe(hosts - 1)
-    world.run(2)
-    first = world.publish()
-    world.run(4)
-    assert program.ids == [first]
-    program.first = first
-    program.events.clear()
-    return world, program
-
-
-def publish_unrouted(world, **options):
-    """Publish an event that the routing loses without noticing."""
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(world.brokers[0].routing, "publish", lambda event: None)
-        return world.publish(**options)
 
 
 def meet(world, a, b):

@@ -92,6 +92,25 @@ def test_the_database_of_another_node_is_set_aside(nodes, tmp_path):
     assert "found the events of node 1" in clone.said.read_text()
 
 
+@pytest.mark.extended
+@pytest.mark.needs("strace")
+def test_the_disk_is_synced_between_the_write_of_an_event_and_its_acknowledgement(node, tmp_path):
+    """A kill cannot show this, because the kernel keeps unsynced writes."""
+    trace = tmp_path / "trace"
+    options = "--daemonize --follow-forks --seccomp-bpf --successful-only --decode-fds=path --string-limit=2000"
+    node.bare[:0] = ["strace", *options.split(), "--trace=pwrite64,fsync,fdatasync,sendto,sendmsg", "-o", str(trace)]
+    node.start()
+    node.ready()
+    with Client(node.socket) as client:
+        events = {f"reading {n}": client.publish({"n": n}, b"reading %d" % n) for n in range(3)}
+    node.end()
+    calls = trace.read_text().splitlines()  # in the order of their ends
+    for payload, event in events.items():
+        written = next(index for index, call in enumerate(calls) if "events.db" in call and payload in call)
+        acknowledged = next(index for index, call in enumerate(calls) if " send" in call and event in call)
+        assert any("sync(" in call and "events.db-wal" in call for call in calls[written:acknowledged])
+
+
 @pytest.fixture
 def small_disk(tmp_path):
     (path := tmp_path / "disk").mkdir()
@@ -136,3 +155,16 @@ def test_the_clock_counts_only_the_time_for_which_the_host_is_on(tmp_path, monke
     trio.run(clock_at, "first", 100.0)
     assert trio.run(clock_at, "first", 500.0) == (500, False)
     assert trio.run(clock_at, "second", 30.0) == (530, True)
+
+
+def test_sqlite_is_set_to_sync_each_commit(tmp_path):
+    """For machines without strace."""
+
+    async def setting():
+        storage = sqlite_storage.SqliteStorage(tmp_path / "db", CallbackGroup(), time.monotonic)
+        storage.open()
+        [(level,)] = storage._writer.execute("PRAGMA synchronous")
+        storage.close([])
+        return level
+
+    assert trio.run(setting) == 2  # FULL

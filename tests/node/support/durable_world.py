@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from collections import Counter
 
+import pytest
+
 from roamcast.node.broker import Broker
 from roamcast.node.client.checkpoint import Checkpoint
 from roamcast.node.client.inbox import Inbox
 from roamcast.node.client.received import Received
+from roamcast.node.host.control.protocol import BEFORE_BOOT
 from roamcast.node.roaming.device import TOKEN_BYTES, Device
-from roamcast.node.storage import StorageError
+from roamcast.node.storage import LOG, StorageError
 from roamcast.node.wire.events import id_text
 from roamcast.node.wire.options import EventOptions
 from tests.node.support.radio_world import RadioWorld
@@ -26,6 +29,7 @@ class Program:
         self.events = []
         self.gaps = []
         self.stored = []  # ids of the retained values that arrived outside the order
+        self.first = None  # the id of the event that `subscribed_chain` has published
         self.is_paused = False
         self.node = None
         self._world = world
@@ -81,11 +85,17 @@ class DurableWorld(RadioWorld):
         self.acknowledged = set()  # event ids
         self.incarnations = {}  # their order, by host and epoch
         self._devices = devices
+        self._booted_at = {}  # s, for the hosts that have had a power cut
+        self._clock_offsets = {}
         super().__init__(hosts, make=self._make_node, **options)
 
     def _make_node(self, host, count, config, env, decode):
         epoch = env.random.randrange(1, 2**32)
         self.incarnations[host, epoch] = count
+        if host in self._booted_at:
+            plain_open = env.storage.open
+            env.storage._uptime = lambda: self.time - self._booted_at[host]
+            env.storage.open = lambda: plain_open()._replace(clock_offset=self._clock_offsets[host], has_rebooted=True)
         if host in self._devices:
             return Device(host, epoch, config, env, decode, bytes([host]) * TOKEN_BYTES)
         return Broker(host, epoch, config, env, decode)
@@ -97,6 +107,22 @@ class DurableWorld(RadioWorld):
         if node in self.programs:
             self.programs[node].start()
         return broker
+
+    def power_on(self, host):
+        """Boot a host whose uptime starts again, and whose clock continues from its disk, as a Raspberry Pi's does."""
+        self._booted_at[host] = self.time
+        self._clock_offsets[host] = max((row.time for row in self.disks[host].tables[LOG]), default=0.0)
+        if (program := self.programs.get(host)) is not None:
+            program.checkpoint.subscriptions = dict.fromkeys(program.checkpoint.subscriptions, BEFORE_BOOT)
+        return self.boot(host)
+
+    def end(self, host):
+        """Stop a node as SIGTERM or `close` do, and return the seconds that this took."""
+        began = self.time
+        self.brokers[host].hand_over(lambda: self.stop(host))
+        while host in self.brokers:
+            self.run(0.05)
+        return self.time - began
 
     def crash(self, node):
         self.brokers[node].flush_records()
@@ -165,3 +191,23 @@ def chain(hosts, **options):
     world.link(*range(hosts))
     world.run(6)
     return world
+
+
+def subscribed_chain(hosts=3, **config):
+    """Return a chain and the program at its end, which has received the first host's first event."""
+    world = chain(hosts, **config)
+    program = world.subscribe(hosts - 1)
+    world.run(2)
+    first = world.publish()
+    world.run(4)
+    assert program.ids == [first]
+    program.first = first
+    program.events.clear()
+    return world, program
+
+
+def publish_unrouted(world, **options):
+    """Publish an event that the routing loses without noticing."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(world.brokers[0].routing, "publish", lambda event: None)
+        return world.publish(**options)

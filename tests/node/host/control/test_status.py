@@ -6,6 +6,7 @@ import pytest
 
 from roamcast.cli.commands.status import format_status
 from roamcast.node.host.control.status import Totals, node_status
+from tests.node.support.durable_world import subscribed_chain
 from tests.node.support.radio_world import RadioWorld
 from tests.node.support.roaming_world import APP, World
 
@@ -43,6 +44,21 @@ def test_status_of_the_middle_node_of_a_chain():
     world.run(20.0)
     counters = status_of(world, 2)["counters"]
     assert counters["delivered_remote"] == counters["delivered"] > 0
+
+
+def test_status_shows_the_lag_behind_a_publisher_and_when_it_was_last_heard():
+    world, program = subscribed_chain(2)
+    program.is_paused = True
+    for _ in range(8):
+        world.publish(payload=bytes(100_000))
+        world.run(1)
+    world.crash(0)
+    world.run(30)
+    status = node_status(world.brokers[1], Totals(1), 0) | {"clients": []}
+    assert status["lags"] == [
+        {"client": "reader", "publisher": 0, "events": 2, "last_heard": pytest.approx(30.5, abs=0.5)}
+    ]
+    assert "\n0          2 events  31 s ago  reader\n" in "\n".join(format_status(status))
 
 
 def test_reported_loss_matches_the_link_loss():
