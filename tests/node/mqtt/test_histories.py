@@ -1,4 +1,4 @@
-"""The guarantee of durable subscriptions, with real nodes, brokers and bridges under partitions and crashes."""
+"""The guarantee of durable subscriptions, with real nodes, brokers and bridges under partitions and a Pi's faults."""
 
 import os
 from itertools import permutations
@@ -10,7 +10,7 @@ from tests.support.netns import needs_netns
 
 pytestmark = [
     pytest.mark.expensive,
-    pytest.mark.needs("mosquitto", "ip"),
+    pytest.mark.needs("mosquitto", "ip", "cc"),
     pytest.mark.skipif(os.geteuid() != 0, reason="needs root"),
     needs_netns,
 ]
@@ -21,6 +21,9 @@ HISTORIES = {
     "long": [Fault(10, 190, 2, "away")],
     "battery": [Fault(10, 60, 2, "away"), Fault(40, 45, 2, "power")],
     "restart": [Fault(10, 80, 2, "away"), Fault(60, 62, 0, "clients")],
+    "restore": [Fault(5, 7, 2, "image"), Fault(50, 52, 2, "restore"), Fault(52, 110, 2, "away")],
+    "reflash": [Fault(20, 22, 2, "reflash"), Fault(40, 60, 2, "away")],
+    "slow": [Fault(10, 40, 2, "slow")],
     **{f"random{seed}": random_history(seed) for seed in (1, 2, 3)},
 }
 
@@ -33,12 +36,21 @@ def crashes_of_receivers(faults, stream, source, sink):
     return sum(bool(receivers.get(fault.host, set()).intersection(VICTIMS.get(fault.kind, ()))) for fault in faults)
 
 
+def is_forgotten(faults, source, sink, time):
+    """Return whether a publication was still on its way when its log was replaced, or the sink had no subscription."""
+    return any(
+        (fault.kind in ("restore", "reflash") and fault.host == source.number and 0 <= fault.start - time <= 3)
+        or (fault.kind == "reflash" and fault.host == sink.number and fault.start - 3 <= time <= fault.end + 15)
+        for fault in faults
+    )
+
+
 @pytest.mark.parametrize("mode", MODES)
 @pytest.mark.parametrize("history", HISTORIES)
 def test_acknowledged_publications_arrive_in_order_and_retained_values_agree(tmp_path_factory, history, mode):
     faults = HISTORIES[history]
     with network(tmp_path_factory.mktemp(f"{history}-{mode}"), mode) as hosts:  # a socket's path must be short
-        play(hosts, faults)
+        times = play(hosts, faults)
         first, second, third = (host.retained() for host in hosts)
     for stream in ("mqtt", "sub"):
         for source, sink in permutations(hosts, 2):
@@ -46,9 +58,12 @@ def test_acknowledged_publications_arrive_in_order_and_retained_values_agree(tmp
             received = sink.received(stream, source)
             unique = list(dict.fromkeys(received))
             duplicates = len(received) - len(unique)
-            print(f"{stream} from {source.number} to {sink.number}: {len(sent)} acknowledged, {duplicates} duplicates")
+            lost = sorted(sent.difference(received))
+            print(
+                f"{stream} from {source.number} to {sink.number}: {len(lost)} of {len(sent)} lost, {duplicates} twice"
+            )
             assert sent
-            assert sorted(sent.difference(received)) == []
+            assert [number for number in lost if not is_forgotten(faults, source, sink, times[number])] == []
             assert unique == sorted(unique)
             assert not duplicates or crashes_of_receivers(faults, stream, source, sink)
     assert first

@@ -2,6 +2,10 @@
 
 Twice a second, each host publishes a numbered message with QoS 1 and a numbered event. It also writes or deletes
 retained values. The brokers save every change, and the radio loses a tenth of the broadcasts.
+
+The fault `away` cuts a host's radio, and `slow` makes each of its syncs take 1.5 s. `node`, `clients` and `broker` kill
+programs. `power` kills all, and the host returns with a new boot id and uptime; unsynced writes survive. `image`,
+`restore` and `reflash` are power cuts during which the card is copied, replaced by that copy, or emptied.
 """
 
 from __future__ import annotations
@@ -10,6 +14,7 @@ import json
 import os
 import random
 import select
+import shutil
 import subprocess
 import sys
 import threading
@@ -26,34 +31,48 @@ from roamcast.node.client import ClientError
 from tests.support.command import ENVIRONMENT
 from tests.support.netns import TIMEOUT, until
 
-ROAMCAST = [sys.executable, "-P", "-m", "roamcast.cli"]
-ALWAYS_UNSTABLE = """
-import sys
+LAUNCHER = """
+import os, sys, time
+from roamcast.node.host import boot
+booted_at = float(os.environ["BOOTED_AT"])
+assert boot.boot_id and boot.uptime
+boot.boot_id = lambda: str(booted_at)
+boot.uptime = lambda: time.monotonic() - booted_at
+if sys.argv[1] == "node" and os.environ["MODE"] == "broadcast":
+    from roamcast.node.adaptive.conditions import Conditions
+    assert Conditions.instability
+    Conditions.instability = lambda self: 1.0
 from roamcast.cli.main import main
-from roamcast.node.adaptive.conditions import Conditions
-assert Conditions.instability
-Conditions.instability = lambda self: 1.0
 main(sys.argv[1:])
 """
-MODES = {"default": ROAMCAST, "broadcast": [sys.executable, "-Pc", ALWAYS_UNSTABLE]}
+ROAMCAST = [sys.executable, "-Pc", LAUNCHER]
+SLOW_SYNC = """
+#include <stdlib.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+int fsync(int fd) { if (!access(getenv("SLOW"), F_OK)) usleep(1500000); return syscall(SYS_fsync, fd); }
+int fdatasync(int fd) { return fsync(fd); }
+"""
+MODES = "default", "broadcast"
+POWER_CUTS = "power", "image", "restore", "reflash"
 VICTIMS = {
     "node": ["node"],
     "clients": ["bridge", "sub"],
     "broker": ["broker"],
-    "power": ["node", "bridge", "sub", "broker"],
+    **{kind: ["node", "bridge", "sub", "broker"] for kind in POWER_CUTS},
 }
 HOSTS = 3
 STEP = 0.5  # Seconds between two publications of a host.
 WARM_UP = 15  # Seconds before the first publication.
 TAIL = 10  # Seconds for which the hosts publish after the last fault.
-SETTLING_TIME = 70  # Seconds after the last publication.
+SETTLING_TIME = 70  # Seconds without a new message after which a history ends.
 
 
 class Fault(NamedTuple):
     start: float  # s
     end: float  # s
     host: int
-    kind: str  # "away", "nothing" or a key of VICTIMS
+    kind: str  # "away", "slow", "nothing" or a key of VICTIMS
 
 
 def random_history(seed):
@@ -61,7 +80,7 @@ def random_history(seed):
     rng = random.Random(seed)
     faults = []
     for host in range(HOSTS):
-        for kinds in (["away"], list(VICTIMS)):
+        for kinds in (["away"], ["node", "clients", "broker", "power"]):
             end = 0
             while (start := end + rng.uniform(15, 110)) < 140:
                 end = start + rng.uniform(3, 25)
@@ -77,7 +96,13 @@ class Host:
         self.is_away = False
         self._folder = folder
         self._control = folder / "node.sock"
+        self._card = folder / "card"  # the files of Roamcast's programs
+        self._mode = mode
+        self._booted_at = time.monotonic()
+        self._kinds = []  # of the current faults
         self._processes = {}
+        self._writer = ThreadPoolExecutor(1)  # so that a slow disk does not hold up the other hosts
+        self._write = self._writer.submit(int)
         self._sent_events = set()
         self._sent_messages = {}
         self._messages = []
@@ -86,9 +111,9 @@ class Host:
         self.tap = self._launcher.submit(self._create_network).result()
         self._commands = {
             "broker": ["mosquitto", "-c", folder / "broker.conf"],
-            "node": [*MODES[mode], "node", "--config", folder / "node.toml"],
+            "node": [*ROAMCAST, "node", "--config", folder / "node.toml"],
             "bridge": [*ROAMCAST, "mqtt", "--control", self._control],
-            "sub": [*ROAMCAST, "sub", "--control", self._control, "--catch-up", folder / "sub.db", 'kind = "count"'],
+            "sub": [*ROAMCAST, "sub", "--control", self._control, "--catch-up", self._card / "sub", 'kind = "count"'],
         }
         self._client = client = paho.Client(paho.CallbackAPIVersion.VERSION2, "app", False, transport="unix")
         client.on_connect = lambda *_: client.subscribe("count/#", 1)
@@ -99,10 +124,10 @@ class Host:
 
     def _configure(self):
         folder = self._folder
-        folder.mkdir()
+        self._card.mkdir(parents=True)
         (folder / "node.toml").write_text(
             f'id = {self.number}\ninterface = "wlan0"\ncontrol = "{self._control}"\n'
-            f'state = "{folder}/state.json"\nrecords = "{folder}/records.jsonl"\n'
+            f'state = "{self._card}/state.json"\nrecords = "{folder}/records.jsonl"\n'
         )
         (folder / "broker.conf").write_text(
             f"user root\nallow_anonymous true\nlistener 1883\nlistener 0 {folder}/mqtt.sock\npersistence true\n"
@@ -120,6 +145,7 @@ class Host:
         self._client.disconnect()
         self.apply(["power"])
         self._client.loop_stop()
+        self._writer.shutdown()
         self._launcher.shutdown()
         os.close(self.tap)
 
@@ -131,7 +157,14 @@ class Host:
 
     def apply(self, kinds):
         """Kill the victims of these kinds of faults, and start the other programs."""
+        for kind in set(self._kinds).difference(kinds).intersection(POWER_CUTS):
+            self._boot_after(kind)
+        self._kinds = kinds
         self.is_away = "away" in kinds
+        if "slow" in kinds:
+            (self._folder / "slow").touch()
+        else:
+            (self._folder / "slow").unlink(missing_ok=True)
         victims = {name for kind in kinds for name in VICTIMS.get(kind, ())}
         for name in self._commands:
             process = self._processes.get(name)
@@ -145,8 +178,25 @@ class Host:
             else:
                 assert process.poll() is None, (self._folder / f"{name}.log").read_text()
 
+    def _boot_after(self, kind):
+        image = self._folder / "image"
+        if kind == "image":
+            shutil.copytree(self._card, image, dirs_exist_ok=True)
+        elif kind in ("restore", "reflash"):
+            shutil.rmtree(self._card)
+            self._card.mkdir()
+        if kind == "restore":
+            shutil.copytree(image, self._card, dirs_exist_ok=True)
+        self._booted_at = time.monotonic()
+
     def _spawn(self, name):
-        environment = ENVIRONMENT | {"XDG_STATE_HOME": str(self._folder.parent)}
+        environment = ENVIRONMENT | {
+            "XDG_STATE_HOME": str(self._card),
+            "BOOTED_AT": str(self._booted_at),
+            "MODE": self._mode,
+            "SLOW": str(self._folder / "slow"),
+            "LD_PRELOAD": "" if name == "broker" else str(self._folder.parent / "slow_sync.so"),
+        }
         with (self._folder / f"{name}.out").open("a") as out, (self._folder / f"{name}.log").open("a") as log:
             self._processes[name] = self._launcher.submit(
                 subprocess.Popen, self._commands[name], stdout=out, stderr=log, env=environment
@@ -168,9 +218,17 @@ class Host:
             self._sent_messages[number] = self._client.publish(f"count/{self.number}", json.dumps(content), 1)
             if writes_value:
                 self._client.publish(topic, value, 1, retain=True)
+        if "node" in self._processes and self._write.done():
+            self._write.result()
+            self._write = self._writer.submit(self._publish_event, content)
+
+    def _publish_event(self, content):
         with suppress(ClientError), Client(self._control, reconnect=False) as client:
             client.publish({"kind": "count", **content})
-            self._sent_events.add(number)
+            self._sent_events.add(content["n"])
+
+    def message_count(self):
+        return len(self._messages)
 
     def acknowledged(self, stream):
         """Return the numbers that this host's broker or node has acknowledged."""
@@ -215,6 +273,8 @@ def _forward_frames(hosts, is_over):
 @contextmanager
 def network(folder, mode):
     """Yield hosts in mutual range, once their programs are ready."""
+    compiler = ["cc", "-shared", "-fPIC", "-xc", "-o", folder / "slow_sync.so", "-"]
+    subprocess.run(compiler, input=SLOW_SYNC, text=True, check=True)
     with ExitStack() as stack:
         hosts = [stack.enter_context(closing(Host(number, folder / str(number), mode))) for number in range(HOSTS)]
         is_over = threading.Event()
@@ -226,15 +286,21 @@ def network(folder, mode):
 
 
 def play(hosts, faults):
-    """Publish during the faults, and let the network settle."""
+    """Publish during the faults, and let the network settle. Return the time (s) of each number."""
     rng = random.Random(1)
     began = time.monotonic() + WARM_UP
     end = max(fault.end for fault in faults) + TAIL
     number = 0
-    while (now := time.monotonic() - began) < end + SETTLING_TIME:
+    times = {}
+    messages, progress_at = 0, end
+    while (now := time.monotonic() - began) < progress_at + SETTLING_TIME:
+        if (count := sum(host.message_count() for host in hosts)) != messages:
+            messages, progress_at = count, max(now, end)
         number += 1
+        times[number] = now
         for host in hosts:
             host.apply([fault.kind for fault in faults if fault.host == host.number and fault.start <= now < fault.end])
             if 0 <= now < end:
                 host.publish(number, rng)
         time.sleep(STEP - (time.monotonic() - began) % STEP)
+    return times
