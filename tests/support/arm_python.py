@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import os
 import shlex
+import shutil
 import subprocess
 import sys
 import zipfile
@@ -42,7 +43,8 @@ def create(folder: Path, architecture: str, release: int) -> None:
     if platform.python == "{}.{}".format(*sys.version_info):  # bytecode is portable, and emulated compiling is slow
         skipped = "/(_tests|extra|encodings|lexers)/"
         subprocess.run([sys.executable, "-m", "compileall", "-qq", "-x", skipped, folder, ROOT / "src/roamcast/node"])
-    emulator = shlex.join([*EMULATORS[architecture], "-L", str(root)])
+    program, *options = EMULATORS[architecture]
+    emulator = shlex.join([shutil.which(program), *options, "-L", str(root)])  # some tests change PATH
     path = [ROOT / "src", ROOT]
     additions = {
         "base": [folder / "base"],
