@@ -65,7 +65,11 @@ class AsyncClient(BaseClient[_TaskWaiter]):
 
     async def connect(self) -> None:
         """Connect to the node, and wait for one that is starting."""
-        await _run(self._connecting())
+        try:
+            await _run(self._connecting())
+        except BaseException:
+            self.close()  # a cancellation can precede the first step, and the checkpoint must not stay locked
+            raise
 
     async def __aexit__(self, *failure: object) -> None:
         self.close()

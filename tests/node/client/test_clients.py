@@ -315,3 +315,15 @@ def test_a_durable_client_reads_its_own_lag(node):
         assert lag.last_heard < 60
         assert [event.attributes["n"] for event in islice(slow, 8)] == list(range(8))
         assert slow.lag()[0].events == 0
+
+
+def test_a_connect_that_is_cancelled_at_once_releases_the_checkpoint(tmp_path):
+    async def connect():
+        client = AsyncClient(tmp_path / "socket", catch_up=tmp_path / "progress")
+        with trio.move_on_after(0):
+            await client.connect()
+        return client
+
+    client = trio.run(connect)
+    CheckpointFile(tmp_path / "progress").close()
+    assert not client.connected
