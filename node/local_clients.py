@@ -29,7 +29,7 @@ from roamcast.node.location.locator import Locator
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.types import DEVICE_PREFIX, EventId
 from roamcast.node.wire.events import AnyEvent, id_text, key_of, record_fields, untagged
-from roamcast.node.wire.options import NO_OPTIONS, EventOptions, default_key, options_of
+from roamcast.node.wire.options import NO_OPTIONS, EventOptions, default_key, is_best_effort, options_of
 
 MAX_SEQUENCE = 2**32 - 1
 MAX_LINGER = 10.0  # s
@@ -132,7 +132,10 @@ class LocalClients:
         self._delivered.remove_receiver(self._clients.pop(client).number)
 
     def make_durable(self, client: str, subscriber: DurableSubscriber) -> None:
-        """Pass a client's subscriptions and events to `subscriber`. The callbacks get only stored retained values."""
+        """Pass a client's subscriptions and events to `subscriber`.
+
+        The callbacks get only stored retained values and best-effort events.
+        """
         if self._subscriptions_of(client) or self._clients[client].durable is not None:
             raise RequestError(
                 "found resume after a subscription or another resume; send it once, as the first request"
@@ -316,7 +319,7 @@ class LocalClients:
             known_new: The caller knows that the client lacks the event, however old the event is.
         """
         state = self._clients[client]
-        if state.durable is not None and state.durable.offer(event, published_at):
+        if state.durable is not None and not is_best_effort(event) and state.durable.offer(event, published_at):
             return True
         if (
             published_at is not None

@@ -264,7 +264,7 @@ class Session:
         elif "cursor" in line:
             self._on_update(line)
         elif "event" in line:
-            if not self.inbox.put(self._parse_event(line)):
+            if not self.inbox.put(self._parse_event(line), line.get("sent")):
                 self._count_lost(1)
         elif "denied" in line:
             report_denied(self.denied, str(line["denied"]))

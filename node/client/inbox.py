@@ -49,13 +49,13 @@ class Inbox:
         received = dict(item.progress for item in (*self._unconfirmed, *self._queue) if item.progress is not None)
         return list((self._checkpoint.cursors | received).values())
 
-    def put(self, event: Received) -> bool:
-        """Append an event without a cursor. Return False if the queue is full."""
+    def put(self, event: Received, sent_at: float | None = None) -> bool:
+        """Append an event without a cursor, which ages from `sent_at` if given. Return False if the queue is full."""
         limit = MAX_QUEUED_EVENTS if event.retain is None else MAX_QUEUED_VALUES
         if len(self._queue) >= limit or self._bytes >= MAX_QUEUED_BYTES:
             return False
         self._bytes += len(event.payload)
-        self._queue.append(_Item(event))
+        self._queue.append(_Item(event, sent_at=sent_at))
         return True
 
     def put_update(
@@ -94,11 +94,20 @@ class Inbox:
         unconfirmed = self._unconfirmed
         if self._checkpoint is None or not any(event is None or item.content is event for item in unconfirmed):
             return
+        count = 0
+        cursors: dict[int, str] = {}  # only each publisher's last one is written
         is_reached = False
-        while unconfirmed and not (is_reached and isinstance(unconfirmed[0].content, Received)):
-            if (progress := unconfirmed[0].progress) is not None:
-                self._checkpoint.confirm(*progress)
-            is_reached |= unconfirmed.popleft().content is event and event is not None
+        for item in unconfirmed:
+            if is_reached and isinstance(item.content, Received):
+                break
+            if item.progress is not None:
+                cursors.update([item.progress])
+            is_reached |= item.content is event and event is not None
+            count += 1
+        for publisher, cursor in cursors.items():
+            self._checkpoint.confirm(publisher, cursor)
+        for _ in range(count):
+            unconfirmed.popleft()
 
     def close(self) -> None:
         """Close the checkpoint. The next client gets the unconfirmed events again."""

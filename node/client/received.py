@@ -20,5 +20,5 @@ class Received(NamedTuple):
     position: tuple[float, float] | None = None  # m: where the event was published, if its node knew
     area: tuple[float, float, float, float] | None = None  # m: the rectangle to which the event was published
     radius: float | None = None  # m: its reach around `position`
-    age: float = 0.0  # s for which a retained or durable event had existed, at least, when the node passed it on
+    age: float = 0.0  # s for which a retained, durable or best-effort event had existed, at least
     late: bool = False  # in a durable subscription: later events of its publisher may have arrived first

@@ -26,6 +26,7 @@ from roamcast.node.storage import StorageError
 from roamcast.node.types import NodeId
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.ratelimit import Rate, TokenBucket
+from roamcast.node.wire.options import is_best_effort
 
 HEARTBEAT_INTERVAL = 15.0  # Seconds between two heartbeats, at most.
 ABSENCE = 2.5 * HEARTBEAT_INTERVAL  # Seconds without a heartbeat after which a node counts as absent.
@@ -92,6 +93,8 @@ class DurableParticipant:
 
     # ---- publishers
     def _log_event(self, event: wire.Event) -> wire.Event:
+        if is_best_effort(event):  # the next event's silences cover its number
+            return event
         if self._database.error is not None:
             raise StorageUnavailableError(f"cannot store the event ({self._database.error}); {STORAGE_ADVICE}")
         is_first = not self.log.has_published

@@ -5,6 +5,7 @@ message      an MQTT message, and its form as an event
 connection   one MQTT 5 connection: paho-mqtt (the extra `mqtt`) under trio
 outbox       the queue of messages for the node
 retained     versions of retained values, by which the brokers converge
-presence     which bridges are reachable, and the messages for states and gaps
+presence     which bridges are reachable, and the messages for their states
+notices      the messages that tell subscribers about gaps and dropped messages
 bridge       forwards in both directions, and survives restarts of either side
 """

@@ -4,7 +4,8 @@ Two marks prevent loops. A message that a bridge publishes has a user property, 
 An event names the broker that it came from, and does not return there. Retained messages cross by their versions.
 
 Each side keeps a message until the other has it. The bridge sends PUBACK after the node's commit, and confirms an event
-of its durable subscriptions after the broker's PUBACK.
+of its durable subscriptions after the broker's PUBACK. A message with QoS 0 that is not retained crosses as a
+best-effort event, which no log keeps.
 """
 
 from __future__ import annotations
@@ -14,8 +15,7 @@ import math
 import signal
 import time
 import zlib
-from collections import deque
-from collections.abc import AsyncIterator, Callable, Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 import trio
@@ -29,8 +29,9 @@ from roamcast.node.filters import parse
 from roamcast.node.host import DaemonError
 from roamcast.node.mqtt import presence
 from roamcast.node.mqtt.connection import Acknowledge, BrokerAddress, Connection, Session, matches
-from roamcast.node.mqtt.message import ORIGIN, Message, message_of
-from roamcast.node.mqtt.outbox import POLL_INTERVAL, Outbox
+from roamcast.node.mqtt.message import BEST_EFFORT_LIFETIME, ORIGIN, Message, message_of
+from roamcast.node.mqtt.notices import Notices
+from roamcast.node.mqtt.outbox import MAX_BATCH, POLL_INTERVAL, Outbox
 from roamcast.node.mqtt.retained import RECORDS, RetainedValues
 from roamcast.node.mqtt.topics import TOPIC, filters_for, is_topic
 from roamcast.node.util.containers import BoundedDict
@@ -45,6 +46,7 @@ DRAIN_TIME = 10.0  # s for which a snapshot waits for the session's backlog
 BURST = 100  # messages per tick, at which the bridge may be falling behind
 BROKER_QUEUE = 500  # messages that a broker surely queues for a slow client; Mosquitto's default is 1,000
 MAX_ATTEMPTS = 5  # Connections that must end during one message before that message counts as the cause.
+MAX_SUSPECTS = 1024  # Retained values for which such connections are counted.
 STOP_TIME = 3.0  # Seconds for which a stopping bridge waits for acknowledgements.
 WARNING_INTERVAL = 60.0  # s between equal warnings
 MAX_WARNINGS = 64  # distinct ones remembered
@@ -93,9 +95,15 @@ class Bridge:
         self._warn = _throttled(log)
         self._outbox = Outbox(str(address), self._warn)
         self._presence = presence.Presence()
-        self._gaps: deque[Gap] = deque()  # not yet published
-        self._forwarding = trio.Lock()  # held from an event's publication to its confirmation
-        self._connection = Connection(address, self._warn)
+        self._notices = Notices()
+        self._batch: list[tuple[Received, float]] = []  # events that are not yet forwarded, and their times (s)
+        self._forwarding = trio.Lock()  # held from a batch's publication to its confirmation
+        # The broker returns no message of the session's own connection, which halves the work for a backlog.
+        self._connection = self._new_connection()
+        # Retained values need that echo, and in the session a stored value would look like a new one.
+        self._value_connection = self._new_connection()
+        # The connections that have ended during a value, by its topic and mark
+        self._failures: BoundedDict[tuple[str, str | None], int] = BoundedDict(MAX_SUSPECTS)
         self._ready = False  # connected, and not taking a snapshot
         self._was_connected = False
         self._messages = 0  # received from the broker
@@ -134,7 +142,10 @@ class Bridge:
         return matches(self._inbound, topic) and not topic.startswith((presence.PREFIX, RECORDS))
 
     def to_broker(self, message: Message, qos: int = 1) -> None:
-        self._connection.publish(message, qos)
+        if message.topic.startswith(RECORDS):  # must precede the acknowledgement of its message, so it takes that way
+            self._connection.publish(message, qos)
+        elif self._failures.get((message.topic, message.mark), 0) < MAX_ATTEMPTS:
+            self._value_connection.publish(message, qos)
 
     def to_mesh(self, message: Message) -> bool:
         if self._outbox.is_full:
@@ -153,44 +164,49 @@ class Bridge:
                 error = _first(group)
                 self._warn(f"waiting for the MQTT broker at {self._address}: {getattr(error, 'strerror', '') or error}")
             self._ready = False
+            self._count_failure()
             await trio.sleep(RETRY_DELAY)
 
-    @contextlib.asynccontextmanager
-    async def _reader(self) -> AsyncIterator[Connection]:
-        """Open a second connection, because in the session a stored message would look like a new one."""
-        async with trio.open_nursery() as nursery:
-            reader = Connection(self._address, self._warn)
-            await nursery.start(reader.run)
-            yield reader
-            nursery.cancel_scope.cancel()
+    def _count_failure(self) -> None:
+        """Blame the connection's end on its first unacknowledged value, which each new connection would publish."""
+        first = next(iter(self._value_connection.in_flight.values()), None)
+        if first is not None and first.retain:
+            failures = self._failures.get((first.topic, first.mark), 0) + 1
+            self._failures.put((first.topic, first.mark), failures)
+            if failures == MAX_ATTEMPTS:
+                self._give_up(first)
+
+    def _new_connection(self, session: Session | None = None) -> Connection:
+        return Connection(self._address, self._warn, self._notices.add_drop, session)
 
     async def _connect(self, nursery: trio.Nursery) -> bool:
         """Resume the session, and return the result of `_synchronize`."""
-        async with self._reader() as reader:
-            self._retained.connected((await reader.read([f"{RECORDS}#"])).values())
-            self._connection = connection = Connection(self._address, self._warn, self._session)
-            await nursery.start(connection.run)
-            if self._was_connected and not connection.session_present:
-                self._warn("the MQTT broker has lost the bridge's session and its queue; turn on its persistence")
-            connection.publish(Message(RECORDS, b"", retain=True))  # provokes a warning if the ACL forbids records
-            self._presence.connected((await reader.read([presence.STATES])).values(), trio.current_time())
-            result = await self._synchronize(reader, not self._was_connected and not connection.session_present)
+        self._value_connection = values = self._new_connection()
+        await nursery.start(values.run)
+        self._retained.connected((await values.read([f"{RECORDS}#"])).values())
+        self._connection = connection = self._new_connection(self._session)
+        await nursery.start(connection.run)
+        if self._was_connected and not connection.session_present:
+            self._warn("the MQTT broker has lost the bridge's session and its queue; turn on its persistence")
+        connection.publish(Message(RECORDS, b"", retain=True))  # provokes a warning if the ACL forbids records
+        self._presence.connected((await values.read([presence.STATES])).values(), trio.current_time())
+        result = await self._synchronize(first_contact=not self._was_connected and not connection.session_present)
         self._was_connected = True
         self._heartbeat_at = 0.0
         outbound, inbound = (" ".join(patterns) or "nothing" for patterns in (self._outbound, self._inbound))
         self._log(f"bridging {self._address}: {outbound} out to the mesh, {inbound} in from it")
         return result
 
-    async def _synchronize(self, reader: Connection, first_contact: bool = False) -> bool:
+    async def _synchronize(self, first_contact: bool = False) -> bool:
         """Reconcile a snapshot of the retained values. Return False if older messages may still arrive."""
         self._ready = False
         is_drained = await self._drain()
         self._retained.begin_snapshot()
-        snapshot = await reader.read(self._session.patterns)
+        snapshot = await self._value_connection.read(self._session.patterns)
         # A broker may cut a large answer short, which must not pass for deletions.
         absent = [topic for topic in self._retained.absent(snapshot) if matches(self._session.patterns, topic)]
         for start in range(0, len(absent), BROKER_QUEUE):
-            snapshot |= await reader.read(absent[start : start + BROKER_QUEUE])
+            snapshot |= await self._value_connection.read(absent[start : start + BROKER_QUEUE])
         await self._connection.barrier()
         self._retained.reconcile(snapshot, first_contact)
         self._offer_at = trio.current_time() + SYNC_TIME
@@ -202,7 +218,7 @@ class Bridge:
         deadline = trio.current_time() + DRAIN_TIME
         while trio.current_time() < deadline:
             messages = self._messages
-            was_idle = not self._outbox.length and not self._connection.in_flight
+            was_idle = not (self._outbox.length or self._connection.in_flight or self._value_connection.in_flight)
             await self._connection.barrier()
             if was_idle and messages == self._messages:
                 return True
@@ -216,13 +232,12 @@ class Bridge:
             messages = self._messages
             await trio.sleep(TICK)
             for state in self._presence.take_changes(trio.current_time()):
-                self.to_broker(state)
+                self._connection.publish(state)
             burst += self._messages - messages
             if self._messages - messages >= BURST or self._outbox.length:
                 continue
             if burst >= BROKER_QUEUE:
-                async with self._reader() as reader:
-                    is_synchronized = await self._synchronize(reader)
+                is_synchronized = await self._synchronize()
             burst = 0 if is_synchronized else BROKER_QUEUE
 
     def _on_message(self, message: Message, acknowledge: Acknowledge | None) -> None:
@@ -230,10 +245,8 @@ class Bridge:
         if message.retain:
             self._retained.from_broker(message)
         elif message.mark is None and self.is_outbound(message.topic):
-            if acknowledge is not None or not self._outbox.is_full:  # the broker limits unacknowledged messages
-                self._outbox.put(message)
-            else:
-                self._warn("dropping messages with QoS 0, because the node is away or congested; publish less")
+            stale_at = trio.current_time() + BEST_EFFORT_LIFETIME if acknowledge is None else math.inf
+            self._outbox.put(message._replace(stale_at=stale_at))
         if acknowledge is not None:
             self._outbox.call_when_committed(acknowledge)
 
@@ -311,68 +324,106 @@ class Bridge:
 
     def _on_gap(self, gap: Gap) -> None:
         if gap.reason != "replaced":  # the usual outcome of two writes to one retained topic
-            self._gaps.append(gap)
+            self._notices.add_gap(gap)
             self._log(f"gap: {gap}")
 
     async def _receive_events(self, subscriber: AsyncClient) -> None:
-        """Forward one event at a time, so that a crash repeats at most one. The others wait in the publishers' logs."""
+        """Forward one batch at a time, so that a crash repeats at most one. The rest waits in the publishers' logs."""
         while True:
             try:
-                subscriber.confirm()  # repeats a confirmation that has failed
-                event = await subscriber.receive(TICK, confirm=False)
+                if not self._batch and not self._notices:
+                    subscriber.confirm()  # repeats a confirmation that has failed
+                await self._fill_batch(subscriber)
                 async with self._forwarding:
-                    while self._gaps:
-                        await self._deliver(presence.gap_message(self._gaps.popleft()))
-                    if event is not None:
-                        await self._forward(event)
+                    await self._forward_batch()
                     subscriber.confirm()
             except CheckpointError as error:
                 self._warn(f"holding events back: {error}")
                 await trio.sleep(TICK)
 
-    async def _forward(self, event: Received) -> None:
+    async def _fill_batch(self, subscriber: AsyncClient) -> None:
+        """Wait for an event, and add those that have already arrived."""
+        while len(self._batch) < MAX_BATCH:
+            event = await subscriber.receive(0 if self._batch else TICK, confirm=False)
+            if event is None:
+                return
+            self._batch.append((event, trio.current_time()))
+
+    async def _forward_batch(self) -> None:
+        """Return once the broker has each message of the batch, or a notice for that message."""
+        if not self._batch and not self._notices:
+            return
+        await self._wait_until_ready()
+        # One connection keeps the batch in order. Nothing is awaited in between, so that connection cannot be replaced.
+        has_values = any(event.retain is not None for event, _ in self._batch)
+        connection = self._value_connection if has_values else self._connection
+        for notice in self._notices.take():
+            connection.publish(notice)
+        for event, received_at in self._batch:
+            self._forward(event, received_at, connection)
+        self._batch.clear()
+        if unacknowledged := await _unacknowledged(connection):
+            await self._wait_until_restored()
+        for message in unacknowledged:
+            if not message.retain:
+                await self._retry(message)
+        await self._forward_batch()  # the notices for dropped messages
+
+    def _forward(self, event: Received, received_at: float, connection: Connection) -> None:
         topic = event.attributes.get(TOPIC)
         if not isinstance(topic, str) or not is_topic(topic):
             self._warn("skipping events whose topic is not valid in MQTT; use text without + and #")
+            if isinstance(topic, str) and self.is_inbound(topic):
+                self._notices.add_drop(message_of(event, received_at), "refused")
             return
-        received_at = trio.current_time()
+        now = trio.current_time()
         message = message_of(event, received_at)
         is_own = event.id.startswith(f"{self._node}.") and event.attributes.get(ORIGIN) == str(self._address)
-        if not message.retain:
-            if self.is_inbound(topic) and not is_own:
-                await self._deliver(message)
-            return
-        await self._wait_until_ready()
-        if (now := trio.current_time()) > message.expires_at:
-            return
-        self._retained.from_mesh(message, event.age + now - received_at, stored=event.recovered)
-        if event.recovered:
-            self._offer_at = max(self._offer_at, now + SYNC_TIME)
-        while await self._unacknowledged():  # the next connection restores the value by itself
-            await trio.sleep(RETRY_DELAY)
-            await self._wait_until_ready()
+        if message.retain and now <= message.expires_at:
+            self._retained.from_mesh(message, event.age + now - received_at, stored=event.recovered)
+            if event.recovered:
+                self._offer_at = max(self._offer_at, now + SYNC_TIME)
+        elif self.is_inbound(topic) and not is_own:
+            self._deliver(message, connection)
 
-    async def _deliver(self, message: Message) -> None:
-        """Publish a message that is not retained, until the broker acknowledges it or it expires."""
+    def _deliver(self, message: Message, connection: Connection) -> None:
+        if message.dropped:
+            self._notices.add_drop(message, message.dropped)
+        elif trio.current_time() > min(message.expires_at, message.stale_at):
+            self._notices.add_drop(message, "expired")
+        else:
+            connection.publish(message, qos=0 if message.is_best_effort else 1)
+
+    async def _retry(self, message: Message) -> None:
+        """Publish a message again. It travels alone, in case the broker has disconnected because of this message."""
         for _ in range(MAX_ATTEMPTS):
             await self._wait_until_ready()
-            if trio.current_time() > message.expires_at:
+            self._deliver(message, self._connection)
+            if message not in await _unacknowledged(self._connection):
                 return
-            self.to_broker(message)
-            if message not in await self._unacknowledged():
-                return
-            await trio.sleep(RETRY_DELAY)
-        self._warn(f"{message.topic}: dropped a message at which the MQTT broker keeps disconnecting; see its log")
+        self._give_up(message)
 
-    async def _unacknowledged(self) -> list[Message]:
-        """Wait for the broker's acknowledgements. If the connection ends first, return the messages that lack one."""
-        connection = self._connection
-        await connection.flush()
-        return list(connection.in_flight.values())
+    def _give_up(self, message: Message) -> None:
+        self._warn(f"{message.topic}: dropped a message at which the MQTT broker keeps disconnecting; see its log")
+        self._notices.add_drop(message, "refused")
+
+    async def _wait_until_restored(self) -> None:
+        """Wait until a new connection has published the retained values that the broker lacks."""
+        await self._wait_until_ready()
+        while await _unacknowledged(self._value_connection):
+            await self._wait_until_ready()
 
     async def _wait_until_ready(self) -> None:
         while not self._ready:
             await trio.sleep(RETRY_DELAY)
+
+
+async def _unacknowledged(connection: Connection) -> list[Message]:
+    """Wait for the broker's acknowledgements. If the connection ends first, return the messages that lack one."""
+    await connection.flush()
+    if messages := list(connection.in_flight.values()):
+        await trio.sleep(RETRY_DELAY)  # until the bridge has noticed the end
+    return messages
 
 
 def _filters(patterns: Sequence[str]) -> list[str]:

@@ -24,6 +24,7 @@ from roamcast.node.host import DaemonError
 from roamcast.node.mqtt.message import PROPERTIES, Message
 
 MARK_PROPERTY = "roamcast"  # the user property that holds `Message.mark`
+LATE_PROPERTY = "roamcast-late"  # the user property that is "true" for `Message.late`
 KEEPALIVE = 15  # s
 SESSION_EXPIRY = 7 * 86400  # s
 RECEIVE_MAXIMUM = 10_000  # messages that the broker may send ahead of their acknowledgements
@@ -48,7 +49,7 @@ class BrokerAddress:
 class Session(NamedTuple):
     """A persistent session, for which the broker queues messages between connections (MQTT 5.0, section 4.1).
 
-    `on_message` gets each new message once, even if the patterns overlap, and also those of this connection. A message
+    `on_message` gets each new message once, even if the patterns overlap, but not those of this connection. A message
     with QoS 1 comes with a function; unless that is called, the next connection gets the message again.
     """
 
@@ -59,13 +60,24 @@ class Session(NamedTuple):
 
 
 class Connection:
-    """A connection with a persistent `session`, or else one for `read`. `warn` takes lines for the operator."""
+    """A connection with a persistent `session`, or else one for `read`. Both can publish.
 
-    def __init__(self, address: BrokerAddress, warn: Callable[[str], None], session: Session | None = None) -> None:
+    `warn` takes lines for the operator. `on_drop` gets each published message that the broker does not take, with the
+    reason "too_large" or "refused".
+    """
+
+    def __init__(
+        self,
+        address: BrokerAddress,
+        warn: Callable[[str], None],
+        on_drop: Callable[[Message, str], None],
+        session: Session | None = None,
+    ) -> None:
         self.session_present = False
         self.in_flight: dict[int, Message] = {}  # published with QoS 1 and not yet acknowledged, by packet id
         self._address = address
         self._warn = warn
+        self._on_drop = on_drop
         self._session = session
         self._accepted = False
         self._is_closed = False
@@ -133,8 +145,11 @@ class Connection:
                 await trio.lowlevel.wait_writable(stream)
             elif not (isinstance(stream, ssl.SSLSocket) and stream.pending()):  # decrypted, but not yet read
                 await trio.lowlevel.wait_readable(stream)
+        # Paho writes each packet by itself. With the cork, the broker wakes once for all of them.
+        stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)
         if client.loop_read() or client.loop_write() or client.loop_misc() or client.socket() is None:
             raise self._closed_error()
+        stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 0)
         # Mosquitto uses Nagle's algorithm, so a delayed TCP acknowledgement would hold up its PUBACK for 40 ms.
         stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, 1)
 
@@ -169,17 +184,23 @@ class Connection:
         pairs = [tuple(pair) for pair in values.pop("UserProperty", ())]
         if message.mark is not None:
             pairs.append((MARK_PROPERTY, message.mark))
+        if message.late:
+            pairs.append((LATE_PROPERTY, "true"))
         if pairs:
             values["UserProperty"] = pairs
         if expiry := message.expiry(trio.current_time()):
             values["MessageExpiryInterval"] = expiry
         properties = _properties(PacketTypes.PUBLISH, **values) if values else None
         if self._max_packet < math.inf and _packet_size(message, properties) > self._max_packet:
-            self._warn(f"{message.topic}: dropped a message above the MQTT broker's {self._max_packet:,} bytes")
+            self._drop(message, "too_large", f"dropped a message above the MQTT broker's {self._max_packet:,} bytes")
             return
         sent = self._client.publish(message.topic, message.payload, qos, message.retain, properties)
         if qos:
             self.in_flight[sent.mid] = message
+
+    def _drop(self, message: Message, reason: str, warning: str) -> None:
+        self._warn(f"{message.topic}: {warning}")
+        self._on_drop(message, reason)
 
     def _on_connack(
         self, client: object, data: object, flags: paho.ConnectFlags, reason: ReasonCode, properties: object
@@ -194,7 +215,9 @@ class Connection:
         self._accepted = True
         self.session_present = flags.session_present
         self._max_packet = getattr(properties, "MaximumPacketSize", math.inf)
-        options = SubscribeOptions(qos=1, retainAsPublished=True, retainHandling=SubscribeOptions.RETAIN_DO_NOT_SEND)
+        options = SubscribeOptions(
+            qos=1, noLocal=True, retainAsPublished=True, retainHandling=SubscribeOptions.RETAIN_DO_NOT_SEND
+        )
         for identifier, pattern in enumerate(self._session.patterns if self._session else (), 1):
             numbered = _properties(PacketTypes.SUBSCRIBE, SubscriptionIdentifier=identifier)
             self._client.subscribe(pattern, options=options, properties=numbered)
@@ -207,7 +230,7 @@ class Connection:
     def _on_puback(self, client: object, data: object, mid: int, reason: ReasonCode, properties: object) -> None:
         self._flushing.unpark_all()
         if (message := self.in_flight.pop(mid, None)) and reason.is_failure:
-            self._warn(f"{message.topic}: the MQTT broker refuses messages ({reason}); check its ACL and limits")
+            self._drop(message, "refused", f"the MQTT broker refuses messages ({reason}); check its ACL and limits")
 
     def _on_message(self, client: object, data: object, packet: paho.MQTTMessage) -> None:
         if self._session is None:
@@ -243,7 +266,7 @@ def matches(patterns: Sequence[str], topic: str) -> bool:
 def _decode(packet: paho.MQTTMessage) -> Message:
     values = {name: getattr(packet.properties, name) for name in PROPERTIES if hasattr(packet.properties, name)}
     pairs = values.pop("UserProperty", ())
-    if others := [[name, value] for name, value in pairs if name != MARK_PROPERTY]:
+    if others := [[name, value] for name, value in pairs if name not in (MARK_PROPERTY, LATE_PROPERTY)]:
         values["UserProperty"] = others
     if "CorrelationData" in values:
         values["CorrelationData"] = bytes(values["CorrelationData"])

@@ -10,11 +10,14 @@ from typing import Any, NamedTuple
 from roamcast.node.client.received import Received
 from roamcast.node.host.control import protocol
 from roamcast.node.mqtt.topics import TOPIC, is_text, is_topic
-from roamcast.node.wire.options import VERSION
+from roamcast.node.wire.options import BEST_EFFORT, VERSION
 
 ORIGIN = "mqtt"  # attribute: the broker's address
 EXPIRY = "mqtt_expiry"  # attribute: s from the event's publication
+DROPPED = "mqtt_dropped"  # attribute: the reason for which the event only stands in for a message
 MAX_EXPIRY = 2**32 - 1
+# A message with QoS 0 waits for at most this many seconds for a route, a node or a broker, which covers a repair.
+BEST_EFFORT_LIFETIME = 3.0
 
 
 def _is_pairs(value: object) -> bool:
@@ -42,11 +45,19 @@ class Message(NamedTuple):
     mark: str | None = None  # set by a bridge: the version of a retained value, or else the event's id
     properties: Mapping[str, Any] = {}  # with keys of PROPERTIES
     expires_at: float = math.inf  # s
+    stale_at: float = math.inf  # s after which an outage discards the message; only with QoS 0, and if not retained
+    dropped: str | None = None  # the reason for which the publisher's bridge has sent only the topic
+    event: str | None = None  # the id of the event that has brought the message
+    late: bool = False  # later messages of its host may have arrived first
 
     @property
     def version(self) -> int:
         """The version, or 0 if there is none."""
         return int(self.mark) if self.mark and self.mark.isdecimal() else 0
+
+    @property
+    def is_best_effort(self) -> bool:
+        return self.stale_at < math.inf
 
     def expiry(self, now: float) -> int | None:
         """Return the remaining Message Expiry Interval (s), if there is one."""
@@ -60,14 +71,20 @@ def attributes_of(message: Message, origin: str, now: float) -> dict[str, object
         attributes[VERSION] = message.version
     if expiry := message.expiry(now):
         attributes[EXPIRY] = expiry
+    if message.is_best_effort:
+        attributes[BEST_EFFORT] = True
+    if message.dropped:
+        attributes[DROPPED] = message.dropped
     return attributes | {PROPERTIES[name][0]: value for name, value in message.properties.items()}
 
 
 def message_of(event: Received, now: float) -> Message:
-    """Return the message for an event with a valid topic. Attributes that make no valid property are ignored."""
+    """Return the message for an event whose topic is text. Attributes that make no valid property are ignored."""
     attributes = event.attributes
     version = attributes.get(VERSION)
     expiry = attributes.get(EXPIRY)
+    dropped = attributes.get(DROPPED)
+    is_best_effort = attributes.get(BEST_EFFORT) is True and event.retain is None
     return Message(
         attributes[TOPIC],
         _payload_of(event),
@@ -75,6 +92,10 @@ def message_of(event: Received, now: float) -> Message:
         str(version) if event.retain and type(version) is int else event.id,
         {name: attributes[key] for name, (key, is_valid) in PROPERTIES.items() if is_valid(attributes.get(key))},
         now - event.age + expiry if type(expiry) is int else math.inf,
+        stale_at=now - event.age + BEST_EFFORT_LIFETIME if is_best_effort else math.inf,
+        dropped=dropped if isinstance(dropped, str) else None,
+        event=event.id,
+        late=event.late,
     )
 
 
@@ -82,7 +103,7 @@ def _payload_of(event: Received) -> bytes:
     """Return the MQTT payload. For a native event without one, that is its other attributes as JSON."""
     if event.clear:
         return b""
-    others = {name: value for name, value in event.attributes.items() if name != TOPIC}
+    others = {name: value for name, value in event.attributes.items() if name not in (TOPIC, BEST_EFFORT)}
     if event.payload or ORIGIN in others or not others:
         return event.payload
     return json.dumps(protocol.encode_attributes(others)).encode()

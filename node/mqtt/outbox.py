@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import deque
 from collections.abc import Awaitable, Callable
 from functools import partial
@@ -10,7 +11,8 @@ import trio
 
 from roamcast.node.client.asynchronous import AsyncClient
 from roamcast.node.client.errors import ClientError, NotStoredError
-from roamcast.node.mqtt.message import Message, attributes_of
+from roamcast.node.filters.language import MAX_VALUE
+from roamcast.node.mqtt.message import BEST_EFFORT_LIFETIME, Message, attributes_of
 from roamcast.node.wire.options import MAX_LIFETIME
 
 MAX_MESSAGES = 10_000
@@ -25,6 +27,9 @@ STORAGE_RETRY_DELAY = 1.0  # Seconds between two attempts while the node cannot 
 class Outbox:
     """Publishes the messages of the broker `origin` in order, and keeps each until the node has committed it.
 
+    A message that cannot be published gives way to a *placeholder* with only its topic. That event takes the same way,
+    so exactly the bridges that would have received the message publish a notice.
+
     Attributes:
         lock: Held while messages are published, but not yet acknowledged.
     """
@@ -36,6 +41,9 @@ class Outbox:
         self._queue: deque[tuple[Message, list[Callable[[], None]]]] = deque()
         self._bytes = 0
         self._arrival = trio.lowlevel.ParkingLot()
+        self._resumed_at = -math.inf  # s at which the node's latest outage ended
+        self._overflowed: set[str] = set()  # the topics with a queued placeholder for an overflow
+        self._outdated: set[str] = set()  # the topics whose latest event is a placeholder for expired messages
 
     @property
     def length(self) -> int:
@@ -46,7 +54,13 @@ class Outbox:
         return self.length >= MAX_MESSAGES or self._bytes >= MAX_BYTES
 
     def put(self, message: Message) -> None:
-        """Append a message, even if the queue is full."""
+        """Append a message. A full queue drops only best-effort messages, because the broker limits the others."""
+        if message.is_best_effort and self.is_full:
+            self._warn("dropping messages with QoS 0, because the node is away or congested; publish less")
+            message = _placeholder(message, "overflow")
+            if message.topic in self._overflowed or len(self._overflowed) >= MAX_MESSAGES:
+                return
+            self._overflowed.add(message.topic)
         self._bytes += len(message.payload)
         self._queue.append((message, []))
         self._arrival.unpark()
@@ -64,11 +78,17 @@ class Outbox:
 
         The client must not reconnect by itself, or the rest of a batch would overtake messages that a crash dropped.
         """
+        self._resume()
         while True:
             if not self._queue:
+                self._outdated.clear()
                 await self._arrival.park()
             async with self.lock:
                 await self._publish_batch(node)
+
+    def _resume(self) -> None:
+        self._resumed_at = trio.current_time()
+        self._outdated.clear()
 
     async def _publish_batch(self, node: AsyncClient) -> None:
         count = 0
@@ -94,11 +114,19 @@ class Outbox:
             except NotStoredError as error:
                 self._warn(f"holding messages back: {error}")
             await trio.sleep(STORAGE_RETRY_DELAY)
+            self._resume()
 
     async def _publish(self, node: AsyncClient, message: Message) -> None:
-        if (now := trio.current_time()) > message.expires_at:
+        now = trio.current_time()
+        if message.dropped == "overflow":
+            self._overflowed.discard(message.topic)
+        if now > message.expires_at or self._resumed_at > message.stale_at:
+            if message.topic not in self._outdated:
+                await self._publish(node, _placeholder(message, "expired"))
+                self._outdated.add(message.topic)
             return
-        expiry = message.expiry(now)
+        self._outdated.discard(message.topic)
+        lifetime = min(message.expiry(now) or math.inf, BEST_EFFORT_LIFETIME if message.is_best_effort else math.inf)
         try:
             await node.publish(
                 attributes_of(message, self._origin, now),
@@ -106,7 +134,7 @@ class Outbox:
                 synced=False,
                 retain=message.retain,
                 clear=message.retain and not message.payload,
-                lifetime=expiry and min(expiry, MAX_LIFETIME),
+                lifetime=None if lifetime == math.inf else min(lifetime, MAX_LIFETIME),
             )
         except ClientError as error:
             if isinstance(error, NotStoredError) or not node.connected:
@@ -114,5 +142,11 @@ class Outbox:
             if message.properties:
                 self._warn(f"{message.topic}: dropped a message's properties: {error}")
                 await self._publish(node, message._replace(properties={}))
-            else:
+            elif not message.dropped:
                 self._warn(f"{message.topic}: dropped a message: {error}")
+                await self._publish(node, _placeholder(message, "too_large"))
+
+
+def _placeholder(message: Message, reason: str) -> Message:
+    topic = message.topic.encode()[:MAX_VALUE].decode(errors="ignore")
+    return Message(topic, b"", retain=False, dropped=reason)

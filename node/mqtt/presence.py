@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterable
 
-from roamcast.node.durable.gap import Gap
 from roamcast.node.mqtt.message import Message
 
 HEARTBEAT = "mqtt_bridge"  # the attribute of a heartbeat event: the node's id
@@ -18,11 +16,6 @@ STATES = f"{PREFIX}+/state"
 def state_message(node: object, up: bool) -> Message:
     """Return the message with the state of a node's bridge."""
     return Message(f"{PREFIX}{node}/state", b"1" if up else b"0", retain=True)
-
-
-def gap_message(gap: Gap) -> Message:
-    """Return the message with a gap notice. Its topic lies beside the state of the publisher's bridge."""
-    return Message(f"{PREFIX}{gap.publisher}/gap", json.dumps(gap._asdict()).encode(), retain=False)
 
 
 class Presence:

@@ -17,6 +17,7 @@ MAX_LIFETIME = 30 * 86400  # ages on the wire are limited to 49 days
 MAX_KEY_BYTES = 1024
 MAX_REVISION = 2**32 - 1
 VERSION = "retain_version"  # an attribute by which publishers can order the values of a key themselves
+BEST_EFFORT = "best_effort"  # an attribute that keeps an event out of its publisher's log
 
 
 class EventOptions(NamedTuple):
@@ -60,6 +61,11 @@ NO_OPTIONS = EventOptions()
 def options_of(event: AnyEvent) -> EventOptions:
     """Return an event's options."""
     return decode_options(event.options)
+
+
+def is_best_effort(event: AnyEvent) -> bool:
+    """Return whether even durable subscribers get the event as ordinary ones do, like MQTT's QoS 0."""
+    return event.attributes.get(BEST_EFFORT) is True
 
 
 @lru_cache(maxsize=256)

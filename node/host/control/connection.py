@@ -32,7 +32,7 @@ from roamcast.node.storage import StorageError
 from roamcast.node.types import LinkId
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.wire.events import BufferedEvent, id_text
-from roamcast.node.wire.options import NO_OPTIONS, EventOptions, options_of
+from roamcast.node.wire.options import NO_OPTIONS, EventOptions, is_best_effort, options_of
 from roamcast.node.wire.pending_values import PendingValues
 
 if TYPE_CHECKING:
@@ -355,6 +355,8 @@ class Connection:
             if (retained := self._retained()) is not None and (value := retained.get(options.key)) is not None:
                 age = self._broker.endpoint.env.now() - value.entry.published_at
                 line["age"] = round(age * self._broker.config.time_scale, 3)
+        if is_best_effort(event):
+            line["sent"] = round(monotonic(), 3)
         return line | location if location else line
 
     def _retained(self) -> RetainedValues | None:

@@ -96,7 +96,7 @@ def walk(bed: testbed.Bed) -> None:
     last.shell("mosquitto_sub -v -t 'sensors/+' > /tmp/received 2>&1 &")
     bed.begin_walk()
     until(26)  # the two ends of the line are four hops apart
-    first.shell("mosquitto_pub -t sensors/door -m wide-open")
+    first.shell("mosquitto_pub -q 1 -t sensors/door -m wide-open")
     until(40)
     assert (last.root / "tmp/received").read_text()
     victim.power_off()

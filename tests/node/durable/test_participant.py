@@ -10,7 +10,7 @@ from roamcast.node.durable.scheduler import FetchScheduler
 from roamcast.node.durable.stream import MAX_WAIT
 from roamcast.node.local_clients import RequestError
 from tests.node.support.adaptive_world import destabilize
-from tests.node.support.durable_world import READER, DurableWorld, chain, publish_unrouted, subscribed_chain
+from tests.node.support.durable_world import READER, WRITER, DurableWorld, chain, publish_unrouted, subscribed_chain
 
 OTHER_CONFIGS = [
     {"secret": "emulated", "signatures": True},
@@ -347,3 +347,20 @@ def test_a_fetch_waits_for_the_recovery_budget():
     assert not program.ids
     world.run(10)
     assert program.ids == events
+
+
+def test_a_best_effort_event_enters_no_log_and_leaves_no_hole():
+    world, program = subscribed_chain()
+    publisher = world.brokers[0]
+    logged = publisher.durable.log.bytes
+    before = world.sent()
+    arrived = str(publisher.publish(WRITER, {"n": 2, "best_effort": True}))
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(publisher.routing, "publish", lambda event: None)
+        publisher.publish(WRITER, {"n": 2, "best_effort": True})
+    assert publisher.durable.log.bytes == logged
+    world.run(HEARTBEAT_INTERVAL + 1)
+    following = world.publish()
+    world.run(0.5)
+    assert (program.stored, program.ids, program.gaps) == ([arrived], [following], [])
+    assert "LOG_REQUEST" not in world.sent() - before

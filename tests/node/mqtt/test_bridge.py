@@ -8,11 +8,13 @@ import pytest
 import trio
 
 from roamcast.node.client.errors import CheckpointError
+from roamcast.node.durable.stream import MAX_WAIT
 from roamcast.node.host.control.protocol import MAX_PAYLOAD
 from roamcast.node.mqtt import bridge, outbox, presence
 from roamcast.node.mqtt.connection import BrokerAddress
+from roamcast.node.mqtt.message import BEST_EFFORT_LIFETIME
 from roamcast.node.storage import StorageError, memory
-from tests.node.support.mqtt_world import NodeClient, mesh
+from tests.node.support.mqtt_world import LATENCY, NodeClient, mesh
 from tests.support.trio_tests import trio_test
 
 virtual_time = trio_test(virtual_time=True)
@@ -40,7 +42,7 @@ async def test_a_full_queue_drops_only_messages_with_qos_0_that_are_not_retained
     monkeypatch.setattr(outbox, "MAX_BYTES", 2)
     async with mesh() as (a, b):
         a.is_congested = True
-        for text in "abc":
+        for text in "abcc":
             a.write("t", text, qos=0, retain=False)
         a.write("t", "d", retain=False)
         a.write("t", "e", qos=0)
@@ -50,6 +52,87 @@ async def test_a_full_queue_drops_only_messages_with_qos_0_that_are_not_retained
         await trio.sleep(3)
     assert b.seen() == list("abde")
     assert a.logged("dropping messages") == 1
+    assert b.notices() == [("overflow", "t")]
+
+
+@pytest.mark.parametrize("outage", ["link", "node", "far broker", "far bridge"])
+@virtual_time
+async def test_an_outage_discards_only_messages_with_qos_0_that_are_not_retained(outage):
+    async with mesh() as (a, b):
+        a.write("t", "before", qos=0, retain=False)
+        await trio.sleep(1)
+        {"link": a.leave, "node": a.stop_node, "far broker": b.broker.crash, "far bridge": b.stop_bridge}[outage]()
+        await trio.sleep(10)
+        for qos, retain in [(0, False), (0, False), (1, False), (0, False), (0, True)]:
+            a.write(f"{qos}", f"{qos} {retain}", qos, retain)
+            await trio.sleep(0.1)
+        await trio.sleep(BEST_EFFORT_LIFETIME + 1)
+        a.come_back()
+        a.start()
+        b.start()
+        await trio.sleep(20)
+        a.write("t", "after", qos=0, retain=False)
+        await trio.sleep(1)
+    assert sorted(b.seen()) == ["0 True", "1 False", "after", "before"]
+    is_dropped_by_a_bridge = outage in ("node", "far broker")
+    assert set(b.notices()) == ({("expired", "0")} if is_dropped_by_a_bridge else set())
+    assert len(b.notices()) <= 2
+
+
+@virtual_time
+async def test_a_message_with_qos_0_passes_a_hole_and_a_late_message_is_marked():
+    async with mesh() as (a, b):
+        node = a.radio.brokers[0]
+        a.write("t", "first", retain=False)
+        await trio.sleep(3)
+        with patch.object(node.durable, "_answer"):
+            with patch.object(node.routing, "publish"):
+                a.write("t", "old", retain=False)
+                await trio.sleep(0.1)
+            a.write("t", "new", retain=False)
+            a.write("t", "QoS 0", qos=0, retain=False)
+            await trio.sleep(1)
+            assert b.seen() == ["first", "QoS 0"]
+            await trio.sleep(MAX_WAIT)
+        await trio.sleep(20)
+    assert b.seen() == ["first", "QoS 0", "new", "old"]
+    assert [message.payload for message in b.broker.seen if message.late] == [b"old"]
+
+
+@virtual_time
+async def test_a_backlog_shares_round_trips_and_writes_of_the_checkpoint():
+    async with mesh(1) as [site]:
+        program = NodeClient(site)
+        with patch.object(site.checkpoint, "confirm", wraps=site.checkpoint.confirm) as write:
+            for number in range(200):
+                await program.publish({"topic": "t"}, b"%d" % number)
+            await trio.sleep(20 * LATENCY)
+    assert site.seen() == list(map(str, range(200)))
+    assert 0 < write.call_count < 10
+
+
+@pytest.mark.parametrize("victim", ["connection", "bridge"])
+@virtual_time
+async def test_a_batch_that_is_cut_short_continues_in_order(victim):
+    async with mesh(1) as [site]:
+        publish = site.broker.publish
+
+        def publish_and_fail_once(message, *arguments):
+            publish(message, *arguments)
+            if site.seen() == list("ab") and message.payload == b"b":
+                site.broker.connections[0].scope.cancel() if victim == "connection" else site.stop_bridge()
+                site.broker.connections.clear()
+
+        site.broker.publish = publish_and_fail_once
+        program = NodeClient(site)
+        for text in "abcd":
+            await program.publish({"topic": "t"}, text.encode())
+        await trio.sleep(0.1)
+        assert site.seen() == list("ab")
+        await program.publish({"topic": "t"}, b"e")
+        site.start()
+        await trio.sleep(3)
+    assert site.seen() == list("ababcde")
 
 
 @virtual_time
@@ -145,23 +228,26 @@ async def test_the_next_bridge_gets_an_event_that_the_broker_has_not_acknowledge
     assert site.seen() == ["x"]
 
 
+@pytest.mark.parametrize("retain", [False, True])
 @virtual_time
-async def test_a_message_at_which_the_broker_disconnects_holds_up_no_others():
+async def test_a_message_at_which_the_broker_disconnects_holds_up_no_others(retain):
     async with mesh() as (a, b):
         publish = b.broker.publish
 
-        def disconnect_or_publish(message, qos=1):
+        def disconnect_or_publish(message, *arguments):
             if message.payload == b"bad":
-                b.broker.connections.pop().scope.cancel()
+                while b.broker.connections:
+                    b.broker.connections.pop().scope.cancel()
             else:
-                publish(message, qos)
+                publish(message, *arguments)
 
         b.broker.publish = disconnect_or_publish
-        for text in ("bad", "good"):
-            a.write("t", text, retain=False)
+        a.write("t", "bad", retain=retain)
+        a.write("t", "good", retain=False)
         await trio.sleep(6)
     assert b.seen() == ["good"]
     assert b.logged("keeps disconnecting") == 1
+    assert b.notices() == [("refused", "t")]
 
 
 @virtual_time
@@ -209,6 +295,7 @@ async def test_events_wait_for_the_broker_unless_they_expire():
         site.start()
         await trio.sleep(1)
     assert site.seen() == ["in flight", "waiting"]
+    assert site.notices() == [("expired", "t")]
     assert site.logged("broker:0: refused") == site.logged("lost the bridge's session") == 1
 
 
@@ -221,6 +308,24 @@ async def test_an_oversize_message_is_dropped_with_one_warning_a_minute():
             site.write("larger", "x" * (MAX_PAYLOAD + 1), retain=False)
             await trio.sleep(0.1)
             assert site.logged("dropped a message") == warnings
+
+
+@pytest.mark.parametrize(("qos", "retain"), [(0, False), (1, False), (1, True)])
+@virtual_time
+async def test_each_oversize_message_becomes_a_notice_where_it_was_wanted_even_after_a_partition(qos, retain):
+    async with mesh(3, bridged=False) as (a, b, c):
+        a.start_bridge()
+        b.start_bridge([], ["big/#"])
+        c.start_bridge([], ["other"])
+        await trio.sleep(2)
+        b.leave()
+        for topic, size in [("big", MAX_PAYLOAD + 1), ("big", MAX_PAYLOAD + 1), ("big/" + "é" * 600, 1)]:
+            a.write(topic, "x" * size, qos, retain)
+        await trio.sleep(10)
+        b.come_back()
+        await trio.sleep(20)
+    assert b.notices() == [("too_large", topic) for topic in ("big", "big", "big/" + "é" * 510)]
+    assert a.notices() == c.notices() == b.seen() == []
 
 
 @virtual_time
@@ -252,7 +357,8 @@ async def test_a_programs_event_becomes_a_marked_message(attributes, options, pa
         await NodeClient(site).publish({"topic": "t"} | attributes, **options)
         await trio.sleep(0.1)
     assert site.seen() == payloads
-    for message in site.broker.seen:
+    assert site.notices() == ([("refused", "a/#")] if attributes.get("topic") == "a/#" else [])
+    for message in site.broker.seen if payloads else ():
         assert message.mark.startswith("0.1.")
         assert not message.properties
     assert site.logged("not valid in MQTT") == ("topic" in attributes)

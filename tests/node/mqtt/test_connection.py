@@ -31,8 +31,10 @@ class ScriptedBroker:
         sender, self.upcalls = trio.open_memory_channel(10)
         self._upcall = sender.send_nowait
         address = BrokerAddress("127.0.0.1", port, "user", "password")
+        self.dropped = []
         session = Session("id", ["a/#", "#"], Message("state", b"0", True), lambda *arguments: self._upcall(arguments))
-        self.connection = Connection(address, self._upcall, session)
+        self.dropped = []
+        self.connection = Connection(address, self._upcall, lambda *drop: self.dropped.append(drop), session)
 
     async def run_client(self):
         try:
@@ -71,7 +73,7 @@ async def connected():
 @trio_test()
 async def test_overlapping_subscriptions_deliver_each_message_once():
     async with connected() as broker:
-        assert await broker.accept() == [b"\2\x0b\1\0\3a/#\x29", b"\2\x0b\2\0\1#\x29"]  # QoS 1, only new messages
+        assert await broker.accept() == [b"\2\x0b\1\0\3a/#\x2d", b"\2\x0b\2\0\1#\x2d"]  # QoS 1, new, not local
         for properties, payload in [(b"\x0b\2", b"copy"), (b"\x0b\1\x0b\2", b"both"), (EVENT_PROPERTY, b"bridged")]:
             await broker.send(PUBLISH | RETAIN, b"\0\1a" + bytes([len(properties)]) + properties + payload)
         assert await broker.upcalls.receive() == (Message("a", b"both", True), None)
@@ -93,7 +95,7 @@ async def test_messages_are_acknowledged_in_order_once_they_are_handled():
 
 
 @trio_test()
-async def test_an_oversize_or_refused_publication_is_a_warning():
+async def test_an_oversize_or_refused_publication_is_reported():
     async with connected() as broker:
         await broker.accept(b"\x27\0\0\0\x64")  # Maximum Packet Size
         for payload in (bytes(90), b"x"):
@@ -105,6 +107,18 @@ async def test_an_oversize_or_refused_publication_is_a_warning():
         await broker.send(PUBACK, packet[3:5] + NOT_AUTHORIZED)
         assert "refuses messages" in await broker.upcalls.receive()
         assert not broker.connection.in_flight
+        assert [(message.payload, reason) for message, reason in broker.dropped] == [
+            (bytes(90), "too_large"),
+            (b"x", "refused"),
+        ]
+
+
+@trio_test()
+async def test_a_late_message_has_a_second_user_property():
+    async with connected() as broker:
+        await broker.accept()
+        broker.connection.publish(Message("a", b"x", False, "2.1.1", late=True))
+        assert (await broker.expect(PUBLISH | QOS_1)).endswith(EVENT_PROPERTY + b"\x26\0\x0droamcast-late\0\4truex")
 
 
 @pytest.mark.parametrize(("reason", "result"), [(NOT_AUTHORIZED, "refuses the connection"), (SERVER_BUSY, "closed")])

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import json
 import random
+import re
 import signal
 import subprocess
 import sys
@@ -16,6 +17,7 @@ import pytest
 from paho.mqtt import client as paho
 
 from roamcast import Client
+from roamcast.node.mqtt.message import BEST_EFFORT_LIFETIME
 from roamcast.node.schema.record_values import RESUMING_CLIENT_PREFIX
 from tests.node.support.field_hosts import own_port, serves
 from tests.node.support.loopback_node import node, nodes
@@ -100,10 +102,10 @@ class Site:
         self.start(name, *ROAMCAST, "mqtt", "--control", self.control, "--broker", f"127.0.0.1:{self.port}", *words)
         until(lambda: expect in self.output(name))
 
-    def subscribe(self, form: str = "") -> None:
-        words = ["-V", 5, "-F", form] if form else ["-v"]
+    def subscribe(self, form: str = "", *options: object) -> None:
+        words = ["-V", 5, "-F", form, *options] if form else ["-v"]
         self.start("sub", "mosquitto_sub", "-p", self.port, "-i", "observer", "-t", "#", "-T", "roamcast/#", *words)
-        until(lambda: "observer 0 #" in self.output("broker"))
+        until(lambda: re.search("observer . #", self.output("broker")))
 
     def publish(self, topic: str, *words: object, text: str = "") -> None:
         program = self.start("pub", "mosquitto_pub", "-p", self.port, "-q", 1, "-t", topic, *words)
@@ -287,6 +289,43 @@ def test_stopping_the_bridges_during_a_burst_neither_loses_nor_repeats_a_message
         site.start_bridge()
     until(lambda: "meter 999" in b.received())
     assert b.received() == [f"meter {number}" for number in range(1000)]
+
+
+@pytest.mark.parametrize(("limit", "reason"), [("message_size_limit", "refused"), ("max_packet_size", "too_large")])
+def test_pictures_above_the_limit_of_the_node_or_the_far_broker_become_notices(sites, limit, reason):
+    a, b = sites
+    a.start_broker()
+    b.start_broker(f"allow_anonymous true\n{limit} 100000")
+    for site in sites:
+        site.start_bridge()
+    b.subscribe("%l")
+    b.start("gaps", "mosquitto_sub", "-p", b.port, "-i", "gaps", "-t", "roamcast/bridge/+/gap")
+    until(lambda: "gaps 0 roamcast" in b.output("broker"))
+    for flags in ([], ["-r"]):
+        for size in (1000, 150_000, 300_000, 2000):
+            a.publish(f"picture/{size}", "-s", *flags, text="x" * size)
+    until(lambda: len(b.received()) == 4 and b.output("gaps").count("\n") >= 4)
+    assert b.received() == ["1000", "2000"] * 2
+    notices = [json.loads(line) for line in b.output("gaps").splitlines()]
+    expected = [("picture/150000", reason)] * 2 + [("picture/300000", "too_large")] * 2
+    assert sorted((notice["topic"], notice["reason"]) for notice in notices) == expected
+
+
+def test_a_message_keeps_qos_0_and_is_not_replayed_after_an_outage_of_the_node(node, sites):
+    a, b = sites
+    for site in sites:
+        site.start_broker()
+        site.start_bridge()
+    b.subscribe("%q %p", "-q", 1)
+    a.publish("steer", "-q", 0, "-m", "fresh")
+    until(b.received)
+    node.end(signal.SIGKILL)
+    a.publish("steer", "-q", 0, "-m", "stale")
+    a.publish("steer", "-m", "kept")
+    time.sleep(BEST_EFFORT_LIFETIME + 1)
+    node.start()
+    until(lambda: "1 kept" in b.received())
+    assert b.received() == ["0 fresh", "1 kept"]
 
 
 def test_mqtt_5_properties_cross(sites):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import math
 from functools import partial
 from itertools import combinations, count
@@ -21,7 +22,7 @@ from roamcast.node.mqtt.connection import BrokerAddress, matches
 from roamcast.node.mqtt.message import Message
 from roamcast.node.storage.memory import COMMIT_TIME
 from roamcast.node.wire.events import id_text
-from roamcast.node.wire.options import EventOptions, options_of
+from roamcast.node.wire.options import EventOptions, is_best_effort, options_of
 from tests.node.support.radio_world import RadioWorld
 
 LATENCY = 0.005  # s per packet between a bridge and its broker
@@ -42,14 +43,14 @@ class ModelBroker:
         self.seen = []
         self.max_answer = None  # retained messages per pattern
 
-    def publish(self, message, qos=1):
+    def publish(self, message, qos=1, is_from_session=False):
         if "roamcast/" not in message.topic or message.topic.endswith("/gap"):
             self.seen.append(message)
         if message.retain and message.payload:
             self.stored[message.topic] = message
         elif message.retain:
             self.stored.pop(message.topic, None)
-        if matches(self.patterns or (), message.topic):
+        if matches(self.patterns or (), message.topic) and not is_from_session:
             number = next(_numbers) if qos else None
             if qos:
                 self.queue[number] = message
@@ -112,7 +113,7 @@ class ModelConnection:
             self._send(partial(self.session.on_message, message, acknowledge))
 
     def publish(self, message, qos=1):
-        self._send(partial(self.broker.publish, message, qos))
+        self._send(partial(self.broker.publish, message, qos, self.session is not None))
         if qos:
             self.in_flight[number := next(_numbers)] = message
             self._send(partial(self._send, partial(self.in_flight.pop, number)))
@@ -185,11 +186,13 @@ class NodeClient:
         return Received(*content, recovered, options.key, options.clear, age=age)
 
     def _deliver(self, event, recovered=False):
-        self._inbox.put(self._received(event, recovered))
+        self._inbox.put(self._received(event, recovered), trio.current_time() if is_best_effort(event) else None)
         self._arrival.unpark()
 
     def _on_update(self, update):
-        event = update.event and self._received(update.event, update.recovered)._replace(age=update.age)
+        event = update.event and self._received(update.event, update.recovered)._replace(
+            age=update.age, late=update.late
+        )
         self._inbox.put_update(event or update.gap, update.publisher, update.cursor)
         self._arrival.unpark()
 
@@ -325,7 +328,12 @@ class Site:
         return [int(one.payload) for topic, one in sorted(self.broker.stored.items()) if topic.startswith("roamcast/")]
 
     def seen(self):
-        return [message.payload.decode() for message in self.broker.seen]
+        return [message.payload.decode() for message in self.broker.seen if not message.topic.endswith("/gap")]
+
+    def notices(self):
+        """Return the reason and the topic of each notice."""
+        notices = [json.loads(message.payload) for message in self.broker.seen if message.topic.endswith("/gap")]
+        return [(notice["reason"], notice.get("topic")) for notice in notices]
 
     def logged(self, text):
         return sum(text in line for line in self.log)
@@ -343,7 +351,7 @@ async def mesh(hosts=2, bridged=True, **config):
             await trio.sleep(STEP)
             radio.run_until(trio.current_time())
 
-    def connect(address, warn, session=None):
+    def connect(address, warn, on_drop, session=None):
         return ModelConnection(sites[address.port].broker, session)
 
     with (
