@@ -127,7 +127,6 @@ class Broker:
             transport=OneHopTransport(endpoint, self.neighbors, self.source_router, self),
             budget=self.budget,
             is_busy=self.relay.is_busy,
-            is_congested=lambda: self.relay.is_congested() or self.source_router.has_backlog(),
             observe=self._observe,
             signal=self.qualities.signal,
             last_signal=self.qualities.last_signal,

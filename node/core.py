@@ -91,7 +91,6 @@ class RoutingCore:
         transport: OneHopTransport | None = None,
         budget: RecoveryBudget | None = None,
         is_busy: Callable[[], bool] = lambda: False,
-        is_congested: Callable[[], bool] = lambda: False,
         signal: Callable[[NodeId], float | None] = lambda node: None,
         last_signal: Callable[[NodeId], float | None] = lambda node: None,
         observe: EventObserver = _ignore_event,
@@ -134,7 +133,6 @@ class RoutingCore:
             last_signal=last_signal,
             has_room=channels.accepts_control,
             is_busy=is_busy,
-            is_congested=is_congested,
             announcements_may_wait=config.is_active("announcement_delay") and not exchanges,
             observe=observe,
         )

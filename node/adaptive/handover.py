@@ -1,12 +1,14 @@
 """Runs `shortest_path` beside the tree, and passes each protocol the events that the other may not have delivered.
 
 No node knows which subscribers still lack an event, so a publisher that leaves the tree sends its stored events again,
-latest first and within the recovery budget. The last few seconds may have been stalled by any broken link. Older events
-are missing only in another partition, so their replay is speculative.
+latest first and within the recovery budget. The last few seconds may have been stalled by any broken link. They are
+replayed backwards at their original pace, because the whole region replays at once, beside its filters' floods.
+Older events are missing only in another partition, so their replay is speculative.
 """
 
 from __future__ import annotations
 
+from roamcast.node.link.congestion import MIN_PAUSE
 from roamcast.node.mesh.event import Event
 from roamcast.node.mesh.mpl.history import tag_of
 from roamcast.node.mesh.mpl.strategy import Deliver
@@ -30,11 +32,11 @@ class MeshWithHandover(ShortestPath):
     def __init__(self, ctx: Context, started_at: float, deliver: Deliver) -> None:
         super().__init__(ctx, started_at, deliver)
         self._store = ctx.store
-        now = self._env.now()
+        now = self._created_at
         own = [one for one in ctx.store.added_since(now - self._summaries.window) if one.event.hop_count == 0]
         self._recent = [id_of(one.event) for one in own if one.published_at >= now - REPAIR_WINDOW]  # oldest first
         self._older = [id_of(one.event) for one in own if one.published_at < now - REPAIR_WINDOW]  # likewise
-        self._env.call_later(REPLAY_DELAY, lambda: self._budget.request(self._replay_recent))
+        self._schedule_recent(REPLAY_DELAY)
         self._env.call_later(SPECULATIVE_DELAY, self._replay_older)
 
     def inject(self, event: AnyEvent, sender: NodeId | None, published_at: float | None) -> None:
@@ -58,13 +60,19 @@ class MeshWithHandover(ShortestPath):
             if event.id not in unsent and tag_of(event) not in self._history.by_tag:
                 stored.links = None
 
+    def _schedule_recent(self, delay: float) -> None:
+        self._env.call_later(delay, lambda: self._budget.request(self._replay_recent))
+
     def _replay_recent(self) -> None:
         while self._recent:
-            if event := self._unflooded(self._recent.pop()):
-                self._budget.charge(self._publish(event, is_late=True))
-                if not self._budget.has_credit():
-                    self._budget.request(self._replay_recent)
+            if event := self._unflooded(self._recent[-1]):
+                age = self._created_at - event.published_at
+                wait = self._created_at + age - self._env.now()
+                if wait > MIN_PAUSE or not self._budget.has_credit():
+                    self._schedule_recent(max(wait, 0.0))
                     return
+                self._budget.charge(self._publish(event, is_late=True))
+            self._recent.pop()
 
     def _replay_older(self) -> None:
         while self._older and not self._recent and self._budget.has_credit() and self._budget.may_speculate():

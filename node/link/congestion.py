@@ -22,8 +22,10 @@ WEAK_ETX = 3.0
 IDLE_ROUND_TRIP = 0.005  # s for which the protocols' timers are chosen
 MAX_SLOWDOWN = 4.0  # factor
 
-# A radio tries a unicast this many times, which bounds the airtime that a long round trip can stand for.
+# A radio tries a unicast this many times.
 RADIO_TRIES: Final = 8
+# A long round trip stands for at most this multiple of the nominal airtime: all tries, at rates that fall as they fail.
+MAX_UNICAST_FACTOR: Final = 3 * RADIO_TRIES
 # Back-offs and timers add up to this many seconds to a round trip, without taking airtime.
 ROUND_TRIP_SLACK: Final = 0.001
 # This share of a further delay is the airtime of retries. The rest are back-offs, and the frames of other hosts.
@@ -117,14 +119,14 @@ class CongestionMonitor:
                 self._host_delay = max(round_trip - nominal, 0.0)
                 self._host_delay_at = now
         excess = round_trip - nominal - min(self._host_delay, MAX_HOST_DELAY) - ROUND_TRIP_SLACK
-        on_air = nominal + ON_AIR_SHARE * excess
+        on_air = RADIO_TRIES * nominal if round_trip == math.inf else nominal + ON_AIR_SHARE * excess
         decay = math.exp((self._measured_at - now) / DECAY_TIME)
         self._measured_at = now
         self._nominal_time = decay * self._nominal_time + nominal
-        self._measured_time = decay * self._measured_time + clamp(on_air, nominal, RADIO_TRIES * nominal)
+        self._measured_time = decay * self._measured_time + clamp(on_air, nominal, MAX_UNICAST_FACTOR * nominal)
 
     def unicast_factor(self, now: float) -> float:
-        """Return the factor, from 1 to RADIO_TRIES, by which slower rates and retries lengthen this node's unicasts."""
+        """Return the factor, at least 1, by which slower rates and retries lengthen this node's unicasts."""
         decay = math.exp((self._measured_at - now) / DECAY_TIME)
         return (PRIOR_TIME + decay * self._measured_time) / (PRIOR_TIME + decay * self._nominal_time)
 

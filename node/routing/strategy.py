@@ -61,7 +61,6 @@ class Context:
     last_signal: Callable[[NodeId], float | None]  # likewise, of its latest datagram
     has_room: Callable[[LinkId], bool]  # the channels' flow control for subscription changes
     is_busy: Callable[[], bool]  # whether traffic takes much of the airtime
-    is_congested: Callable[[], bool]  # whether round trips to the neighbors are long, or unicasts wait
     # True if all messages that must follow subscriptions use `after_announcements`. Otherwise deferred work
     # triggers the wildcard at once.
     announcements_may_wait: bool

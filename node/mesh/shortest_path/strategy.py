@@ -35,7 +35,8 @@ from roamcast.node.util.containers import BoundedDict
 
 MAX_FAILURES: Final = 3  # Unacknowledged unicasts of an event at one node, at most.
 LEARNING_TIME: Final = 2.0  # Seconds after the start in which the tables are still empty.
-CONGESTED_FLOOD_COST: Final = 2.0  # Factor by which collisions and repairs add to a flood on a congested channel.
+# Unicasts cost this multiple if some targets are out of reach, because those need a flood or late paths besides.
+UNREACHABLE_COST: Final = 3.0
 # A fallback flood needs the budget for this many copies of the event, which a neighborhood hears with the repairs.
 FALLBACK_COPIES: Final = 10
 MAX_REMEMBERED: Final = 4096  # Own events whose targets are remembered.
@@ -72,7 +73,6 @@ class ShortestPath(Mpl):
 
     def __init__(self, ctx: Context, started_at: float | None = None, deliver: Deliver | None = None) -> None:
         super().__init__(ctx, started_at, deliver)
-        self._is_congested = ctx.is_congested
         self._created_at = self._env.now()
         self._link_costs = LinkCosts(ctx.endpoint, self._neighbors, ctx.signal)
         self._distances = DistanceTable(self._local, self._env.now)
@@ -151,19 +151,13 @@ class ShortestPath(Mpl):
         if size > MAX_FLOODED_BYTES or not targets:  # every host would fetch a large event by unicast
             return False
         reachable = list(filter(distances.is_reachable, targets))
-        is_congested = self._is_congested()
-        if is_congested or not reachable:  # lost beacons make hosts seem far away or gone, so assume the best
-            hops = 1.0
-            turnover = 0.0
-        else:
-            hops = distances.mean(reachable) / (LINK_COST + distances.interval / 2)
-            turnover = self._two_hop.turnover
-        config = self._endpoint.config
-        data_rate = self._link_costs.typical_rate()
-        flood = flood_airtime(size, len(distances.timestamps), self._two_hop.mean_degree(), config.base_rate)
-        if is_congested:
-            flood *= CONGESTED_FLOOD_COST
-        return flood < unicast_airtime(size, len(targets), hops, turnover, config.base_rate, data_rate)
+        hops = distances.mean(reachable) / (LINK_COST + distances.interval / 2) if reachable else 1.0
+        turnover = self._two_hop.turnover if reachable else 0.0
+        base_rate = self._endpoint.config.base_rate
+        unicasts = unicast_airtime(size, len(targets), hops, turnover, base_rate, self._link_costs.typical_rate())
+        if 0 < len(reachable) < len(targets):  # with no target in reach, a flood is only a fallback
+            unicasts *= UNREACHABLE_COST
+        return flood_airtime(size, len(distances.timestamps), self._two_hop.mean_degree(), base_rate) < unicasts
 
     def _filters_changed(self, host: NodeId) -> None:
         self._unserved.add(host)

@@ -1,5 +1,7 @@
 """The events that a node sends again when it leaves the tree, and when it returns."""
 
+from itertools import pairwise
+
 import pytest
 
 from tests.node.support.adaptive_world import AdaptiveChain, destabilize, shorten_absences
@@ -26,6 +28,17 @@ def test_own_events_are_sent_again_latest_first():
     network.run(15)
     assert replayed(network) == ["0.1.4", "0.1.3", "0.1.2", "0.1.1"]
     assert not replayed(network, host=1)
+
+
+def test_recent_events_are_sent_again_at_their_original_pace():
+    network = AdaptiveChain(2)
+    for _ in range(3):
+        network.publish(0)
+        network.run(1.5)
+    leave_tree(network)
+    network.run(15)
+    times = [record["t"] for record in network.of_kind("event_sent", 0)]
+    assert [later - earlier for earlier, later in pairwise(times)] == pytest.approx([1.5, 1.5], abs=0.01)
 
 
 def test_older_events_wait_for_room_to_speculate_and_then_reach_another_partition():

@@ -198,14 +198,24 @@ def test_long_round_trips_alone_do_not_prevent_a_fallback_flood():
     assert world.hops()[0] == (0, None)
 
 
-def test_congestion_doubles_the_cost_of_a_flood():
+def test_long_round_trips_do_not_turn_a_cheap_flood_into_unicasts():
+    """On a fading channel, the retries of those unicasts would keep the round trips long."""
     world = MeshWorld(6, *clique(range(6)), subscribers=dict.fromkeys(range(1, 6), A))
-    world.publish(0, size=100)
-    assert world.hops() == [(0, None)]
-    world.forget()
     congest(world, 0)
     world.publish(0, size=100)
-    assert world.hops() == [(0, host) for host in range(1, 6)]
+    assert world.hops() == [(0, None)]
+
+
+def test_a_flood_wins_sooner_if_some_subscribers_are_out_of_reach():
+    world = MeshWorld(5, (0, 4), *clique(range(4)), subscribers={1: A, 4: A})
+    world.publish(0, size=300)
+    assert world.hops() == [(0, 1), (0, 4)]
+    world.unlink(0, 4)
+    world.run(10)
+    world.forget()
+    saturate(world.brokers[0].load)  # rules out a fallback flood
+    world.publish(0, size=300)
+    assert world.hops() == [(0, None)]
 
 
 def test_fallback_floods_stop_with_the_budget_and_the_held_events_arrive_later():
