@@ -260,7 +260,7 @@ class Results:
         """Return delivery, goodput, delay and jitter with a row for each flow of each run. This needs no Spark.
 
         A flow is the events of one `kind`, if they have one, from the host `source` to a `client` on the host `node`.
-        Goodput is per second of the whole window, so a run's rows add up to its goodput.
+        Goodput is per second of the flow's own time, so the rows of staggered flows add up to more than the run's.
         """
         import pandas as pd
 

@@ -18,7 +18,7 @@ from typing import Any
 
 from roamcast import mobility
 from roamcast.diagnostics import Diagnostic
-from roamcast.emulation import corruption, rundir, watchdog, worlds
+from roamcast.emulation import corruption, overview, rundir, watchdog, worlds
 from roamcast.emulation.middleware import registry
 from roamcast.emulation.radio.propagation import TRUTH_INTERVAL
 from roamcast.emulation.records import DiskFull, is_disk_full
@@ -52,7 +52,12 @@ def check(scenario: Scenario) -> None:
 
 def warnings(scenario: Scenario) -> list[Diagnostic]:
     """Return the warnings about a valid scenario, except those in run.ignore_warnings. Raises mobility.TraceError."""
-    candidates = [*lint.check(scenario), *workload_lint.check(scenario), *corruption.warnings(scenario)]
+    candidates = [
+        *lint.check(scenario),
+        *overview.warnings(scenario),
+        *workload_lint.check(scenario),
+        *corruption.warnings(scenario),
+    ]
     return lint.select(candidates, scenario.run.ignore_warnings or ())
 
 
@@ -143,7 +148,9 @@ def _movement_manifest(scenario: Scenario, movement: mobility.Movement) -> dict[
     elif isinstance(scenario.mobility, NoPositions) and isinstance(scenario.radio.links, str):
         entries["trace"] = Path(scenario.radio.links).name
     if (trace := scenario.trace()) is not None:
-        entries["trace_summary"] = trace.summary()
+        entries["trace_summary"] = trace.summary(with_speed=False)
+        if (speed := movement.mean_speed()) is not None:
+            entries["trace_summary"] = f"{entries['trace_summary']}; mean speed {speed:.3g} m/s in the run"
     if movement.origin is not None:
         entries["origin"] = movement.origin._asdict()
     if never_up := churn(scenario.all_faults(), movement).never_up():

@@ -15,7 +15,7 @@ from roamcast.mobility.contacts import FEW_HOSTS, TooDense, clip_contacts, find_
 from roamcast.mobility.geo import Origin
 from roamcast.mobility.link_table import LinkTable
 from roamcast.mobility.segments import Segments, split_segments
-from roamcast.mobility.trajectory import Trajectory, shifted
+from roamcast.mobility.trajectory import Trajectory, present_at, shifted
 
 _PROBES = 4  # instants at which `Movement.met` looks before it computes contacts
 
@@ -102,7 +102,7 @@ class Movement:
             return False
         return self.links is not None and len(self.links) > 0 and bool(np.isinf(self.links.down).all())
 
-    def summary(self) -> str:
+    def summary(self, with_speed: bool = True) -> str:
         """Return one line on the hosts, duration, area and mean speed, followed by the cleaning and assumptions."""
         facts = [f"{len(self):,} host{'s' * (len(self) != 1)}", f"{round(self.duration, 3):.15g} s"]
         if self.link_table is not None and self.link_table.complete:
@@ -115,12 +115,29 @@ class Movement:
             paths = [trajectory.points[:, :2] for trajectory in self.trajectories]
             width, depth = np.ptp(np.concatenate(paths), axis=0)
             facts.append(f"{width:.0f} x {depth:.0f} m")
-            distance = sum(np.hypot(*np.diff(path, axis=0).T).sum() for path in paths)
-            if seconds := sum(np.ptp(trajectory.times) for trajectory in self.trajectories):
-                facts.append(f"mean speed {distance / seconds:.3g} m/s")
+            if with_speed and (speed := self.mean_speed()) is not None:
+                period = f" in the first {self.duration - self.tail:.0f} s" if self.tail else ""
+                facts.append(f"mean speed {speed:.3g} m/s{period}")
         if self.link_table is not None:
             facts.append(self.link_table.summary())
         return "; ".join((", ".join(facts), *self.assumptions))
+
+    def mean_speed(self) -> float | None:
+        """Return the mean horizontal speed (m/s) of the hosts while they exist, before the `tail`.
+
+        Return None without positions, or if no host exists for any time.
+        """
+        end = self.duration - self.tail
+        if self.links is not None or end <= 0:
+            return None
+        distance = seconds = 0.0
+        for whole in self.trajectories:
+            trajectory = whole if 0 <= whole.times[0] and whole.times[-1] <= end else whole.window(0.0, end)
+            middles = trajectory.times[:-1] + np.diff(trajectory.times) / 2
+            is_present = present_at(trajectory, np.nextafter(middles, -np.inf))  # a jump at an arrival is no move
+            distance += np.hypot(*np.diff(trajectory.points[:, :2], axis=0).T)[is_present].sum()
+            seconds += np.diff(trajectory.presence.clip(0.0, end)).sum()
+        return float(distance / seconds) if seconds else None
 
     @property
     def segments(self) -> Segments:

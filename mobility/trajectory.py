@@ -150,3 +150,8 @@ class Trajectory:
             return np.array(self.points[leg + 1])
         share = (t - self.times[leg]) / (self.times[leg + 1] - self.times[leg])
         return np.asarray(self.points[leg] + share * (self.points[leg + 1] - self.points[leg]))
+
+
+def present_at(trajectory: Trajectory, times: np.ndarray) -> np.ndarray:
+    """Return a (k,) mask of the times at which the host exists."""
+    return np.asarray(np.searchsorted(trajectory.presence.ravel(), times, side="right") % 2 == 1)

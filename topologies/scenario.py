@@ -199,7 +199,7 @@ class Scenario(Section):
         """Return the trace's name and its one-line summary, or None without a trace. Raises mobility.TraceError."""
         if not isinstance(self.mobility, Trace):
             return None
-        return f"{Path(self.mobility.trace).name}: {read_trace(self.mobility.model_dump()).summary()}"
+        return f"{Path(self.mobility.trace).name}: {read_trace(self.mobility.model_dump()).summary(with_speed=False)}"
 
     def movement(self) -> Movement:
         """Return the movement and the link table of all hosts from 0 to run.duration. Raises mobility.TraceError."""

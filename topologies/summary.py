@@ -34,6 +34,7 @@ def derived_values(scenario: Scenario) -> Iterator[str]:
     if scenario.naming.is_ambiguous:
         yield f"records and captures use ids, not names: {scenario.naming.example()}"
     yield from traffic_file_summary(scenario)
+    yield from unmeasured_flow_events(scenario)
     yield from churn_trace_summary(scenario)
     yield from overridden_defaults(scenario)
     yield from _stabilization_time(scenario)
@@ -56,6 +57,15 @@ def traffic_file_summary(scenario: Scenario) -> Iterator[str]:
         f"{file.name}: {len(tables):,} flow{'s' * (len(tables) != 1)} of {rate / 1000:,.4g} kbit/s in all, starting "
         f"from {min(starts):.4g} to {max(starts):.4g} s"
     )
+
+
+def unmeasured_flow_events(scenario: Scenario) -> Iterator[str]:
+    """Yield a line on the first events of the flows, with their route discovery, if the results leave them out."""
+    run = scenario.run
+    start = max(run.window[0], run.grace)
+    if early := round(sum(table.expected_events(len(scenario.names), start) for table in scenario.workload.flows)):
+        keys = " and ".join(key for key, value in (("run.warm_up", run.window[0]), ("run.grace", run.grace)) if value)
+        yield f"workload.flows: the first {early:,} events, before {start:g} s, are not measured because of {keys}"
 
 
 def churn_trace_summary(scenario: Scenario) -> Iterator[str]:

@@ -50,7 +50,8 @@ def by_flow(outcomes: pa.Table, window: tuple[float, float], grace: float) -> pd
     """Return a row for each `source`, `node`, `client` and `kind` among the outcomes of a whole run.
 
     The other columns are the metrics `expected`, `delivered`, `ratio`, `goodput`, `latency_mean`, `latency_p95`,
-    `jitter` and `hops_mean`. Goodput is per second of the whole window, so the rows add up to the run's.
+    `jitter` and `hops_mean`. Goodput is per second of the flow's own time, from its first event to one mean interval
+    after its last. A single event has the whole window.
     """
     rows = outcomes.select(OUTCOME_COLUMNS).filter(pc.invert(outcomes["local"])).to_pandas()
     rows = rows.sort_values(["published", "latency"]).fillna({"kind": ""})
@@ -66,9 +67,13 @@ def by_flow(outcomes: pa.Table, window: tuple[float, float], grace: float) -> pd
         hops=rows["hops"].where(delivered),
     ).groupby(keys)
     flows = groups[["expected", "delivered"]].sum()
+    times = rows[rows["published"] < window[1]].groupby(keys)["published"]
+    own_time = (times.max() - times.min()) * times.size() / (times.size() - 1)
+    whole = _seconds(window, grace)
+    seconds = own_time.where(own_time > 0).reindex(flows.index).fillna(whole).clip(upper=whole)
     return flows.assign(
         ratio=flows["delivered"] / flows["expected"],
-        goodput=groups["bits"].sum() / _seconds(window, grace),
+        goodput=groups["bits"].sum() / seconds,
         latency_mean=groups["latency"].mean(),
         latency_p95=groups["latency"].quantile(0.95),
         jitter=groups["jitter"].mean(),

@@ -38,7 +38,7 @@ def run(args: Arguments) -> int:
 
 
 def _check(path: Path, args: Arguments) -> None:
-    from roamcast.emulation import runner
+    from roamcast.emulation import overview, runner
     from roamcast.emulation.studies import savings
     from roamcast.emulation.workload import plan
     from roamcast.topologies.summary import derived_values
@@ -49,11 +49,13 @@ def _check(path: Path, args: Arguments) -> None:
         f"{plan.describe(scenario)}"
     )
     if (trace := scenario.trace()) is not None:
-        print(f"{path}: trace: {trace.summary()}")
+        print(f"{path}: trace: {trace.summary(with_speed=False)}")
     if scenario.obstacles:
         print(f"{path}: obstacles: {scenario.obstacles.summary(scenario.movement())}")
     for line in derived_values(scenario):
         print(f"{path}: {line}")
+    if overview.has_measured_input(scenario):
+        print(f"{path}: network: {overview.describe(scenario)}")
     print(f"{path}: {savings.describe(scenario)}")
     for command in scenarios.describe_commands(scenario):
         print(f"{path}: {command}; `roamcast run` starts it only with --allow-commands")

@@ -159,7 +159,7 @@ def _refuse_with(mode: str, args: Arguments, *names: str) -> None:
 def _load(args: Arguments, seed: int | None) -> Scenario:
     """Load the scenario with the options applied, and print its trace's summary and its warnings."""
     from roamcast.cli.compiler import automatic
-    from roamcast.emulation import runner
+    from roamcast.emulation import overview, runner
     from roamcast.topologies import summary
 
     options = {
@@ -180,12 +180,15 @@ def _load(args: Arguments, seed: int | None) -> Scenario:
     if args.seeds is None and automatic.build_if_worthwhile(automatic.run_time([scenario])):
         raise Restart
     if not is_quiet():
-        movement = [] if (trace := scenario.trace()) is None else [f"Trace: {trace.summary()}"]
+        movement = [] if (trace := scenario.trace()) is None else [f"Trace: {trace.summary(with_speed=False)}"]
+        network = [f"Network: {overview.describe(scenario)}"] if overview.has_measured_input(scenario) else []
         for line in (
             *movement,
             *summary.link_file_summary(scenario),
             *summary.traffic_file_summary(scenario),
+            *summary.unmeasured_flow_events(scenario),
             *summary.churn_trace_summary(scenario),
+            *network,
             *summary.overridden_defaults(scenario),
         ):
             print(line, file=sys.stderr if args.json else sys.stdout, flush=True)

@@ -11,11 +11,10 @@ import numpy as np
 from roamcast.mobility.io.base import Format, Source
 from roamcast.mobility.io.options import GAP_STEPS, MAX_SPEED, MIN_GAP
 from roamcast.mobility.io.samples import after, sort_numerically
-from roamcast.mobility.io.sampling import present_at
 from roamcast.mobility.io.textfile import TraceError
 from roamcast.mobility.io.values import iso
 from roamcast.mobility.movement import Movement
-from roamcast.mobility.trajectory import ALWAYS, Trajectory, shifted
+from roamcast.mobility.trajectory import ALWAYS, Trajectory, present_at, shifted
 
 _NOISE = 1.0  # m: a shorter move is never a teleport
 _OVERFLOW_SPEED = 1e50  # m/s: the contact search overflows at far higher speeds

@@ -11,11 +11,11 @@ import numpy as np
 
 from roamcast.mobility.io.base import Capabilities, Format, Target
 from roamcast.mobility.io.samples import sort_numerically
-from roamcast.mobility.io.sampling import extent, points_at, present_at, sample_times, start_time
+from roamcast.mobility.io.sampling import extent, points_at, sample_times, start_time
 from roamcast.mobility.io.textfile import TraceError, base_name, natural_key
 from roamcast.mobility.movement import Movement
 from roamcast.mobility.statistics import SNAPSHOT, before_zero
-from roamcast.mobility.trajectory import Trajectory
+from roamcast.mobility.trajectory import Trajectory, present_at
 
 JUMP = 1e-3  # s that a jump takes in a format without jumps
 _ANTIPODE = 1.99e7  # m: a little less than half way around the Earth

@@ -71,7 +71,7 @@ class Options(BaseModel):
         None,
         gt=0,
         description=f"s: a longer time between records is a gap; by default {GAP_STEPS} median steps, "
-        f"and at least {MIN_GAP:g} s",
+        f"and at least {MIN_GAP:g} s; in a link table, a link ends after this time without a row",
     )
     teleports: Literal["down", "line", "stay"] | None = Field(
         None,

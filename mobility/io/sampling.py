@@ -42,11 +42,6 @@ def points_at(trajectory: Trajectory, times: np.ndarray) -> np.ndarray:
     return np.column_stack([np.interp(times, trajectory.times, axis) for axis in trajectory.points.T])
 
 
-def present_at(trajectory: Trajectory, times: np.ndarray) -> np.ndarray:
-    """Return a (k,) mask of the times at which the host exists."""
-    return np.asarray(np.searchsorted(trajectory.presence.ravel(), times, side="right") % 2 == 1)
-
-
 def segments(trajectory: Trajectory, first: float, last: float) -> Iterator[tuple[np.ndarray, np.ndarray]]:
     """Yield times (k,) and points (k, d) of each presence interval in [first, last], including both its ends."""
     for since, until in trajectory.presence.tolist():

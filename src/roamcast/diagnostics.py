@@ -21,6 +21,7 @@ TRACE_CODES: dict[str, str] = {
     "trace-tail": "The run reaches the part of a generated trace in which hosts stop one by one.",
     "unfinished-legs": "Most `setdest` commands are replaced long before the host arrives.",
     "unplaced-hosts": "Hosts lack a starting position, so they start at 0, 0 or are left out.",
+    "wired-links": "A mesh map has tunnels or cables, which are left out.",
     "zero-speed": "A `setdest` of speed 0 stops the host instead of moving it.",
 }
 
@@ -37,6 +38,7 @@ SCENARIO_CODES: dict[str, str] = {
     "no-movement": "The run replays a part of the trace in which no host moves.",
     "mobility-model": "A parameter keeps the mobility model from behaving as the model is defined.",
     "isolated-hosts": "Hosts are never, or almost never, in range of another host.",
+    "unlisted-links": "Hosts without a row in a measured link table are linked by the radio model.",
     "unusable-radio": "The radio loses or delays frames so much that almost nothing is delivered.",
     "symmetric-links": "The world cannot give the two directions of a link different signals.",
     "unsupported-rate": "The world's 802.11 radios do not have the given bit rate.",

@@ -26,7 +26,7 @@ def test_round4_case_07_both_flows_arrive_and_have_their_own_results(results):
     assert (summary["delivered"], summary["expected"]) == (80, 80)
     flows = results.flows()
     columns = ["source", "node", "expected", "delivered", "goodput"]
-    assert flows[columns].values.tolist() == [[0, 2, 40, 40, 40 * 512 * 8 / 40], [2, 1, 40, 40, 40 * 64 * 8 / 40]]
+    assert flows[columns].values.tolist() == [[0, 2, 40, 40, 40 * 512 * 8 / 40], [2, 1, 40, 40, 40 * 64 * 8 / 20]]
     assert flows.latency_mean.mean() == pytest.approx(summary["latency_mean"])
     assert flows.latency_mean[0] > 2 * flows.latency_mean[1]
     assert re.search(r"2 to 1 +40 +40 +100.0 %", summary.table(brief=True))

@@ -12,7 +12,7 @@ from tests.support.scenarios import chain, codes
 
 @pytest.fixture
 def load(tmp_path):
-    def load(rows, header="host,start,end", **keys):
+    def load(rows, header="host,up,down", **keys):
         (tmp_path / "up.csv").write_text("\n".join([header, *rows.split()]))
         return chain({"churn": {"trace": str(tmp_path / "up.csv"), **keys}})
 
@@ -58,7 +58,6 @@ def test_a_trace_overrides_the_means_of_a_base_scenario(load):
     "rows, message",
     [
         ("1,0,30 0,0,9 1,20,40", 'host "1" that overlaps another .line 2. in line 4 of up.csv; merge'),
-        ("1,9,5", "line 2 of up.csv; expected start <= end"),
         ("1,9", "2 columns in line 2 of up.csv; expected 3"),
         ("7,0,5", 'host "7" in line 2 of up.csv; expected an id from 0 to 2 .*assign'),
         ("1,5000,5900", "set churn.start or time_scale; the trace lasts from 5000 to 5900 s"),
@@ -69,6 +68,11 @@ def test_an_invalid_trace_gives_one_error(load, rows, message):
     with pytest.raises(ScenarioError, match=message) as caught:
         load(rows)
     assert len(caught.value.problems) == 1
+
+
+def test_a_period_that_ends_before_it_starts_is_refused(load):
+    with pytest.raises(ScenarioError, match="line 2 of up.csv; expected start <= end"):
+        load("1,9,5,up", header="host,start,end,state")
 
 
 def test_missing_columns_files_and_means_are_named(load):

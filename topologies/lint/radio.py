@@ -11,8 +11,9 @@ from roamcast.diagnostics import Diagnostic
 from roamcast.mobility.models import Model
 from roamcast.node.schema import config
 from roamcast.node.schema.ieee80211 import DSSS, OFDM
+from roamcast.topologies import link_table
 from roamcast.topologies.scenario import Scenario
-from roamcast.topologies.schema.mobility import Static
+from roamcast.topologies.schema.mobility import Static, Trace
 from roamcast.topologies.schema.radio import LINK_EXISTS, TAIL, LogDistanceRadio, UnitDiskRadio, link_exists
 
 MIN_MEAN_DEGREE = 0.1
@@ -24,6 +25,8 @@ def check(scenario: Scenario) -> Iterator[Diagnostic]:
     """Yield the warnings about [radio]. Raises mobility.TraceError."""
     if scenario.mininet and scenario.mininet.script:  # the script configures the radios
         return
+    if isinstance(scenario.radio.links, str):
+        yield from link_table.read(scenario.radio.links).warnings
     yield from _check_isolation(scenario)
     yield from _check_loss_and_delay(scenario)
     if scenario.run.world == "mininet":
@@ -68,10 +71,15 @@ def _check_isolation(scenario: Scenario) -> Iterator[Diagnostic]:
         has_contact[contacts.i] = has_contact[contacts.j] = True
     if movement.links is not None:
         hint = "choose another part of the trace with mobility.start and run.duration"
-    if not has_contact.any():
+    hosts = scenario.naming.describe_all(np.flatnonzero(~has_contact).tolist())
+    if movement.link_table is not None and movement.link_table.complete:
+        if not has_contact.all():
+            key = "mobility.trace" if isinstance(table, Trace) else "radio.links"
+            hint = "give such hosts a link during the run, or remove them from the file"
+            yield Diagnostic("isolated-hosts", key, f"no radio link reaches {hosts}", hint)
+    elif not has_contact.any():
         yield Diagnostic("isolated-hosts", "mobility", "no two hosts are ever in range of each other", hint)
     elif isinstance(table, Static) and not has_contact.all():  # among moving hosts, a few loners are normal
-        hosts = scenario.naming.describe_all(np.flatnonzero(~has_contact).tolist())
         yield Diagnostic("isolated-hosts", "mobility.positions", f"no other host is in range of {hosts}", hint)
 
 

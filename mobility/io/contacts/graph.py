@@ -24,6 +24,8 @@ from roamcast.mobility.io.textfile import TraceError
 from roamcast.mobility.movement import Movement
 
 _ID_KEYS = ("id", "node_id", "name")  # in order of precedence
+# Mesh maps give links these types if they are tunnels or cables. Meshviewer calls a cable "other".
+_WIRED_TYPES = ("vpn", "tunnel", "fastd", "l2tp", "wireguard", "other", "cable", "wired", "ethernet", "fiber")
 
 
 def _recognize(head: Head) -> Match:
@@ -50,7 +52,16 @@ def _read(source: Source) -> Movement:
         raise TraceError(path, None, "found a graph without nodes; expected at least one")
     source.count("repeated node ids merged", len(listed) - len(set(listed)))
     source.count("unlisted nodes added", len(names) - len(set(listed)) if listed else 0)
-    if (ratios := delivery_ratios(source, graph, links, pairs)) is not None:
+    offline = {name for name, node in zip(listed, nodes, strict=True) if _is_offline(node)}
+    source.count("offline nodes left out", len(offline))
+    if not (names := [name for name in names if name not in offline]):
+        raise TraceError(path, None, "found only offline nodes; expected at least one that is online")
+    online = [index for index, pair in enumerate(pairs) if offline.isdisjoint(pair)]
+    radio_pairs = {index: pairs[index] for index in online if not _is_wired(links[index])}
+    if wired := len(online) - len(radio_pairs):
+        message = f"{wired:,} of the {len(online):,} links are tunnels or cables, and are left out"
+        source.warn("wired-links", message, 'to emulate them as radio links, change their "type" to "wifi"')
+    if (ratios := delivery_ratios(source, graph, links, radio_pairs)) is not None:
         rows = LinkRows(source)
         for name in names:
             rows.declare(0, name)
@@ -58,9 +69,26 @@ def _read(source: Source) -> Movement:
             rows.add(0, 0.0, sender, receiver, ratio)
         return rows.movement()
     ids = {name: host for host, name in enumerate(names)}
-    contacts = [(ids[a], ids[b], 0.0, math.inf) for a, b in pairs if a != b]
-    source.count("self-loops skipped", len(pairs) - len(contacts))
+    contacts = [(ids[a], ids[b], 0.0, math.inf) for a, b in radio_pairs.values() if a != b]
+    source.count("self-loops skipped", len(radio_pairs) - len(contacts))
     return Movement.of_contacts(names, np.array(contacts, dtype=CONTACT), 0.0)
+
+
+def _is_offline(node: Any) -> bool:
+    """Return whether a mesh map only remembers a node. Meshviewer's older format has the flag in a table."""
+    match node:
+        case {"is_online": False} | {"flags": {"online": False}}:
+            return True
+    return False
+
+
+def _is_wired(link: Any) -> bool:
+    match link:
+        case {"type": str(kind)} | {"properties": {"type": str(kind)}}:
+            return kind.lower() in _WIRED_TYPES
+        case {"vpn": True}:
+            return True
+    return False
 
 
 def _node_names(path: Path, nodes: list[Any]) -> list[str]:

@@ -21,11 +21,11 @@ _RATIO_KEYS = (
 
 
 def delivery_ratios(
-    source: Source, graph: Mapping[str, Any], links: Sequence[Any], pairs: Sequence[tuple[str, str]]
+    source: Source, graph: Mapping[str, Any], links: Sequence[Any], pairs: Mapping[int, tuple[str, str]]
 ) -> dict[tuple[str, str], float] | None:
     """Return the ratios by sender and receiver, or None for an undirected graph without any. Raises TraceError.
 
-    `pairs` has the source and target of each link. Of parallel links, the best counts.
+    `pairs` has the source and target of the links to use, by their index. Of parallel links, the best counts.
     """
     metric = str(graph.get("metric")).lower()
     is_directed = graph.get("directed") is True
@@ -36,11 +36,11 @@ def delivery_ratios(
         if any(isinstance(link, dict) and "cost" in link for link in links):
             source.assume("costs other than ETX and TQ ignored")
         return None
-    source.count("links without a quality taken as lossless", stated.count(None))
+    source.count("links without a quality taken as lossless", [stated[index] for index in pairs].count(None))
     ratios: dict[tuple[str, str], float] = {}
     implied: dict[tuple[str, str], float] = {}  # for reverse directions, unless a link of their own says otherwise
-    for (a, b), values in zip(pairs, stated, strict=True):
-        forward, reverse = values or (1.0, None)
+    for index, (a, b) in pairs.items():
+        forward, reverse = stated[index] or (1.0, None)
         ratios[a, b] = max(forward, ratios.get((a, b), 0.0))
         if reverse is not None:
             ratios[b, a] = max(reverse, ratios.get((b, a), 0.0))

@@ -11,10 +11,11 @@ import numpy as np
 from roamcast.mobility.geo import Origin
 from roamcast.mobility.io.base import Capabilities, Files, Target
 from roamcast.mobility.io.samples import MAX_NAME
-from roamcast.mobility.io.sampling import extent, points_at, present_at, sample_times, segments
+from roamcast.mobility.io.sampling import extent, points_at, sample_times, segments
 from roamcast.mobility.io.textfile import TraceError, base_name
 from roamcast.mobility.io.values import quote
 from roamcast.mobility.movement import Movement
+from roamcast.mobility.trajectory import present_at
 
 Rows = list[list[float]]  # time, latitude, longitude and perhaps height; or time, x and y
 TRACKS = Capabilities(

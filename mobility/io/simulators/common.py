@@ -11,11 +11,12 @@ import numpy as np
 
 from roamcast.mobility.io.base import Match, Source, Target
 from roamcast.mobility.io.samples import Samples, after
-from roamcast.mobility.io.sampling import points_at, present_at, sample_times
+from roamcast.mobility.io.sampling import points_at, sample_times
 from roamcast.mobility.io.textfile import MAX_HOSTS, FormatMismatch, TraceError, read_lines
 from roamcast.mobility.io.values import number
 from roamcast.mobility.io.xmlfile import Element
 from roamcast.mobility.movement import Movement
+from roamcast.mobility.trajectory import present_at
 
 FROM_0, FROM_1 = r"0|[1-9][0-9]{0,8}", r"[1-9][0-9]{0,8}"  # host names that are node numbers
 _MAX_LINE = 1 << 19

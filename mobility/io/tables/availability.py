@@ -3,8 +3,10 @@
 A row is one of these:
 
     time, node, state       a change or a sample of the state, such as "60 ann down"
-    node, start, end        a session; `duration` may replace `end`, and a `state` may make the row an outage
-    node, down, up          an outage, or a session if `up` is the earlier time
+    node, down, up          an outage, or a session if `up` is the earlier time; `duration` may replace the later one
+    node, start, end        a period, which `state` calls up or down; `duration` may replace `end`
+
+Without a state, periods could be either. They are sessions if each host has one from time 0, and are refused otherwise.
 """
 
 from __future__ import annotations
@@ -31,16 +33,24 @@ _ROLES = roles_by_heading(
         "date": HEADINGS["date"],
         "node": f"nodenum machine machineid server serverid peer peerid station {HEADINGS['node']}",
         "state": "state status updown eventtype event action type available alive",
-        "start": "start starttime eventstarttime sessionstart started startedat startdate begin since from",
-        "end": "end endtime eventendtime eventstoptime sessionend ended endedat enddate stop stoptime until to",
+        "start": "start starttime eventstarttime started startedat startdate begin since from",
+        "end": "end endtime eventendtime eventstoptime ended endedat enddate stop stoptime until to",
         "duration": "duration length",
         "down": "down downat offline leave left disconnected failed failedat failure failuretime failurestart "
-        "faultstart outagestart probstarted downtime",
+        "faultstart outagestart probstarted downtime sessionend",
         "up": "up upat online join joined connected repaired repairedat repairtime restored recovered recoverytime "
-        "failureend faultend outageend probfixed uptime",
+        "failureend faultend outageend probfixed uptime sessionstart",
     }
 )
-_SHAPES = (("start", "end"), ("start", "duration"), ("down", "up"), ("time", "state"))  # the first that fits counts
+# The first of these sets of columns that fits counts.
+_SHAPES = (
+    ("start", "end"),
+    ("start", "duration"),
+    ("down", "up"),
+    ("time", "state"),
+    ("down", "duration"),
+    ("up", "duration"),
+)
 _TIME_ROLES = ("time", "start", "end", "duration", "down", "up")
 _UP = "up 1 true on online available alive ok start started boot join joined add connected restored recovered faultend"
 _DOWN = (
@@ -48,8 +58,12 @@ _DOWN = (
     "remove disconnected faultstart"
 )
 _IS_UP = dict.fromkeys(_UP.split(), True) | dict.fromkeys(_DOWN.split(), False)
+# These states are events, so a host that was up has restarted.
+_BOOTS = ("boot", "start", "started")
+# A host that boots without a shutdown was down for this many seconds. The log does not say, so the outage is short.
+UNLOGGED_OUTAGE = 1.0
 _DATE = re.compile(r"\d{1,4}([-/.])\d\d?\1\d{1,4}")
-_COLUMNS_HINT = 'name them in order, such as columns = "time,node,state", "node,start,end" or "node,-,down,up"'
+_COLUMNS_HINT = 'name them in order, such as columns = "time,node,state", "node,up,down" or "node,-,down,up"'
 
 
 class Period(NamedTuple):
@@ -124,6 +138,21 @@ class _Table:
         }
         self.has_clock_times = any(":" in text or _DATE.fullmatch(text) for text in texts)
         self.times: list[float] = []  # all that have been parsed
+        if "start" in self.index and "state" not in self.index:
+            self._check_meaning(rows[0][0], len(headings))
+
+    def _check_meaning(self, line: int, width: int) -> None:
+        """Refuse periods that could be sessions or outages. A list of outages does not begin with all hosts down."""
+        if all(any(self._time(*row, "start") == 0 for row in own) for own in self.by_host.values()):
+            self._source.assume("periods read as uptime")
+            return
+
+        def columns(start: str, end: str) -> str:
+            roles = {column: {"start": start, "end": end}.get(role, role) for role, column in self.index.items()}
+            return ",".join(roles.get(column, "-") for column in range(width))
+
+        choices = f'columns = "{columns("up", "down")}" for uptime, or "{columns("down", "up")}" for downtime'
+        raise TraceError(self._path, line, f"found periods that could be uptime or downtime; set {choices}")
 
     def sessions_from_states(self, host: str, records: _Records) -> list[Period]:
         """Return a host's sessions. Before its first row, it is in the other state."""
@@ -136,6 +165,10 @@ class _Table:
             open_faults = max(open_faults + {"faultstart": 1, "faultend": -1}.get(_word(state), 0), 0)
             if position == 0 and not is_up:
                 since = -math.inf
+            if since is not None and _word(state) in _BOOTS and since < time - UNLOGGED_OUTAGE:
+                self._source.assume(f"boots without a shutdown taken as outages of {UNLOGGED_OUTAGE:g} s")
+                sessions.append(Period(since, time - UNLOGGED_OUTAGE, line))
+                since = None
             if is_up and since is None and not open_faults:
                 since = time
             elif not is_up and since is not None:
@@ -198,11 +231,12 @@ class _Table:
         def open_ended(role: str) -> float:
             return math.inf if cells[role] in MISSING else self._time(line, cells, role)
 
-        if "down" in cells:
+        if "down" in cells and "up" in cells:
             down = self._time(line, cells, "down") if cells["up"] in MISSING else open_ended("down")
             up = open_ended("up")
             return Period(min(down, up), max(down, up), line), up < down
-        start = self._time(line, cells, "start")
+        edge = next(role for role in ("start", "down", "up") if role in cells)
+        start = self._time(line, cells, edge)
         if "end" in cells:
             end = open_ended("end")
         else:
@@ -210,7 +244,7 @@ class _Table:
             self.times.append(end)
         if end < start:
             raise TraceError(self._path, line, "found a period that ends before it starts; expected start <= end")
-        return Period(start, end, line), "state" not in cells or self._is_up(line, cells["state"])
+        return Period(start, end, line), self._is_up(line, cells["state"]) if "state" in cells else edge != "down"
 
     def _is_up(self, line: int, state: str) -> bool:
         if (is_up := _IS_UP.get(_word(state))) is None:
@@ -260,7 +294,7 @@ def _assign_roles(headings: Sequence[str]) -> dict[str, int]:
         index.setdefault("state", index["up"])
     for shape in _SHAPES:
         if index.keys() >= {"node", *shape}:
-            optional = ("date",) if "down" in shape else ("date", "state")
+            optional = ("date",) if {"down", "up"} & {*shape} else ("date", "state")
             return {role: index[role] for role in ("node", *shape, *optional) if role in index}
     return {}
 

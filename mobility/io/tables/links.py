@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import csv
 import io
+import json
 import math
 import re
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
+from typing import NamedTuple
 
 from roamcast.mobility.io.base import Capabilities, Format, Head, Match, Source
 from roamcast.mobility.io.link_rows import LinkRows, host_name
@@ -15,7 +18,7 @@ from roamcast.mobility.io.options import SECONDS
 from roamcast.mobility.io.tables import delimited
 from roamcast.mobility.io.tables.columns import HEADINGS, parse_heading, roles_by_heading
 from roamcast.mobility.io.tables.times import MISSING, TimeParser, decimal, with_date
-from roamcast.mobility.io.textfile import TraceError, write_files
+from roamcast.mobility.io.textfile import TraceError, read_lines, write_files
 from roamcast.mobility.io.values import infer_time_unit, is_number, quote
 from roamcast.mobility.link_table import LinkTable
 from roamcast.mobility.movement import Movement
@@ -68,6 +71,24 @@ def _recognize(head: Head) -> Match:
     return Match.SURE if is_table else Match.NO
 
 
+def _k7_channels(path: Path) -> list[str] | None:
+    """Return the channels in the JSON header of a k7 file, or None for any other file."""
+    with suppress(ValueError, RecursionError):
+        match json.loads(next(iter(read_lines(path, errors="backslashreplace")), "")):
+            case {"channels": list(channels)}:
+                return list(map(str, channels))
+    return None
+
+
+class _Measurement(NamedTuple):
+    time: float  # s
+    line: int
+    link: tuple[str, str]  # the sender and the receiver
+    channel: str  # empty for all channels
+    is_ratio: bool  # or else `value` is a path loss (dB)
+    value: float
+
+
 class _Reader:
     """Reads one table. All methods raise TraceError."""
 
@@ -81,6 +102,10 @@ class _Reader:
             raise TraceError(path, line, f"found no columns for sender, receiver and link quality; {_COLUMNS_HINT}")
         self._index = _assign_roles(headings)
         self._units = {role: _parse_heading(headings[column])[1] for role, column in self._index.items()}
+        if "time" in self._index and self._index.keys() & _VALUES == {"signal"} and not source.options.max_gap:
+            found = "found signals over time, as in a log of received frames, in which no row ends a link"
+            hint = "give the file as mobility.trace with max_gap, the seconds after which a silent link is gone"
+            raise TraceError(path, line, f"{found}; {hint}")
         self._time_unit = source.options.time_unit or self._units.get("time")
         if self._time_unit and self._time_unit not in SECONDS:
             raise TraceError(path, line, f"found time in {quote(self._time_unit)}; expected {' or '.join(SECONDS)}")
@@ -102,25 +127,59 @@ class _Reader:
             yield line, record
 
     def read(self) -> Movement:
+        measurements = sorted(self._measurements())
+        channels = {one.channel for one in measurements if one.channel}
+        if (surveyed := _k7_channels(self._path)) is not None:
+            channels.update(surveyed)
+            self._apply_first_round(measurements)
         links = LinkRows(self._source)
-        by_channel: dict[tuple[str, str, str], dict[str, float]] = {}  # the latest values of each link and column
-        for time, line, record in sorted(self._timed_records(), key=lambda row: row[0]):
+        by_channel: dict[tuple[str, str, bool], dict[str, float]] = {}  # the latest values of each link and column
+        for time, line, link, channel, is_ratio, value in measurements:
+            # A survey lists only what has arrived. No path loss stands for that, so their mean is of the others.
+            values = by_channel.setdefault((*link, is_ratio), dict.fromkeys(channels if is_ratio else (), 0.0))
+            values.update(dict.fromkeys([channel] if channel else channels or [""], value))
+            mean = math.fsum(values.values()) / len(values)
+            links.add(line, time, *link, *((mean, math.nan) if is_ratio else (math.nan, mean)))
+        if not len(links):
+            raise TraceError(self._path, None, "found no link; expected rows with two hosts and a link quality")
+        if len(channels) > 1:
+            self._source.assume(f"{len(channels)} channels averaged, with a ratio of 0 where a link has no row")
+        if max_gap := self._source.options.max_gap:
+            self._end_silent_links(links, measurements, max_gap)
+        return links.movement()
+
+    def _measurements(self) -> Iterator[_Measurement]:
+        for time, line, record in self._timed_records():
             role = next((role for role in _VALUES if record.get(role, "") not in MISSING), None)
             if role is None or not record["sender"] or not record["receiver"]:  # k7 has such rows for averages
                 self._source.count("rows without a link or a value skipped")
                 continue
             link = host_name(record["sender"]), host_name(record["receiver"])
-            column = "ratio" if role in ("ratio", "loss") else "path_loss"
-            channels = by_channel.setdefault((*link, column), {})
-            channels[record.get("channel", "")] = self._value(line, role, record[role])
-            if len(channels) > 1:
-                self._source.assume("channels averaged")
-            mean = sum(channels.values()) / len(channels)
-            ratio, path_loss = (mean, math.nan) if column == "ratio" else (math.nan, mean)
-            links.add(line, time, *link, ratio, path_loss)
-        if not len(links):
-            raise TraceError(self._path, None, "found no link; expected rows with two hosts and a link quality")
-        return links.movement()
+            value = self._value(line, role, record[role])
+            yield _Measurement(time, line, link, record.get("channel", ""), role in ("ratio", "loss"), value)
+
+    def _apply_first_round(self, measurements: list[_Measurement]) -> None:
+        """Move the rows before the first repeated one to the start, as the 6TiSCH simulator does with k7 files.
+
+        A survey visits one sender and channel at a time, so a link's first row says nothing about its beginning.
+        """
+        self._source.assume("first round of the survey applied from the start")
+        measured = set()
+        for index, one in enumerate(measurements):
+            if (one.link, one.channel) in measured:
+                return
+            measured.add((one.link, one.channel))
+            measurements[index] = one._replace(time=measurements[0].time)
+
+    def _end_silent_links(self, links: LinkRows, measurements: Sequence[_Measurement], max_gap: float) -> None:
+        """End each link `max_gap` seconds after a row, unless another row has come by then."""
+        next_times: dict[tuple[str, str], float] = {}
+        for one in reversed(measurements):
+            end = round(one.time + max_gap, 6)
+            if next_times.get(one.link, math.inf) > end:
+                links.add(one.line, end, *one.link, 0.0)
+                self._source.count(f"links ended after {max_gap:g} s without a row")
+            next_times[one.link] = one.time
 
     def _timed_records(self) -> Iterator[tuple[float, int, dict[str, str]]]:
         numbers = (float(text) for _, record in self._records if is_number(text := record.get("time", "0")))
@@ -175,5 +234,5 @@ FORMAT = Format(
     recognize=_recognize,
     read=lambda source: _Reader(source).read(),
     capabilities=Capabilities(motion="contacts"),
-    options=("columns", "time_unit"),
+    options=("columns", "time_unit", "max_gap"),
 )

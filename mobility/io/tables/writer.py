@@ -8,9 +8,10 @@ import io
 import numpy as np
 
 from roamcast.mobility.io.base import Files, Target
-from roamcast.mobility.io.sampling import extent, present_at, segments
+from roamcast.mobility.io.sampling import extent, segments
 from roamcast.mobility.io.tables.columns import WRITTEN_HEADINGS
 from roamcast.mobility.movement import Movement
+from roamcast.mobility.trajectory import present_at
 
 
 def _table(movement: Movement) -> tuple[list[str], list[tuple[object, ...]]]:

@@ -236,4 +236,4 @@ def test_a_trace_is_summarized_once(tmp_path, command):
     (tmp_path / "two.movements").write_text("0 1 1 50 1 20\n0 5 5 50 5 30\n")
     (tmp_path / "s.toml").write_text('run.duration = 40\nmobility.trace = "two.movements"')
     result = here(*command.split(), "s.toml", cwd=tmp_path)
-    assert result.stdout.count(topologies.load(tmp_path / "s.toml").trace().summary()) == 1
+    assert result.stdout.count(topologies.load(tmp_path / "s.toml").trace().summary(with_speed=False)) == 1

@@ -85,6 +85,22 @@ def test_mesh_maps_give_a_delivery_ratio_per_direction(tmp_path, name):
     assert rows[["sender", "ratio"]].tolist() == list(enumerate(ratios))
 
 
+@pytest.mark.parametrize("flag", [{"is_online": False}, {"flags": {"online": False}}])
+def test_an_offline_router_is_no_host(tmp_path, flag):
+    nodes = [{"node_id": "a", "is_online": True}, {"node_id": "b"}, {"node_id": "c", **flag}]
+    movement = read(tmp_path, {"nodes": nodes, "links": [link("a", "b", pdr=1), link("b", "c", pdr=1)]})
+    assert (movement.names, movement.assumptions) == (["a", "b"], ("offline nodes left out (1)",))
+
+
+@pytest.mark.parametrize("quality", [{}, {"source_tq": 1}])
+@pytest.mark.parametrize("kind", [{"type": "vpn"}, {"type": "other"}, {"vpn": True}, {"properties": {"type": "fiber"}}])
+def test_tunnels_and_cables_are_no_radio_links(tmp_path, kind, quality):
+    movement = read(tmp_path, {"links": [link("a", "b", type="wifi", **quality), link("b", "c", **kind, **quality)]})
+    assert (movement.names, movement.links[["i", "j"]].tolist()) == (["a", "b", "c"], [(0, 1)])
+    [warning] = movement.warnings
+    assert warning.message.startswith("1 of the 2 links are tunnels or cables")
+
+
 def test_a_graph_is_not_converted(tmp_path):
     with pytest.raises(mobility.TraceError, match="no times to write"):
         mobility.write(read(tmp_path, NETJSON), tmp_path / "net.contacts")

@@ -39,6 +39,7 @@ def read(tmp_path):
         "System,nodenum,Prob Started,Prob Fixed,Down Time\n2,ann,3/1/2024 8:01,3/1/2024 8:01:30,1\n"
         "2,bob,3/2/2024 8:00,3/2/2024 9:00,60",
         "node,start,duration,state\nann,60,30,down",
+        "node,down,duration\nann,60,30",
         json.dumps(
             [
                 {"node_id": "ann", "event_time": time, "event_type": f"fault_{edge}", "fault_type": {"Class": "fan"}}
@@ -53,10 +54,32 @@ def test_an_outage_is_read_in_every_layout(read, text):
 
 @pytest.mark.parametrize(
     "text",
-    ["10 7 up\n20 7 down\n30 7 up", "host,start,end\n7,30,\n7,10,20", "node,up,down\n7,10,20\n7,30,NA"],
+    ["10 7 up\n20 7 down\n30 7 up", "host,session_start,session_end\n7,30,\n7,10,20", "node,up,down\n7,10,20\n7,30,NA"],
 )
 def test_a_host_is_down_before_its_first_session_and_its_last_may_be_open(read, text):
     assert read(text) == {"7": [(10, 20), (30, inf)]}
+
+
+@pytest.mark.parametrize(
+    "text, uptime, downtime",
+    [
+        ("host,start,end,cause\nann,60,90,power cut", "node,up,down,-", "node,down,up,-"),
+        ("from,duration,host\n60,30,ann\n0,5,bob", "up,duration,node", "down,duration,node"),
+    ],
+)
+def test_periods_that_could_be_uptime_or_downtime_are_refused_with_both_choices(read, text, uptime, downtime):
+    with pytest.raises(TraceError, match=f':1: .* columns = "{uptime}" for uptime, or "{downtime}" for downtime'):
+        read(text)
+    assert read(text, columns=uptime)["ann"] == [(60, 90)]
+    assert read(text, columns=downtime)["ann"] == [(-inf, 60), (90, inf)]
+
+
+def test_periods_are_sessions_if_each_host_has_one_from_time_zero(read):
+    assert read("host,start,end\nann,0,60\nbob,70,80\nbob,0,5") == {"ann": [(0, 60)], "bob": [(0, 5), (70, 80)]}
+
+
+def test_a_second_boot_is_a_restart_but_a_second_sample_is_not(read):
+    assert read("0 ann boot\n70 ann boot\n70 ann boot\n90 ann up") == {"ann": [(0, 69), (70, inf)]}
 
 
 def test_options_name_the_columns_and_the_unit(read):
@@ -66,7 +89,7 @@ def test_options_name_the_columns_and_the_unit(read):
 
 
 def test_parquet_and_gzip_are_recognized_by_content(read):
-    table = pd.DataFrame({"host": ["ann"], "start": [pd.Timestamp("2024-03-01 08:00")], "duration": [5]})
+    table = pd.DataFrame({"host": ["ann"], "up": [pd.Timestamp("2024-03-01 08:00")], "duration": [5]})
     assert read(table.to_parquet()) == read(gzip.compress(table.to_csv().encode())) == {"ann": [(0, 5)]}
 
 

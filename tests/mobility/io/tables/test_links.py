@@ -25,11 +25,31 @@ def rows(movement, column="ratio"):
     return [(time, movement.names[a], movement.names[b], round(value, 9)) for time, a, b, value in table]
 
 
-def test_k7_counts_from_its_first_date_and_averages_its_channels(tmp_path):
+def test_k7_applies_its_first_round_from_the_start_and_averages_its_channels(tmp_path):
     movement = read(tmp_path, K7)
     assert movement.names == ["2", "3", "10"]
-    assert rows(movement) == [(0, "10", "2", 0.75), (5, "2", "3", 0.9), (20, "10", "2", 0.25)]
-    assert "channels averaged" in movement.summary()
+    assert rows(movement) == [(0, "2", "3", 0.9), (0, "10", "2", 0.75), (20, "10", "2", 0.25)]
+    assert "2 channels averaged" in movement.summary()
+
+
+def test_a_link_that_appears_after_the_first_round_of_k7_keeps_its_time(tmp_path):
+    movement = read(tmp_path, K7 + "2020-03-01 10:00:30,3,2,,-60.0,0.9,100\n")
+    assert rows(movement)[-1] == (30, "3", "2", 0.9)
+
+
+def test_a_channel_without_a_row_delivers_nothing(tmp_path):
+    assert rows(read(tmp_path, K7.replace("[11, 12]", "[11, 12, 13]")))[1] == (0, "10", "2", 0.5)
+    assert rows(read(tmp_path, "src,dst,channel,pdr\na,b,1,1\nb,a,1,1\nb,a,6,1")) == [
+        (0, "a", "b", 0.5),
+        (0, "b", "a", 1),
+    ]
+
+
+def test_a_log_of_received_frames_needs_the_silence_that_ends_a_link(tmp_path):
+    log = "time,src,dst,rssi\n0,a,b,-60\n2,a,b,-61\n20,a,b,-62\n"
+    assert ":1: found signals over time" in refusal(tmp_path, log)
+    assert "max_gap" in refusal(tmp_path, log)
+    assert read(tmp_path, log, max_gap=5.0).links.tolist() == [(0, 1, 0, 7), (0, 1, 20, 25)]
 
 
 @pytest.mark.parametrize(
