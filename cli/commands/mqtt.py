@@ -76,7 +76,7 @@ def run(args: Arguments) -> int:
     extras.require("mqtt")
     import trio
 
-    from roamcast.node.host.control.paths import default_socket
+    from roamcast.node.host.control import paths
     from roamcast.node.mqtt import bridge
     from roamcast.node.mqtt.connection import BrokerAddress
 
@@ -86,9 +86,9 @@ def run(args: Arguments) -> int:
     address = BrokerAddress(host, port or (TLS_PORT if tls else DEFAULT_PORT), args.username, _read_password(args), tls)
     given = args.catch_up and args.catch_up.absolute()  # `control_of` may change the working directory
     control = control_of(args)
-    checkpoint = given or _default_checkpoint(
-        control or default_socket(), str(address), is_in_run=args.live is not None
-    )
+    # The file's name must not depend on which of the default sockets exists at this start.
+    socket = control or Path(os.environ.get(paths.VARIABLE) or paths.SYSTEM_SOCKET)
+    checkpoint = given or _default_checkpoint(socket, str(address), is_in_run=args.live is not None)
     trio.run(bridge.run, bridge.Bridge(control, checkpoint, address, both + args.outbound, both + args.inbound, info))
     return 0
 
