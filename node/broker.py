@@ -53,7 +53,7 @@ from roamcast.node.roaming.session_handover import SessionHandover
 from roamcast.node.roaming.sessions import Sessions
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.settings_check import SettingsCheck
-from roamcast.node.storage import CARRIED, Opened
+from roamcast.node.storage import CARRIED, Committed, Opened
 from roamcast.node.types import Epoch, EventId, LinkId, NodeId, Peer, Route
 from roamcast.node.util.timers import PeriodicTimer
 from roamcast.node.wire.events import AnyEvent, id_of
@@ -361,6 +361,10 @@ class Broker:
             self.core.link_filters.append(self._injector.intercept)
             self.core.add(self._injector)
         self._injector.inject(injection)
+
+    def when_committed(self, done: Committed) -> None:
+        """Commit the publications so far without delay, and then call `done`, with the error if there is one."""
+        self.database.when_committed(done)
 
     def set_position(self, position: Position) -> None:
         """Tell the node where it is. The position holds until the next call."""

@@ -141,12 +141,8 @@ class BaseClient(Generic[W]):
 
     # ---- calls -----------------------------------------------------------------------------------------------------
     def _connecting(self) -> Generator[W, None, None]:
-        try:
-            if not (yield from self._until(lambda: self.connected or None, self._timeout)):
-                raise self._session.timeout_error(self._timeout)
-        except BaseException:
-            self.close()
-            raise
+        if not (yield from self._until(lambda: self.connected or None, self._timeout)):
+            raise self._session.timeout_error(self._timeout)
 
     def _requesting(self, fields: Mapping[str, object], extra_timeout: float) -> Generator[W, None, dict[str, Any]]:
         self._check_process()

@@ -86,7 +86,11 @@ class Client(BaseClient[_ThreadWaiter]):
         or had not confirmed.
         """
         super().__init__(path, timeout, on_lost, reconnect, catch_up, on_gap)
-        _run(self._connecting())
+        try:
+            _run(self._connecting())
+        except BaseException:
+            self.close()
+            raise
 
     def __enter__(self) -> Self:
         return self

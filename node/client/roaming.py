@@ -197,7 +197,7 @@ class RoamingClient:
             addressed = flatten(attributes) | destination_attributes(area, radius)
             name = self._device.publish(self._name, addressed, payload, EventOptions(lifetime, retain, clear))
             self._env.records.flush()
-            self._device.database.when_committed(commits.put)
+            self._device.when_committed(commits.put)
             return str(name)
 
         event = self._call(publish_and_flush)

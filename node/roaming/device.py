@@ -32,6 +32,7 @@ from roamcast.node.location.geometry import Position
 from roamcast.node.roaming.broker_selection import BrokerSelector
 from roamcast.node.roaming.keepalive import Keepalive
 from roamcast.node.roaming.uplink import Uplink
+from roamcast.node.storage import Committed
 from roamcast.node.types import Epoch, EventId, LinkId, NodeId, Peer, Route
 from roamcast.node.util.fsm import State, Transitions, transition
 from roamcast.node.wire.events import record_fields, unwrap_event
@@ -197,6 +198,9 @@ class Device:
 
     def flush_records(self) -> None:
         self.endpoint.flush_records()
+
+    def when_committed(self, done: Committed) -> None:
+        self.database.when_committed(done)
 
     def set_position(self, position: Position) -> None:
         self.clients.locator.update(position)

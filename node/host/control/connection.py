@@ -177,7 +177,7 @@ class Connection:
             if request["do"] == "publish":
                 self._commit(self._publish(request), request.get("synced", True))
             elif request["do"] == "sync":
-                self._broker.database.when_committed(self._synced)
+                self._broker.when_committed(self._synced)
             elif request["do"] == "settle":
                 self._settle(monotonic() + request["within"], {})
             elif "filter" in request:
@@ -269,7 +269,7 @@ class Connection:
         if self._records is not None and not self._records.flush():
             reply["recorded"] = False
         if synced:
-            self._broker.database.when_committed(partial(self._committed, reply))
+            self._broker.when_committed(partial(self._committed, reply))
         else:
             self._reply(reply)
 

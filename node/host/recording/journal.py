@@ -7,6 +7,7 @@ its code and plugins. One line `{"t", "n", "in", ...}` per input follows, where 
     datagram   data and source in base64, signal in dBm
     timer      its number, in the order in which timers were set
     attach, detach, resume, seek, grant, subscribe, unsubscribe, advertise, unadvertise, publish
+    sync       a program begins to wait for a commit
     committed  the end of a commit, with its error if it failed
     storage    follows an input during which the node queried its storage, with the result
     untaken    follows an input during which a slow client dropped an event
@@ -47,7 +48,7 @@ from roamcast.node.location.geometry import Position
 from roamcast.node.schema import secret
 from roamcast.node.schema.config import selected_plugins
 from roamcast.node.schema.plugins import source_digest
-from roamcast.node.storage import Storage
+from roamcast.node.storage import Committed, Storage
 from roamcast.node.types import Epoch, EventId, NodeId
 from roamcast.node.wire.events import id_of
 from roamcast.node.wire.options import NO_OPTIONS, EventOptions
@@ -166,6 +167,10 @@ class JournaledBroker(Broker):
     def inject(self, injection: Injection) -> None:
         self._input("inject", **injection._asdict())
         super().inject(injection)
+
+    def when_committed(self, done: Committed) -> None:
+        self._input("sync")
+        super().when_committed(done)
 
     def set_position(self, position: Position) -> None:
         self._input("position", **position._asdict())

@@ -239,6 +239,8 @@ class _Incarnation:
                 return {"start": broker.start, "stop": broker.stop, "flush": broker.flush_records}[kind]
             case "hand_over":
                 return lambda: broker.hand_over(lambda: None)  # the stop is an input of its own
+            case "sync":
+                return lambda: broker.when_committed(lambda error: None)
             case "timer":
                 if (number := line["number"]) not in self._env.timers:
                     raise JournalError(f"timer {number} fired, but is not set; use the version that wrote the journal")

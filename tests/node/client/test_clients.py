@@ -303,8 +303,6 @@ def test_a_subscriber_can_ask_for_earlier_deletions(node):
 
 @pytest.mark.extended
 def test_a_durable_client_reads_its_own_lag(node):
-    node.start()
-    node.ready()
     with Client(node.socket, catch_up=True) as slow, Client(node.socket) as writer:
         slow.subscribe("n exists")
         for n in range(8):
