@@ -83,14 +83,14 @@ def wake(world, sensor, *values):
     """Start a sensor, and return its events once they have left it."""
     node = world.boot(sensor)
     events = [world.publish(sensor, n) for n in values]
-    while getattr(node, "unsent", 0):
+    while node.unsent:
         world.run(0.01)
     return events
 
 
-def sleeping_sensor(brokers=3, is_device=True, **options):
+def sleeping_sensor(brokers=3, **options):
     """Return a chain whose last host is a sensor that is off, and the programs at all other hosts."""
-    world = DurableWorld(brokers + 1, [brokers] * is_device, **options)
+    world = DurableWorld(brokers + 1, [brokers], **options)
     world.crash(brokers)
     world.link(*range(brokers + 1))
     programs = [world.subscribe(host) for host in range(brokers)]
@@ -98,9 +98,8 @@ def sleeping_sensor(brokers=3, is_device=True, **options):
     return world, programs
 
 
-@pytest.mark.parametrize("is_device", [True, False])
-def test_a_sensor_that_wakes_publishes_and_ends_holds_up_nobody(is_device):
-    world, programs = sleeping_sensor(is_device=is_device)
+def test_a_sensor_that_wakes_publishes_and_ends_holds_up_nobody():
+    world, programs = sleeping_sensor()
     expected = []
     for number in range(4):
         if number == 1:  # it ends before it has met a broker
@@ -109,7 +108,6 @@ def test_a_sensor_that_wakes_publishes_and_ends_holds_up_nobody(is_device):
             assert world.end(3) < 0.1
             continue
         expected.append(wake(world, 3, 0, 2, 0)[1])
-        world.run(0 if is_device else 4)
         assert world.end(3) <= 5.1
         assert [program.ids for program in programs] == [expected] * 3
         world.run(20)
@@ -134,3 +132,10 @@ def test_a_device_ends_at_once_without_durable_subscribers():
     world.link(0, 1)
     wake(world, 1, 2)
     assert world.end(1) < 0.1
+
+
+def test_a_broker_that_ends_lets_subscribers_fetch_its_last_event():
+    world, program = subscribed_chain()
+    last = publish_unrouted(world)
+    assert world.end(0) <= 5.1
+    assert program.ids == [last]
