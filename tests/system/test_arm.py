@@ -9,9 +9,10 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
+import tomli_w
 
 from roamcast.node.client import Client
-from roamcast.node.host.keys import keyfile
+from roamcast.node.host.keys import keyfile, roster
 from tests.node.support.field_hosts import PATIENCE, ROOT, environment, own_port, received, serves, until
 from tests.support import arm_python
 from tests.support.real_time import safety
@@ -33,23 +34,30 @@ def pythons(request, tmp_path_factory) -> Path:
 
 
 class Pair:
-    """A native and an emulated node. The fixed tree lets them share the loopback interface."""
+    """A native and an emulated node. The fixed tree lets them share the loopback interface.
 
-    def __init__(self, folder: Path, python: Path, is_encrypted: bool) -> None:
+    With `is_secured`, they encrypt their datagrams and sign their events.
+    """
+
+    def __init__(self, folder: Path, python: Path, is_secured: bool) -> None:
         self._folder = folder
         self._pythons = sys.executable, python
         self._ports = own_port(), own_port()
         keyfile.add(folder / "keys")
-        (folder / "node.toml").write_text(
-            f'interface = "lo"\nkeys = "{folder}/keys"\n[node]\ntree = "fixed"\n'
-            f'seeds = ["127.0.0.1:{self._ports[NATIVE]}"]\nencryption = {str(is_encrypted).lower()}\n'
-        )
+        for node in (NATIVE, ARM):
+            settings = {"interface": "lo", "keys": str(folder / "keys")}
+            if is_secured:
+                roster.enroll(node, folder / f"{node}.keys", folder / "roster")
+                settings |= {"signing_key": str(folder / f"{node}.keys"), "roster": str(folder / "roster")}
+            table = {"tree": "fixed", "seeds": [f"127.0.0.1:{self._ports[NATIVE]}"]}
+            table |= {"encryption": is_secured, "signatures": is_secured}
+            (folder / f"{node}.toml").write_text(tomli_w.dumps(settings | {"node": table}))
 
     @contextmanager
     def running(self, node: int) -> Iterator[Path]:
         """Run a node, yield its control socket, and assert that it stops cleanly."""
         files = {name: self._folder / f"{node}.{name}" for name in ("control", "state", "records")}
-        options = files | {"config": self._folder / "node.toml", "id": node, "port": self._ports[node]}
+        options = files | {"config": self._folder / f"{node}.toml", "id": node, "port": self._ports[node]}
         command = [self._pythons[node], "-P", "-m", "roamcast.cli", "node"]
         command += [f"--{name}={value}" for name, value in options.items()]
         with subprocess.Popen(command, env=environment()) as process:
@@ -70,14 +78,14 @@ def test_the_tests_of_the_wire_format_and_of_the_system_calls_pass(pythons):
 
 @pytest.mark.real_time
 def test_the_base_install_exchanges_events_with_a_native_node(pythons, tmp_path):
-    pair = Pair(tmp_path, pythons / "python-base", is_encrypted=False)
+    pair = Pair(tmp_path, pythons / "python-base", is_secured=False)
     with pair.running(NATIVE) as native, pair.running(ARM) as arm, Client(native) as one, Client(arm) as two:
         exchange_events(one, two)
 
 
 @pytest.mark.real_time
 def test_a_restarted_node_rejoins_and_late_durable_subscribers_catch_up(pythons, tmp_path):
-    pair = Pair(tmp_path, pythons / "python-extras", is_encrypted=True)
+    pair = Pair(tmp_path, pythons / "python-extras", is_secured=True)
 
     def subscriber(socket: Path, sender: int) -> Client:
         client = Client(socket, catch_up=tmp_path / f"from-{sender}.db")
