@@ -51,11 +51,13 @@ class Environment(Runtime):
 
     Attributes:
         storage: The host's storage, whose content survives a restart.
+        reports_failures: Whether `unicast_with_feedback` works. A UDP socket gives no such feedback.
     """
 
-    def __init__(self, random: Random, storage: Storage) -> None:
+    def __init__(self, random: Random, storage: Storage, reports_failures: bool = False) -> None:
         super().__init__(random)
         self.storage = storage
+        self.reports_failures = reports_failures
 
     def broadcast(self, datagram: bytes) -> None:
         """Send a datagram to all hosts in range, unreliably."""
@@ -63,6 +65,10 @@ class Environment(Runtime):
 
     def unicast(self, destination: NodeId | Address, datagram: bytes) -> None:
         """Send a datagram to one host in range or, with `tree = "fixed"`, to an address as from `source`."""
+        raise NotImplementedError
+
+    def unicast_with_feedback(self, destination: NodeId, datagram: bytes, on_failure: Callable[[bool], None]) -> None:
+        """Like `unicast`. Later, call `on_failure` with True if the radio gave up, or False if its queue was full."""
         raise NotImplementedError
 
     def source(self) -> bytes:
@@ -75,7 +81,7 @@ class EnvironmentWrapper(Environment):
     """Passes each call on to another environment. A subclass overrides the calls that it changes."""
 
     def __init__(self, env: Environment) -> None:
-        super().__init__(env.random, env.storage)
+        super().__init__(env.random, env.storage, env.reports_failures)
         self._env = env
 
     def now(self) -> float:
@@ -92,6 +98,9 @@ class EnvironmentWrapper(Environment):
 
     def unicast(self, destination: NodeId | Address, datagram: bytes) -> None:
         self._env.unicast(destination, datagram)
+
+    def unicast_with_feedback(self, destination: NodeId, datagram: bytes, on_failure: Callable[[bool], None]) -> None:
+        self._env.unicast_with_feedback(destination, datagram, on_failure)
 
     def source(self) -> bytes:
         return self._env.source()

@@ -89,6 +89,12 @@ class Radio(Broadcaster):
         """Send these messages in one datagram to one radio neighbor."""
         raise NotImplementedError
 
+    def try_unicast_with_feedback(
+        self, destination: NodeId, message: wire.Message, on_failure: Callable[[bool], None]
+    ) -> bool:
+        """Send as `Environment.unicast_with_feedback` does. Return False, and send nothing, if the radio cannot."""
+        return False
+
     def reply(self, destination: NodeId, message: wire.Message) -> bool:
         """Unicast a reply, rate-limited unless the recipient is an established peer. Return whether it was sent."""
         raise NotImplementedError

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from roamcast.node.mypyc import mypyc_attr
 
 NOISE = -1  # Stands for the interferer if noise alone has masked a frame's preamble.
@@ -17,6 +19,7 @@ class Frame:
         "bitrate",
         "destination",
         "ethernet",
+        "on_give_up",
         "payload",
         "queued",
         "sender",
@@ -34,6 +37,7 @@ class Frame:
         self.acknowledged = False
         self.arrived = False  # a retry after a lost acknowledgement is not handed up again
         self.ethernet: bytes | None = None  # the captured bytes, cached
+        self.on_give_up: Callable[[], object] | None = None  # for a unicast whose last try is not acknowledged
 
 
 class Transmission:

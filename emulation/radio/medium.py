@@ -367,6 +367,8 @@ class Medium:
         if done:
             self.counts["gave_up"] += not frame.acknowledged
             self._dequeue(radio)
+            if not frame.acknowledged and frame.on_give_up is not None:
+                frame.on_give_up()
         else:
             self._back_off(radio, frame)
         if self._tried is not None:

@@ -4,18 +4,24 @@ A source floods a route request in an expanding ring. The destination, or a node
 along the reverse path. A node that loses its next hop sends a route error upstream, and the source searches again.
 Section numbers refer to the RFC, and the constants are those of its section 10.
 
-Each hop of an event is acknowledged, which reveals a broken link (6.10). Broadcasts have a jitter (RFC 5148).
+The radio's report of a failed unicast reveals a broken link (6.10), or a one-way link if the unicast was a reply (6.8).
+Outside the simulator, an acknowledgement per hop stands in for that report. Broadcasts have a jitter (RFC 5148).
+
+A node that reboots loses its sequence number. Its requests still create reverse routes (6.5), its replies adopt the
+requested number (6.6.1), and it answers events with errors (6.11). It therefore needs no silence (6.13), which also
+guards against loops: here, duplicate detection ends those.
 
 Left out are the optional hello messages (6.9), local repair (6.12), gratuitous replies (6.6.3), the flag "destination
-only", RREP-ACK with its blacklist for one-way links (6.8), and subnets (7). So is the silence after a reboot (6.13),
-because a node's duplicate detection already stops an event in a loop. Sequence numbers do not wrap around.
+only", and subnets (7). Sequence numbers do not wrap around.
 """
 
 from __future__ import annotations
 
+import math
 from collections import deque
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Any, NamedTuple
 
 from roamcast.node.strategy import BoundedDict, Event, Filter, MeshStrategy
@@ -28,6 +34,7 @@ PATH_DISCOVERY_TIME = 2 * NET_TRAVERSAL_TIME
 TTL_START, TTL_INCREMENT, TTL_THRESHOLD = 1, 2, 7  # Hops of the expanding ring.
 TIMEOUT_BUFFER = 2  # Hops by which a ring's timeout allows for congestion.
 RREQ_RETRIES = 2  # Further requests after the first one to the whole network.
+BLACKLIST_TIMEOUT = RREQ_RETRIES * NET_TRAVERSAL_TIME
 RATE_LIMIT = 10  # Requests, and likewise errors, that a node may originate per second.
 DELETE_FACTOR = 5  # Route timeouts for which an invalid route keeps its sequence number.
 
@@ -114,6 +121,7 @@ class Aodv(MeshStrategy):
         self.routes: BoundedDict[int, Route] = BoundedDict(MAX_ENTRIES)
         self.requests_seen: BoundedDict[tuple[int, int], float] = BoundedDict(MAX_ENTRIES)  # until this time
         self.buffers: BoundedDict[int, deque[Event]] = BoundedDict(MAX_ENTRIES)  # during a discovery, by destination
+        self.blacklist: BoundedDict[int, float] = BoundedDict(MAX_ENTRIES)  # until this time
         self.request_limit = RateLimit()
         self.error_limit = RateLimit()
 
@@ -188,7 +196,7 @@ class Aodv(MeshStrategy):
             self.discover(destination, event)
 
     def forward(self, event: Event, route: Route) -> None:
-        self.send_event(route.next_hop, event, on_failure=lambda has_left: self.send_failed(route.next_hop, has_left))
+        self.send_event(route.next_hop, event, retransmit=False, on_failure=partial(self.send_failed, route.next_hop))
 
     # ---- route requests (6.3 to 6.5)
     def discover(self, destination: int, event: Event) -> None:
@@ -221,6 +229,8 @@ class Aodv(MeshStrategy):
         self.call_later(timeout, lambda: self.send_request(destination, buffer, ttl + TTL_INCREMENT, retries))
 
     def request_received(self, sender: int, request: RouteRequest) -> None:
+        if self.now() < self.blacklist.get(sender, -math.inf):
+            return
         self.update_neighbor(sender)
         key = request.originator, request.request_id
         is_duplicate = key in self.requests_seen and self.now() < self.requests_seen[key]
@@ -229,7 +239,10 @@ class Aodv(MeshStrategy):
         self.requests_seen.put(key, self.now() + PATH_DISCOVERY_TIME)
         hop_count = request.hop_count + 1
         lifetime = 2 * NET_TRAVERSAL_TIME - 2 * hop_count * NODE_TRAVERSAL_TIME
-        self.update_route(request.originator, sender, hop_count, request.originator_sequence, lifetime)
+        sequence = request.originator_sequence
+        if not self.active_route(request.originator):  # the number is lower than the known one after a reboot
+            sequence = max(sequence, self.known_sequence(request.originator))
+        self.update_route(request.originator, sender, hop_count, sequence, lifetime)
         route = self.active_route(request.destination)
         if request.destination == self.node:  # 6.6.1
             self.sequence = max(self.sequence, request.destination_sequence)
@@ -255,7 +268,13 @@ class Aodv(MeshStrategy):
             if first_hop := self.active_route(route.next_hop):
                 first_hop.precursors.add(reverse.next_hop)
         self.keep_active(reply.originator)
-        self.send(reverse.next_hop, reply, retransmit=False)
+        self.send(reverse.next_hop, reply, retransmit=False, on_failure=partial(self.reply_failed, reverse.next_hop))
+
+    def reply_failed(self, neighbor: int, has_left: bool) -> None:
+        """Ignore the requests of a neighbor that does not hear this node, so that others get through (6.8)."""
+        if has_left:
+            self.blacklist.put(neighbor, self.now() + BLACKLIST_TIMEOUT)
+            self.send_failed(neighbor, has_left)
 
     def reply_received(self, sender: int, reply: RouteReply) -> None:
         self.update_neighbor(sender)

@@ -154,6 +154,13 @@ class Endpoint(KeyedNode):
         elif datagram := self._encode(messages, destination):
             self._env.unicast(destination, datagram)
 
+    def try_unicast_with_feedback(
+        self, destination: NodeId, message: wire.Message, on_failure: Callable[[bool], None]
+    ) -> bool:
+        if self._env.reports_failures and (datagram := self._encode((message,), destination)):
+            self._env.unicast_with_feedback(destination, datagram, on_failure)
+        return self._env.reports_failures
+
     def reply(self, destination: NodeId, message: wire.Message) -> bool:
         """Unicast a reply, rate-limited unless the recipient is an established peer. Return whether it was sent."""
         allowed = self._is_established(destination) or self.limiter.allow("unknown_sender_replies")

@@ -70,7 +70,10 @@ class OneHopTransport:
         return True
 
     def send(self, node: NodeId, message: wire.Message, retransmit: bool, on_failure: OnFailure | None) -> bool:
-        """Like `unicast`, but to any node that was heard, and `on_failure` does not shorten the attempts."""
+        """Like `unicast`, but to any node that was heard, and `on_failure` does not shorten the attempts.
+
+        This serves baselines and plug-ins. Without `retransmit`, they get the radio's own feedback where there is one.
+        """
         if node in self._neighbors.two_way and on_failure is None:
             return self.unicast(node, message, retransmit)
         if self._neighbors.heard_at(node) == -math.inf:  # a real host would not know the address
@@ -78,6 +81,9 @@ class OneHopTransport:
             if on_failure is not None:
                 self._endpoint.env.call_later(0.0, partial(on_failure, True))
             return False
+        if not retransmit and on_failure is not None and wire.fits(message):
+            if self._endpoint.try_unicast_with_feedback(node, message, on_failure):
+                return True
         if retransmit or on_failure is not None or not wire.fits(message):
             return self._router.send_direct(node, message, on_failure)
         self._endpoint.unicast(node, message)

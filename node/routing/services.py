@@ -140,8 +140,9 @@ class BaseStrategy(Strategy):
         With `retransmit`, the message waits in a queue and is tried five times or more until it is acknowledged.
         Otherwise it leaves at once, and only the radio retries it. Either way, it can be lost.
 
-        `on_failure` implies `retransmit`. It is called later with True if the node did not acknowledge or was never
-        heard, and with False if the queue was full or the message waited there for a second.
+        `on_failure` is called later with True if the node did not acknowledge or was never heard, and with False if a
+        queue was full or the message waited for a second. Without `retransmit`, the radio reports that in `sim`, as
+        in ns-2 and ns-3. Other worlds have no such report, so there `on_failure` implies `retransmit`.
         """
         if envelope := self.__wrap(message):
             self.__transport.send(neighbor, envelope, retransmit, on_failure)

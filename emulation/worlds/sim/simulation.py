@@ -7,6 +7,7 @@ hashes.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
+from functools import partial
 from typing import Any
 
 from roamcast.emulation.radio import keyed_random
@@ -30,7 +31,8 @@ class SimEnvironment(Environment):
 
     def __init__(self, simulation: Simulation, host: int, epoch: int) -> None:
         storage = MemoryStorage(simulation.disks[host], simulation.clock.now, self.call_later)
-        super().__init__(keyed_random.stream(simulation.seed, "node", host, epoch), storage)
+        random = keyed_random.stream(simulation.seed, "node", host, epoch)
+        super().__init__(random, storage, reports_failures=simulation.underlay is None)
         self.host = host
         self.alive = True
         self._clock = simulation.clock
@@ -53,6 +55,12 @@ class SimEnvironment(Environment):
             self._medium.transmit(self.host, destination, datagram)
         elif self._underlay is not None:
             self._underlay.send(self.host, destination, datagram)
+
+    def unicast_with_feedback(self, destination: int, datagram: bytes, on_failure: Callable[[bool], None]) -> None:
+        frame = Frame(self.host, destination, datagram)
+        frame.on_give_up = partial(self.call_later, 0.0, partial(on_failure, True))
+        if not self._medium.queue(frame):
+            self.call_later(0.0, partial(on_failure, False))
 
     def source(self) -> bytes:
         return self._source

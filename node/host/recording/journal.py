@@ -5,7 +5,7 @@ its code and plugins. One line `{"t", "n", "in", ...}` per input follows, where 
 
     start, stop, flush, inject, rekey, signing, position
     datagram   data and source in base64, signal in dBm
-    timer      its number, in the order in which timers were set
+    timer      its number, in the order in which timers were set; a unicast with feedback sets two, one per failure
     attach, detach, resume, seek, grant, subscribe, unsubscribe, advertise, unadvertise, publish
     sync       a program begins to wait for a commit
     committed  the end of a commit, with its error if it failed
@@ -75,6 +75,16 @@ class _NumberedTimers(EnvironmentWrapper):
 
         return self._env.call_later(delay, fire)
 
+    def unicast_with_feedback(self, destination: NodeId, datagram: bytes, on_failure: Callable[[bool], None]) -> None:
+        first = self._timers
+        self._timers += 2
+
+        def fail(gave_up: bool) -> None:
+            self._fired(first + gave_up)
+            on_failure(gave_up)
+
+        self._env.unicast_with_feedback(destination, datagram, fail)
+
 
 def open_journal(path: str | Path) -> TextIO:
     """Open a journal for line-buffered appending, after removing a partial last line. A new file is private."""
@@ -129,6 +139,7 @@ class JournaledBroker(Broker):
                 "config": asdict(config) | {"secret": secret.redacted(config.secret)},
                 "work_budget": work_budget,
                 **({"source": env.source().hex()} if config.seeds else {}),  # a node skips itself among the seeds
+                **({"reports_failures": True} if env.reports_failures else {}),
                 "random": env.random.getstate(),
                 "t": env.now(),  # components read the clock in their constructors
             }

@@ -120,6 +120,10 @@ class ReplayEnvironment(Environment):
     def unicast(self, destination: NodeId | Address, datagram: bytes) -> None:
         pass
 
+    def unicast_with_feedback(self, destination: NodeId, datagram: bytes, on_failure: Callable[[bool], None]) -> None:
+        for gave_up in (False, True):
+            self.call_later(0.0, partial(on_failure, gave_up))
+
     def source(self) -> bytes:
         return self.address
 
@@ -154,6 +158,7 @@ class _Incarnation:
             raise JournalError(f"{name} of the config is {found}, and a node takes {expected}: {_RESTORE}")
         self._env = ReplayEnvironment(node, header["random"], float(header["t"]))
         self._env.address = bytes.fromhex(header.get("source", ""))
+        self._env.reports_failures = header.get("reports_failures") is True
         keys = self._keyring(header) if "keys" in header else None
         signing = from_json(node, header["roster"]) if "roster" in header else None
         self._broker = Broker(node, header["epoch"], config, self._env, keys=keys, signing=signing, work_budget=budget)

@@ -24,7 +24,7 @@ def test_the_packets_on_a_still_chain_equal_a_count_by_hand():
         "STRATEGY_CONTROL:RouteRequest": 1 + 3 + 4,  # rings of 1, 3 and 5 hops; the destination does not forward
         "STRATEGY_CONTROL:RouteReply": 4,
         "STRATEGY_EVENT": 20 * 4,
-        "RELAY_ACK": 20 * 4,
+        "RELAY_ACK": 20 * 4 + 4,  # this radio reports no failures, so events and replies are acknowledged
     }
 
 
@@ -86,6 +86,16 @@ def test_a_restarted_relay_reports_its_missing_route():
         world.send(0, to=2)
     assert [sender for sender, _ in world.control(RouteError)] == [1]
     assert world.delivered[2] == [0, 2]
+
+
+def test_the_requests_of_a_restarted_source_are_answered_despite_their_low_sequence_number():
+    world = network(4, range(3))
+    world.send(0, wait=3, to=3)  # each ring of this search raises the number
+    world.crash(0)
+    world.run(8)
+    world.boot(0)
+    world.send(0, to=2)
+    assert world.delivered[2] == [1]
 
 
 def test_a_restarted_destination_catches_up_with_its_sequence_number():

@@ -18,10 +18,11 @@ class BaselineWorld(MeshWorld):
 
     def control(self, cls):
         """Return the sender and the content of each transmitted message of this class."""
+        acknowledged = [(sender, relay.message.message) for sender, relay in self.sent(wire.Relay)]
         return [
             (sender, message_codec.decode(cls, message.data))
-            for sender, message in self.sent(wire.StrategyControl)
-            if message.kind == cls.__name__
+            for sender, message in self.sent(wire.StrategyControl) + acknowledged
+            if type(message) is wire.StrategyControl and message.kind == cls.__name__
         ]
 
     def traffic(self):
