@@ -16,7 +16,7 @@ from roamcast.analysis.tracing import medium
 # The record kinds that refer to an event. For speed, a record is a plain tuple of these fields.
 EVENT_FIELDS = {
     "published": ["t", "node", "client", "attributes", "bytes", "lifetime"],
-    "forwarded": ["t", "node", "from", "to"],
+    "forwarded": ["t", "node", "from", "to", "late"],
     "event_sent": ["t", "node", "recipient"],
     "event_received": ["t", "node"],
     "delivered": ["t", "node", "client", "hops", "recovered", "published"],

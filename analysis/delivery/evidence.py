@@ -52,7 +52,7 @@ class EventTrace:
         evicted = sorted(event.records("buffer_dropped"), reverse=True)
 
         self.seen: dict[int, float] = {host: t for t, host in sorted(sightings, reverse=True)}
-        self.queued: dict[LinkEnd, float] = {(host, link): t for t, host, _, links in forwarded for link in links}
+        self.queued: dict[LinkEnd, float] = {(host, link): t for t, host, _, links, _ in forwarded for link in links}
         self.dropped: dict[LinkEnd, tuple[float, str]] = {(host, link): (t, why) for t, host, link, why in dropped}
         self.evicted: dict[int, str] = {device: why for _, _, device, why in evicted}  # from a broker's buffer
         self.slow_clients = {(host, name) for _, host, name in event.records("undelivered")}

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import math
 from bisect import bisect_left
+from collections.abc import Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING
 
@@ -63,7 +64,7 @@ HELD = "unknown", "the durable subscriber's node may have held it, waiting for a
 NEXT_HOST_DOWN = "node_down", "the next host on its way was down"
 HOLDER_DOWN = "node_down", "a host went down with it"
 LINK_CLOSED = "link_broke", "a link broke before the event reached it"
-THROUGH_CLIENT = "no_end_to_end_path", "every path needed a roaming client as a relay, but only brokers relay"
+THROUGH_CLIENT = "partitioned", "every path needed a roaming client as a relay, but only brokers relay"
 NO_CONTACT = "link_broke", "sent over a link whose radio was gone"
 
 PROPAGATION_TIME = 2.0  # s within which a new link carries its subscriptions, or is closed
@@ -169,12 +170,12 @@ class LossClassifier:
 
     def _at_endpoints(self, client: Client, bound: float | None, source_down: bool) -> Cause | None:
         if self._config.radio_known and bound is None:
+            if self._state.devices and self._arrivals_with_all_relays[client[0]] < math.inf:
+                return THROUGH_CLIENT
             expired = self._deadline == self._event.expires
             return "partitioned", "no path within its lifetime" if expired else "no path before the deadline"
         if client[0] in self._behind_weak_links and client not in self._trace.slow_clients:
             return "weak_link", REASONS["weak_link"]
-        if client[0] in self._behind_roaming_clients:
-            return THROUGH_CLIENT
         if deliveries := self._event.deliveries.get(client):
             _, _, recovered = deliveries[0]
             if self._evidence.middleware:
@@ -326,20 +327,16 @@ class LossClassifier:
 
     def _broker_of(self, host: int) -> int:
         """Return the broker to which a roaming client was attached, or else the host itself."""
-        if host not in self._devices:
+        if host not in self._state.devices:
             return host
         forest = self._evidence.forest
         at = self._event.published
-        path = forest.path(host, min(forest.fragments(host, host, at) - self._devices, default=host), at)
+        path = forest.path(host, min(forest.fragments(host, host, at) - self._state.devices, default=host), at)
         return path[0].far if path else host
 
     @cached_property
     def _mesh(self) -> MeshTrace:
         return MeshTrace(self._state, self._event, self._trace.seen.keys(), self._selfish_holders)
-
-    @cached_property
-    def _devices(self) -> set[int]:
-        return set(self._state.attachments.devices if self._state.attachments else ())
 
     # Roaming clients
 
@@ -485,18 +482,17 @@ class LossClassifier:
         """The hosts that the event could not have reached by its deadline without a weak link."""
         if self._state.strong_radio is None:
             return set()
-        arrivals = self._state.strong_radio.earliest_arrivals(self._event.source, self._event.published, self._deadline)
+        event = self._event
+        arrivals = self._state.strong_radio.earliest_arrivals(
+            event.source, event.published, self._deadline, self._state.devices
+        )
         return {host for host, time in enumerate(arrivals.time) if time == math.inf}
 
     @cached_property
-    def _behind_roaming_clients(self) -> set[int]:
-        """The hosts that the event could not have reached by its deadline over brokers alone."""
-        state = self._state
-        if state.attachments is None or not self._config.radio_known:
-            return set()
-        devices = state.attachments.devices
-        arrivals = state.radio.earliest_arrivals(self._event.source, self._event.published, self._deadline, devices)
-        return {host for host, time in enumerate(arrivals.time) if time == math.inf}
+    def _arrivals_with_all_relays(self) -> Sequence[float]:
+        """By host, the earliest arrival (s) if roaming clients were relays too."""
+        event = self._event
+        return list(self._state.radio.earliest_arrivals(event.source, event.published, self._deadline).time)
 
     @cached_property
     def _selfish_holders(self) -> set[int]:
@@ -513,8 +509,8 @@ class LossClassifier:
     def _reachable_without_selfish(self) -> list[bool]:
         """By host, whether the event could have arrived by its deadline without the hosts that withheld it."""
         event = self._event
-        selfish = self._selfish_holders
-        arrivals = self._state.radio.earliest_arrivals(event.source, event.published, self._deadline, selfish)
+        leaves = self._selfish_holders | self._state.devices
+        arrivals = self._state.radio.earliest_arrivals(event.source, event.published, self._deadline, leaves)
         return [time < math.inf for time in arrivals.time]
 
     @cached_property

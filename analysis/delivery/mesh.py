@@ -30,10 +30,9 @@ class MeshTrace:
         deadline = event.published + state.config.deadline
         self._unrecorded = state.unknown_periods.hosts(event.published, deadline)
         self._sent = sorted((row for row in event.records("event_sent") if row[0] <= deadline), key=lambda row: row[:2])
-        devices = state.attachments.devices if state.attachments else ()
         self._hears: defaultdict[int, set[int]] = defaultdict(set)  # by receiver
         for sender, receiver in state.radio.links_at(event.published):
-            if sender not in devices:
+            if sender not in state.devices:
                 self._hears[receiver].add(sender)
 
     def cause(self, broker: int) -> Finding:
@@ -59,6 +58,10 @@ class MeshTrace:
         failure = self._failure(region, "a host on the way")
         if failure and (nearest[1] != broker or self._followed_one_route()):
             return failure
+        near, far = nearest
+        if near is not None and far is not None and far not in self._hears[near]:
+            detail = "the next host was in range, but the link is one-way, so its replies could not come back"
+            return ("not_forwarded", detail), nearest
         if nearest[1] == broker:
             return ("not_forwarded", "a host in range had the event, and did not send it to the subscriber"), nearest
         return ("not_forwarded", "no host sent it towards the subscriber"), nearest

@@ -39,12 +39,13 @@ def interested_brokers(state: NetworkState, event: Event, subscribers: Subscribe
 def count_messages(event: Event, interested: Iterable[int]) -> tuple[int, int]:
     """Return the numbers of all and of misrouted messages over tree links, without retransmissions.
 
+    The copies of backfill count in neither: they are a cost of recovery, which the papers' reconcilers lack.
     Only the message that first brought the event to a host is useful. After backfill, that need not be the one on the
     shortest path.
     """
     forwarded = event.records("forwarded")
-    sent = {(host, link) for _, host, _, links in forwarded for link in links}  # a message is (sender, link)
-    relayed = sent & {(_other_end(host, link), link) for _, host, link, links in forwarded if link and links}
+    sent = {(host, link) for _, host, _, links, _ in forwarded for link in links}  # a message is (sender, link)
+    relayed = sent & {(_other_end(host, link), link) for _, host, link, links, _ in forwarded if link and links}
     duplicates = {(_other_end(host, link), link) for _, host, link in event.records("duplicate") if link}
     # A sender also drops an event that has arrived, if the acknowledgement is missing.
     lost = (sent & {(host, link) for _, host, link, _ in event.records("event_dropped")}) - relayed - duplicates
@@ -57,7 +58,8 @@ def count_messages(event: Event, interested: Iterable[int]) -> tuple[int, int]:
         while (message := first_message.get(host)) is not None and message not in useful:
             useful.add(message)
             host = message[0]
-    return len(sent), len(sent) - len(useful)
+    routed = {(host, link) for _, host, _, links, is_late in forwarded if not is_late for link in links}
+    return len(routed), len(routed - useful)
 
 
 @lru_cache(maxsize=4096)  # events that are close in time use the same links

@@ -68,6 +68,11 @@ class NetworkState:
             retained_until=replacement_times(tables["retained"]),
         )
 
+    @property
+    def devices(self) -> frozenset[int]:
+        """The hosts of roaming clients, which relay nothing."""
+        return frozenset() if self.attachments is None else self.attachments.devices
+
     def with_roaming(self, attachments: pd.DataFrame, sessions: pd.DataFrame, devices: Sequence[int]) -> NetworkState:
         """Return a copy with the results of `roaming.attachments` and `roaming.sessions`."""
         return replace(self, attachments=AssociationIndex(attachments, devices), sessions=AssociationIndex(sessions))

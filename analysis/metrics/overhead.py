@@ -38,8 +38,8 @@ def normalized(sent: pd.DataFrame, misrouted: int) -> pd.Series:
     """
     types = set(sent["type"])
     carriers = [name for name in ("TAGGED_EVENT", "EVENT") if name in types]
-    if misrouted and not carriers:  # all events were backfilled, or too large for a datagram
-        carriers = [next((name for name in ("LATE", "CHANNEL_EVENT_FRAGMENT") if name in types), "CHANNEL_FRAGMENT")]
+    if misrouted and not carriers:  # all events were too large for a datagram
+        carriers = ["CHANNEL_EVENT_FRAGMENT" if "CHANNEL_EVENT_FRAGMENT" in types else "CHANNEL_FRAGMENT"]
 
     def row_cost(name: str, messages: int, filters: float) -> float:
         if name in carriers:

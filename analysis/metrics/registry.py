@@ -386,7 +386,7 @@ METRICS: list[Metric] = [
            shown="known", plain=True),
     Metric("recovery_share", "Recovery", "share of all bytes", "share", LOWER,
            of(Recovery, lambda f: share(f.spent, f.bytes) if f.spent else 0.0),
-           "gossip, requests, answers and counters; excludes event tags", shown="known"),
+           "backfill with its copies, gossip, requests and answers", shown="known"),
 
     Metric("broadcast_share", "Forwarding", "without the tree", "share", NEITHER,
            of(Modes, lambda f: share(f.broadcast, f.uptime)),

@@ -88,7 +88,8 @@ def _missing_starts(result: RunResult) -> Iterator[str]:
 def _missing_traffic(result: RunResult) -> Iterator[str]:
     run = result.run
     records = result.ingest
-    if (hosts := records.nodes_without.get("traffic")) and not run.middleware:
+    # A node writes no such record while it has no traffic, as with a strategy without beacons.
+    if (hosts := records.nodes_without.get("traffic")) and not run.middleware and not uptime.records_complete(run):
         yield (
             f"{len(hosts)} hosts that left records did not report their traffic ({enumerate_briefly(hosts)}), so the "
             "overhead is too low"

@@ -24,7 +24,7 @@ _HOST_IDS = re.compile(r"\b(hosts?) (\d+(?:, \d+)*)")
 def format_trace(trace: Trace, outcomes: Sequence[Outcome], names: Names) -> Iterator[str]:
     """Yield lines for the transmissions and actions, and then one for each of the event's expected `outcomes`."""
     yield f"Event {trace.event}, published at {trace.published:.6f} s by host {_hosts([trace.source], names)}"
-    if trace.basis in _LIMITS:
+    if trace.basis in _LIMITS and trace.transmissions:
         yield _LIMITS[trace.basis]
     steps = [(action.t, action.host, _describe_action(action, names)) for action in trace.actions if _has_line(action)]
     steps += [

@@ -31,6 +31,7 @@ _ENVELOPES: Final = {
 }
 # The messages outside the family "events" that carry events.
 _EVENT_CARRIERS: Final = {
+    wire.Late,
     wire.GossipAnswer,
     wire.RoutedFragment,
     wire.Publish,

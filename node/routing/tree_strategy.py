@@ -141,15 +141,15 @@ class TreeStrategy(Strategy):
                 self._env.record("event_dropped", **record_fields(event), link=str(link), reason="hops")
             return
         if self._record_events:
-            self._env.record(
-                "forwarded",
-                **{
-                    "event": id_text(event),
-                    "from": None if in_link is None else link_text(in_link),
-                    "to": list(map(link_text, links)),
-                    "published": round(event.published, 6),
-                },
-            )
+            fields: dict[str, object] = {
+                "event": id_text(event),
+                "from": None if in_link is None else link_text(in_link),
+                "to": list(map(link_text, links)),
+                "published": round(event.published, 6),
+            }
+            if published_at is not None:
+                fields["late"] = True
+            self._env.record("forwarded", **fields)
         onward: wire.Message = wire.forwarded(event)
         if published_at is not None:
             onward = wire.Late(age_of(published_at, self._env.now()), onward)

@@ -481,7 +481,7 @@ class Late(Message):
     _fields: ClassVar = ("age", "event")
     code: ClassVar = 25
     name: ClassVar = "LATE"
-    family: ClassVar = "events"
+    family: ClassVar = "recovery"
     scope: ClassVar = "link"
 
     def __init__(self, age: int, event: Message) -> None:

@@ -27,12 +27,11 @@ PACKETS = {
         "STRATEGY_CONTROL:RouteRequest": 1 + 3,
         "STRATEGY_CONTROL:RouteReply": 3,
         "STRATEGY_EVENT": 4 * 3,
-        "RELAY_ACK": 4 * 3,
     },
     "odmrp": {"STRATEGY_CONTROL:JoinReply": 3, "STRATEGY_EVENT": 4 * 3 + 1},
 }
 CAPTURED = {
-    "aodv": ["STRATEGY_CONTROL:RouteRequest[3, 0, 2, 3, -1, 0, 2]", "RELAY(ROUTED(STRATEGY_EVENT(0.1.1)))"],
+    "aodv": ["STRATEGY_CONTROL:RouteRequest[3, 0, 2, 3, -1, 0, 2]", "STRATEGY_EVENT(0.1.1)"],
     "odmrp": ["STRATEGY_CONTROL:JoinReply[[[[0, 1, 1], 0]]]", "STRATEGY_EVENT(0.1.1 [True])"],
 }
 
@@ -66,6 +65,25 @@ def test_a_copy_runs_as_a_plug_in(tmp_path, monkeypatch, strategy):
     assert sent(tmp_path / "run") == PACKETS[strategy]
 
 
+def test_a_host_that_has_sent_nothing_causes_no_warning(tmp_path):
+    positions = [[0, 0], [100, 0], [200, 0], [300, 0], [2000, 0]]
+    run = runs.run(
+        runs.scenario_file(tmp_path, CHAIN), tmp_path / "run", node__strategy="aodv", mobility__positions=positions
+    )
+    assert "traffic" not in " ".join(map(str, analyse_run(run).diagnostics))
+
+
+def test_a_loss_before_a_one_way_link_is_explained_by_that_link(tmp_path):
+    links = [{"from": 1, "to": 0, "loss": 1}]
+    run = runs.run(
+        runs.scenario_file(tmp_path, CHAIN), tmp_path / "run", node__strategy="aodv", radio__links=links, run__grace=0
+    )
+    analyse_run(run)
+    explanation = here("explain", run, "0.1.1", cwd=tmp_path).stdout
+    assert "lost between 0 and 1 (not_forwarded): the next host was in range, but the link is one-way" in explanation
+    assert "records" not in explanation
+
+
 @pytest.mark.expensive
 @needs_netns
 @pytest.mark.real_time
@@ -76,3 +94,4 @@ def test_real_nodes_deliver_and_send_beacons_only_with_a_key(tmp_path, strategy,
     run = runs.run(scenario, tmp_path / "run", run__world="netns", node__strategy=strategy, node__secret=secret)
     assert [(record["node"], record["hops"]) for record in runs.of_kind(run, "delivered")] == [(3, 3)] * 4
     assert ("HELLO" in sent(run)) == bool(secret)
+    assert ("RELAY_ACK" in sent(run)) == (strategy == "aodv")  # a socket reports no failed unicast

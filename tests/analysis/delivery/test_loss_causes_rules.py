@@ -36,6 +36,10 @@ def test_without_a_path_the_network_was_partitioned_if_the_radio_is_known():
     assert "stale_route" in cause(bound=None, radio_known=False)
 
 
+def test_a_path_through_a_roaming_client_is_named_as_the_partition():
+    assert "partitioned: every path needed a roaming client" in cause(bound=None, attachments=associations(devices=[1]))
+
+
 def test_a_later_or_one_way_path_is_no_end_to_end_path():
     assert "only carrying" in cause(bound=12)
     assert "one-way" in cause(forest=forest(A), radio=radio(two_way=False))
@@ -301,7 +305,6 @@ def test_without_a_tree_the_publisher_is_blamed_only_if_no_other_host_got_the_ev
         ([(15.1, 0, None)], {}, "no host sent it"),
         ([(15, 0, None)], {}, "in range of a host on the way"),
         ([(11, 0, None)], {"radio": radio(a_until=10.5)}, "no host sent it"),
-        ([(10, 0, None)], {"attachments": associations(devices=[1])}, "a roaming client as a relay"),
         ([(11, 1, None), (11, 1, 2)], ON_B, "in range of the subscriber's host"),
         ([(10, 0, 1)], {}, "radio: sent to a host on the way"),
         ([(10, 0, 1)], {"up": stops(1, 9)}, "node_down"),

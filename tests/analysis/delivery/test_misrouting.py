@@ -36,11 +36,16 @@ SHORTCUT = "0-2.00000005"
 )
 def test_counts_after_the_source_sent_over_link_a(forwarded, dropped, duplicates, interested, expected):
     records = {
-        "forwarded": [(1.0, *record) for record in [(0, None, [A]), *forwarded]],
+        "forwarded": [(1.0, *record, None) for record in [(0, None, [A]), *forwarded]],
         "event_dropped": [(2.0, *record, "link_lost") for record in dropped],
         "duplicate": [(2.0, *record) for record in duplicates],
     }
     assert count_messages(Event("0.1.1", records), interested) == expected
+
+
+def test_the_copies_of_backfill_are_not_counted_but_make_the_messages_before_them_useful():
+    forwarded = [(1.0, 0, None, [A], None), (2.0, 1, None, [B, C], True), (2.1, 3, C, [D], True)]
+    assert count_messages(Event("0.1.1", {"forwarded": forwarded}), [2]) == (1, 0)
 
 
 @pytest.mark.expensive

@@ -122,6 +122,8 @@ def chain(
         evidence=evidence._replace(**take(evidence._fields)),
     )
     records = {"published": [(at, 0, "app", attributes, size, lifetime)]} | take(EVENT_FIELDS)
+    if "forwarded" in records:
+        records["forwarded"] = [(*record, None) for record in records["forwarded"]]  # none is late
     return replace(state, **changes), records
 
 

@@ -383,7 +383,7 @@ INJECTIONS = {
     "publisher down": Injection("node_down", publisher_down, "a host went down with it", real=False),
     "late backfill": Injection("late", late_backfill, "by a backfill"),
     "late frames": Injection("late", late_frames, "in its publisher's order"),
-    "client between": Injection("no_end_to_end_path", client_between, "a roaming client as a relay"),
+    "client between": Injection("partitioned", client_between, "a roaming client as a relay"),
     "away": Injection("handoff", away),
     "rejected": Injection("rejected", rejected, real=False, distrusting=1),
     "rejected flood": Injection(
