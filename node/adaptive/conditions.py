@@ -38,10 +38,6 @@ class Conditions(NamedTuple):
     breaks: float  # the rate at which radio links break
     losses: float  # the share of the neighbors' beacons that are lost
 
-    def instability(self) -> float:
-        """Return the level of the more frequent kind of link failure."""
-        return max(self.breaks, self.losses)
-
 
 # A neighbor without a report counts like this node, up to these levels. Breaks come in spikes, which say little about
 # the neighbors.

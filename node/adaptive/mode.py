@@ -16,7 +16,7 @@ from enum import IntEnum
 from typing import Final, NamedTuple
 
 from roamcast.node import wire
-from roamcast.node.adaptive.conditions import REPORT_LEVEL, ConditionEstimator, Conditions
+from roamcast.node.adaptive.conditions import LASTING_TIME, REPORT_LEVEL, ConditionEstimator, Conditions
 from roamcast.node.adaptive.damping import FlapDamping
 from roamcast.node.interfaces import Broadcaster
 from roamcast.node.link.channel_load import ChannelLoad
@@ -28,6 +28,9 @@ from roamcast.node.util.containers import BoundedDict
 INFINITY: Final = 5
 # A node becomes unstable at level 1, and stable again below this lasting level. Walkers stay at about half of that.
 RELEASE_LEVEL: Final = 0.6
+# Among walkers, a few links that break together reach level 1 for a moment. Once the lasting instability has had time
+# to build up, a moment's breaks must therefore reach this level.
+SPIKE_LEVEL: Final = 1.25
 # A node that has only followed its neighbors becomes unstable at this lasting level, since it would soon leave again.
 FOLLOWER_LEVEL: Final = 0.8
 # The tree takes about this multiple of the airtime of `shortest_path`, because its paths are longer.
@@ -70,6 +73,7 @@ class ModeSelector:
         self._estimator = estimator
         self._load = load
         self._on_change = on_change
+        self._created_at = self._env.now()
         self._is_unstable = False
         self._reports: BoundedDict[NodeId, _Report] = BoundedDict(MAX_NEIGHBORS)  # oldest first
         self._was_reporting = False
@@ -122,7 +126,8 @@ class ModeSelector:
 
     def _check_unstable(self, now: float) -> bool:
         estimator = self._estimator
-        if max(estimator.levels.instability(), estimator.lasting_instability) >= 1.0:
+        break_limit = 1.0 if now - self._created_at < LASTING_TIME else SPIKE_LEVEL
+        if estimator.levels.breaks >= break_limit or max(estimator.levels.losses, estimator.lasting_instability) >= 1.0:
             return True
         if self.mode is not Mode.BROADCAST:
             return False

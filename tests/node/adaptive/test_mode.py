@@ -82,11 +82,17 @@ def test_a_sudden_or_a_lasting_instability_is_enough_to_leave_the_tree(levels):
     assert node.causes() == ["breaks"]
 
 
+def test_after_half_a_minute_a_moment_of_breaks_must_be_well_above_the_limit():
+    node = Node()
+    node.beacons(30)
+    assert node.beacons(3, breaks=1.24) + node.beacons(breaks=1.25) == "tttb"
+
+
 def test_a_node_that_leaves_the_tree_again_and_again_stays_away_longer():
     node = Node()
     absences = []
     for _ in range(3):
-        modes = node.beacons(breaks=1.0)
+        modes = node.beacons(breaks=1.3)
         while modes[-1] != "t":
             modes += node.beacons()
         absences.append(modes.count("b"))

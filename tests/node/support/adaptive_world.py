@@ -13,7 +13,7 @@ def destabilize(broker, seconds=60.0):
     def update(reported, load):
         ConditionEstimator.update(estimator, reported, load)
         if broker.env.now() < until:
-            estimator.levels = estimator.levels._replace(breaks=1.0)
+            estimator.levels = estimator.levels._replace(breaks=mode.SPIKE_LEVEL)
 
     estimator.update = update
 
