@@ -135,7 +135,6 @@ def align(network: Network, number: int | None = None) -> Alignment:
     if not network:
         return Alignment({}, {}, {}, [], 0, {})
     edges, ranges, outliers, conflicts = _build_edges(network)
-    _drop_reused_epochs(edges, network)
     _drop_replays(edges, network)
     groups = _components(edges)
     walk = max(groups, key=lambda group: _rank(group, groups, network))
@@ -174,21 +173,6 @@ def align(network: Network, number: int | None = None) -> Alignment:
     clocks = {name: clock._replace(offsets=tuple(o - start for o in clock.offsets)) for name, clock in clocks.items()}
     number = next(other.number for other in walks if other.members == walk)
     return Alignment(clocks, excluded, outliers, walks, number, conflicts | cycle_conflicts)
-
-
-def _drop_reused_epochs(edges: dict[IncarnationId, dict[IncarnationId, _Edge]], network: Network) -> None:
-    """Remove one-way edges caused by a reused epoch, as on a device with a read-only card and no real-time clock."""
-    for name, adjacent in edges.items():
-        spans = {a: [t - edge.offsets[0] for t in (network[a].first, network[a].last)] for a, edge in adjacent.items()}
-        for a, b in permutations(list(adjacent), 2):
-            if (
-                a[0] == b[0]
-                and a in adjacent
-                and b in adjacent
-                and (adjacent[a].method, adjacent[b].method) == (ONE_WAY, DATAGRAMS)
-            ):
-                if min(spans[a][1], spans[b][1]) - max(spans[a][0], spans[b][0]) > MAX_OVERLAP:
-                    del adjacent[a], edges[a][name]
 
 
 def _drop_replays(edges: dict[IncarnationId, dict[IncarnationId, _Edge]], network: Network) -> None:

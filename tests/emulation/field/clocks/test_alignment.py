@@ -163,7 +163,7 @@ def test_bounds_from_two_meetings_allow_for_the_drift_between_them():
     assert align(field.incarnations).clocks[1, 1].error > 0.1
 
 
-def test_an_incarnation_that_heard_an_earlier_use_of_an_epoch_is_excluded():
+def test_an_incarnation_that_heard_only_replayed_datagrams_is_excluded():
     incarnations = two_node_walk().incarnations
     incarnations[0, 7] = Observations(first=0.0, last=590.0, heard={(1, 1): list(incarnations[0, 1].heard[1, 1])})
     assert align(incarnations).excluded.keys() == {(0, 7)}
