@@ -50,6 +50,8 @@ async def _run(call: Generator[_TaskWaiter, None, T]) -> T:
 class AsyncClient(BaseClient[_TaskWaiter]):
     """`Client` for asyncio and trio, with the same arguments and errors. `async with` connects and closes it.
 
+    `close` and `confirm` take no `await`, and `on_gap` and `on_lost` are plain functions.
+
     Several tasks may use one client at once. Cancelling `receive` loses no event. A cancelled request may still take
     effect.
 

@@ -54,18 +54,18 @@ class BaseClient(Generic[W]):
     def __init__(
         self,
         path: str | Path | None = None,
-        timeout: float = 10.0,
+        timeout: float | None = 10.0,
         on_lost: Callable[[int], object] | None = None,
         reconnect: bool = True,
         catch_up: CatchUp = False,
         on_gap: OnGap | None = None,
     ) -> None:
-        self._lock = lock = threading.RLock()  # guards all state; reentrant for signal handlers
-        self._session = Session(
-            "", reconnect, unlocked(lock, on_lost), open_checkpoint(catch_up), unlocked(lock, on_gap)
-        )
+        self._lock = threading.RLock()  # guards all state; reentrant for signal handlers
+        on_lost = unlocked(self._lock, on_lost)
+        on_gap = unlocked(self._lock, on_gap)
+        self._session = Session("", reconnect, on_lost, open_checkpoint(catch_up), on_gap)
         self._transport = Transport(self._session, path)
-        self._timeout = timeout
+        self._timeout = math.inf if timeout is None else timeout
         self._process = os.getpid()
         self._waiters: dict[W, None] = {}  # the earliest first
         self._receivers: set[W] = set()  # the waiters that have no request

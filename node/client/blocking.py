@@ -67,7 +67,7 @@ class Client(BaseClient[_ThreadWaiter]):
     def __init__(
         self,
         path: str | Path | None = None,
-        timeout: float = 10.0,
+        timeout: float | None = 10.0,
         on_lost: Callable[[int], object] | None = None,
         reconnect: bool = True,
         catch_up: CatchUp = False,
@@ -75,8 +75,8 @@ class Client(BaseClient[_ThreadWaiter]):
     ) -> None:
         """Connect to the control socket at `path`, by default that of this host's `roamcast node`.
 
-        `timeout` (s) limits the wait for a node that is starting, and for its replies. `on_lost` is called with each
-        count of lost events.
+        `timeout` (s) limits the wait for a node that is starting, and for its replies; None waits forever. `on_lost`
+        is called with each count of lost events.
         With `reconnect`, calls wait for a node that has gone away, and restore the subscriptions and advertisements
         when it returns. Events published in between do not arrive, unless they are retained.
 

@@ -29,9 +29,18 @@ log = logging.getLogger("roamcast")
 def unlocked(
     lock: threading.RLock | threading.Condition, callback: Callable[[T], object] | None
 ) -> Callable[[T], object] | None:
-    """Wrap a program's callback so that it runs without the client's lock, because it may block or call the client."""
+    """Wrap a program's callback so that it runs without the client's lock, because it may block or call the client.
+
+    Raises ClientError for a coroutine function, whose notices would be lost because nobody awaits it.
+    """
     if callback is None:
         return None
+    from inspect import iscoroutinefunction  # slow to import, and most programs give no callback
+
+    if iscoroutinefunction(callback):
+        raise ClientError(
+            "on_gap and on_lost: found an async function; expected a plain one, such as a queue's put_nowait"
+        )
 
     def call(value: T) -> None:
         lock.release()

@@ -123,6 +123,7 @@ class RoamingClient:
         self.lost = 0
         self.denied: list[str] = []
         self._changed = threading.Condition()  # guards the inbox and the checkpoint
+        on_gap = unlocked(self._changed, on_gap)
         self._is_closed = False
         files = {name: None if path is None else Path(path) for name, path in paths.items()}
         settings = Settings(
@@ -148,7 +149,7 @@ class RoamingClient:
             self._has_run_before = state is not None and claim_state(state, self.id)
             self._session_token = _load_token(state)
             self._checkpoint = open_checkpoint(catch_up)
-            self._inbox = Inbox(self._checkpoint, unlocked(self._changed, on_gap))
+            self._inbox = Inbox(self._checkpoint, on_gap)
             self._resources.callback(self._close_inbox)
             self._transport = UdpTransport(self._settings)
             self._resources.callback(self._transport.close)

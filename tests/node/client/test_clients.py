@@ -325,3 +325,18 @@ def test_a_connect_that_is_cancelled_at_once_releases_the_checkpoint(tmp_path):
     client = trio.run(connect)
     CheckpointFile(tmp_path / "progress").close()
     assert not client.connected
+
+
+@pytest.mark.parametrize("name", ["on_gap", "on_lost"])
+def test_a_callback_that_nobody_would_await_is_refused(tmp_path, name):
+    async def callback(notice):
+        pass
+
+    with pytest.raises(ClientError, match="found an async function; expected a plain one"):
+        AsyncClient(catch_up=tmp_path / "progress", **{name: callback})
+    assert not (tmp_path / "progress").exists()
+
+
+def test_a_client_may_wait_without_a_timeout(node):
+    with Client(node.socket, timeout=None) as client:
+        assert client.status()["node"] == 1
