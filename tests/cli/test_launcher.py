@@ -527,6 +527,8 @@ def test_a_missing_java_stops_only_analyses(ready):
     assert done.returncode == 0
     assert "set JAVA_HOME" in done.stderr
     assert start(ready, "--help").stderr == ""  # help needs no Java, so the warning is not repeated
+    for command in ("pub", "sub", "status", "mqtt"):  # nor do the node's programs, as on a Raspberry Pi
+        assert "Java" not in start(ready, command, "--no-such-option").stderr
 
 
 # ---- the lock file
