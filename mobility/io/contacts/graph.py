@@ -56,7 +56,8 @@ def _read(source: Source) -> Movement:
     source.count("offline nodes left out", len(offline))
     if not (names := [name for name in names if name not in offline]):
         raise TraceError(path, None, "found only offline nodes; expected at least one that is online")
-    online = [index for index, pair in enumerate(pairs) if offline.isdisjoint(pair)]
+    source.count("links that are down left out", sum(map(_is_offline, links)))
+    online = [index for index, pair in enumerate(pairs) if offline.isdisjoint(pair) and not _is_offline(links[index])]
     radio_pairs = {index: pairs[index] for index in online if not _is_wired(links[index])}
     if wired := len(online) - len(radio_pairs):
         message = f"{wired:,} of the {len(online):,} links are tunnels or cables, and are left out"
@@ -74,10 +75,10 @@ def _read(source: Source) -> Movement:
     return Movement.of_contacts(names, np.array(contacts, dtype=CONTACT), 0.0)
 
 
-def _is_offline(node: Any) -> bool:
-    """Return whether a mesh map only remembers a node. Meshviewer's older format has the flag in a table."""
-    match node:
-        case {"is_online": False} | {"flags": {"online": False}}:
+def _is_offline(item: Any) -> bool:
+    """Return whether a map only remembers a node or link, as Meshviewer's two formats and OpenWISP's NetJSON say."""
+    match item:
+        case {"is_online": False} | {"flags": {"online": False}} | {"properties": {"status": "down"}}:
             return True
     return False
 

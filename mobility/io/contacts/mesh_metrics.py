@@ -29,18 +29,17 @@ def delivery_ratios(
     """
     metric = str(graph.get("metric")).lower()
     is_directed = graph.get("directed") is True
-    stated = [
-        _ratios(source, index, link, metric) if isinstance(link, dict) else None for index, link in enumerate(links)
-    ]
-    if not any(stated) and not is_directed:
+    stated = {index: _ratios(source, index, links[index], metric) for index in pairs if isinstance(links[index], dict)}
+    are_all_left_out = bool(links) and not pairs
+    if not any(stated.values()) and not is_directed and not are_all_left_out:
         if any(isinstance(link, dict) and "cost" in link for link in links):
             source.assume("costs other than ETX and TQ ignored")
         return None
-    source.count("links without a quality taken as lossless", [stated[index] for index in pairs].count(None))
+    source.count("links without a quality taken as lossless", [stated.get(index) for index in pairs].count(None))
     ratios: dict[tuple[str, str], float] = {}
     implied: dict[tuple[str, str], float] = {}  # for reverse directions, unless a link of their own says otherwise
     for index, (a, b) in pairs.items():
-        forward, reverse = stated[index] or (1.0, None)
+        forward, reverse = stated.get(index) or (1.0, None)
         ratios[a, b] = max(forward, ratios.get((a, b), 0.0))
         if reverse is not None:
             ratios[b, a] = max(reverse, ratios.get((b, a), 0.0))
@@ -63,12 +62,18 @@ def _ratios(source: Source, index: int, link: dict[str, Any], metric: str) -> tu
         if values.get(keys[0]) is not None:
             given = [number(key, 0, 1, "expected 0 to 1") for key in keys if key and values.get(key) is not None]
             return given[0], given[1] if len(given) > 1 else None
+    if values.get("tq") is not None:
+        return _transmit_quality(number("tq", 0, 1e300, "expected 0 or more")), None
     if values.get("cost") is None:
         return None
     if metric.startswith("etx"):  # 1 / (forward ratio * reverse ratio): De Couto et al., MobiCom 2003
         source.assume("ETX split equally between both directions")
         return 1 / math.sqrt(number("cost", 1, 1e300, "expected an ETX of 1 or more")), None
-    if metric == "tq":  # batman-adv's maps give either the transmit quality or its inverse
-        cost = number("cost", 0, 1e300, "expected 0 or more")
-        return cost if cost <= 1 else 1 / cost, None
+    if metric == "tq":
+        return _transmit_quality(number("cost", 0, 1e300, "expected 0 or more")), None
     return None
+
+
+def _transmit_quality(value: float) -> float:
+    """Return batman-adv's transmit quality from 0 to 1. Its maps give either that or the inverse."""
+    return value if value <= 1 else 1 / value

@@ -101,6 +101,16 @@ def test_tunnels_and_cables_are_no_radio_links(tmp_path, kind, quality):
     assert warning.message.startswith("1 of the 2 links are tunnels or cables")
 
 
+@pytest.mark.parametrize("properties", [{"status": "down"}, {"type": "ethernet"}])
+def test_a_link_that_is_left_out_needs_no_valid_cost(tmp_path, properties):
+    links = [link("a", "b", cost=1), link("b", "c", cost=0.1, properties=properties)]
+    assert read(tmp_path, {"metric": "ETX", "links": links}).links[["i", "j"]].tolist() == [(0, 1)]
+
+
+def test_the_inverse_transmit_quality_of_an_older_map_is_a_loss(tmp_path):
+    assert read(tmp_path, {"links": [link("a", "b", tq=4, vpn=False)]}).link_table.ratios == [0.25]
+
+
 def test_a_graph_is_not_converted(tmp_path):
     with pytest.raises(mobility.TraceError, match="no times to write"):
         mobility.write(read(tmp_path, NETJSON), tmp_path / "net.contacts")
