@@ -6,7 +6,8 @@ A row is one of these:
     node, down, up          an outage, or a session if `up` is the earlier time; `duration` may replace the later one
     node, start, end        a period, which `state` calls up or down; `duration` may replace `end`
 
-Without a state, periods could be either. They are sessions if each host has one from time 0, and are refused otherwise.
+Without a state, periods could be either. They are sessions if each host has one from time 0 and the table has no other
+column, such as a cause. Otherwise they are refused.
 """
 
 from __future__ import annotations
@@ -37,9 +38,9 @@ _ROLES = roles_by_heading(
         "end": "end endtime eventendtime eventstoptime ended endedat enddate stop stoptime until to",
         "duration": "duration length",
         "down": "down downat offline leave left disconnected failed failedat failure failuretime failurestart "
-        "faultstart outagestart probstarted downtime sessionend",
+        "faultstart outagestart probstarted sessionend",
         "up": "up upat online join joined connected repaired repairedat repairtime restored recovered recoverytime "
-        "failureend faultend outageend probfixed uptime sessionstart",
+        "failureend faultend outageend probfixed sessionstart",
     }
 )
 # The first of these sets of columns that fits counts.
@@ -64,6 +65,7 @@ _BOOTS = ("boot", "start", "started")
 UNLOGGED_OUTAGE = 1.0
 _DATE = re.compile(r"\d{1,4}([-/.])\d\d?\1\d{1,4}")
 _COLUMNS_HINT = 'name them in order, such as columns = "time,node,state", "node,up,down" or "node,-,down,up"'
+_STATES_HINT = 'use up or down, or boot for a restart; if all rows are outages, set columns such as "node,down,up,-"'
 
 
 class Period(NamedTuple):
@@ -143,7 +145,8 @@ class _Table:
 
     def _check_meaning(self, line: int, width: int) -> None:
         """Refuse periods that could be sessions or outages. A list of outages does not begin with all hosts down."""
-        if all(any(self._time(*row, "start") == 0 for row in own) for own in self.by_host.values()):
+        all_begin_at_zero = all(any(self._time(*row, "start") == 0 for row in own) for own in self.by_host.values())
+        if all_begin_at_zero and width == len(self.index):
             self._source.assume("periods read as uptime")
             return
 
@@ -248,7 +251,7 @@ class _Table:
 
     def _is_up(self, line: int, state: str) -> bool:
         if (is_up := _IS_UP.get(_word(state))) is None:
-            raise TraceError(self._path, line, f"found the state {quote(state)}; use up or down, or {_COLUMNS_HINT}")
+            raise TraceError(self._path, line, f"found the state {quote(state)}; {_STATES_HINT}")
         return is_up
 
     def _merge(self, host: str, sessions: Sequence[Period]) -> list[Period]:

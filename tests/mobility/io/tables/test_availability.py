@@ -78,6 +78,12 @@ def test_periods_are_sessions_if_each_host_has_one_from_time_zero(read):
     assert read("host,start,end\nann,0,60\nbob,70,80\nbob,0,5") == {"ann": [(0, 60)], "bob": [(0, 5), (70, 80)]}
 
 
+@pytest.mark.parametrize("text", ["host,start,end,cause\nann,0,5,power cut", "host,uptime,downtime\nann,50,10"])
+def test_causes_and_totals_are_not_taken_for_sessions(read, text):
+    with pytest.raises(TraceError, match="columns ="):
+        read(text)
+
+
 def test_a_second_boot_is_a_restart_but_a_second_sample_is_not(read):
     assert read("0 ann boot\n70 ann boot\n70 ann boot\n90 ann up") == {"ann": [(0, 69), (70, inf)]}
 
