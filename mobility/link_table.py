@@ -58,7 +58,9 @@ class LinkTable:
         count = len(np.unique(_link_keys(self.rows)))
         parts = [f"{count:,} directed link{'s' * (count != 1)}"]
         for column, label, unit in (("ratio", "delivery ratio", ""), ("path_loss", "path loss", " dB")):
-            if len(values := self.rows[column][np.isfinite(self.rows[column])]):
+            values = self.rows[column][np.isfinite(self.rows[column])]
+            only_ends_links = column == "ratio" and self.has_path_loss and not values.any()
+            if len(values) and not only_ends_links:
                 limits = " to ".join(f"{value:.3g}" for value in sorted({values.min(), values.max()}))
                 parts.append(f"with {label} {limits}{unit}")
         if (times := self.rows["time"]).any():

@@ -73,8 +73,12 @@ def _check_isolation(scenario: Scenario) -> Iterator[Diagnostic]:
         hint = "choose another part of the trace with mobility.start and run.duration"
     hosts = scenario.naming.describe_all(np.flatnonzero(~has_contact).tolist())
     if movement.link_table is not None and movement.link_table.complete:
+        key = "mobility.trace" if isinstance(table, Trace) else "radio.links"
+        listed = set(movement.link_table.rows[["sender", "receiver"]].tolist())
+        if listed and listed.isdisjoint((receiver, sender) for sender, receiver in listed):
+            hint = "a row is one direction, so add rows for the way back"
+            yield Diagnostic("isolated-hosts", key, "all links are one-way", hint)
         if not has_contact.all():
-            key = "mobility.trace" if isinstance(table, Trace) else "radio.links"
             hint = "give such hosts a link during the run, or remove them from the file"
             yield Diagnostic("isolated-hosts", key, f"no radio link reaches {hosts}", hint)
     elif not has_contact.any():

@@ -9,6 +9,7 @@ import math
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
+from itertools import pairwise
 from pathlib import Path
 from typing import NamedTuple
 
@@ -42,6 +43,12 @@ _ROLES = roles_by_heading(
 _VALUES = ("ratio", "loss", "path_loss", "signal")  # of several in one row, the earliest here counts
 _UNIT = re.compile(r"(?i)(%|percent|pct|dbm|db)[)\]]?\s*$")
 _COLUMNS_HINT = 'expected a header such as "time,src,dst,pdr", with loss, path_loss or rssi in place of pdr'
+_END_HINT = (
+    "give the file as mobility.trace with max_gap, the seconds after which a silent link is gone, "
+    "or end such links with a row whose pdr is 0"
+)
+# A link has fallen silent if it has had no row for this many times its longest pause between rows.
+SILENCE_FACTOR = 5
 
 
 def _parse_heading(cell: str) -> tuple[str | None, str | None]:
@@ -102,14 +109,14 @@ class _Reader:
             raise TraceError(path, line, f"found no columns for sender, receiver and link quality; {_COLUMNS_HINT}")
         self._index = _assign_roles(headings)
         self._units = {role: _parse_heading(headings[column])[1] for role, column in self._index.items()}
-        if "time" in self._index and self._index.keys() & _VALUES == {"signal"} and not source.options.max_gap:
-            found = "found signals over time, as in a log of received frames, in which no row ends a link"
-            hint = "give the file as mobility.trace with max_gap, the seconds after which a silent link is gone"
-            raise TraceError(path, line, f"{found}; {hint}")
         self._time_unit = source.options.time_unit or self._units.get("time")
         if self._time_unit and self._time_unit not in SECONDS:
             raise TraceError(path, line, f"found time in {quote(self._time_unit)}; expected {' or '.join(SECONDS)}")
         self._records = list(self._parse_rows(line))
+        is_log = len({record.get("time") for _, record in self._records}) > 1
+        if is_log and self._index.keys() & _VALUES == {"signal"} and not source.options.max_gap:
+            found = "found signals over time, as in a log of received frames, in which no row ends a link"
+            raise TraceError(path, line, f"{found}; {_END_HINT}")
         self._times = TimeParser(source, lambda: (record["time"] for _, record in self._records))
 
     def _parse_rows(self, first_line: int) -> Iterator[tuple[int, dict[str, str]]]:
@@ -132,6 +139,8 @@ class _Reader:
         if (surveyed := _k7_channels(self._path)) is not None:
             channels.update(surveyed)
             self._apply_first_round(measurements)
+        elif len({(one.link, one.channel) for one in measurements}) == len({one.link for one in measurements}):
+            channels.clear()  # this is no survey of channels: each link has its own, as in a mesh with several radios
         links = LinkRows(self._source)
         by_channel: dict[tuple[str, str, bool], dict[str, float]] = {}  # the latest values of each link and column
         for time, line, link, channel, is_ratio, value in measurements:
@@ -146,6 +155,8 @@ class _Reader:
             self._source.assume(f"{len(channels)} channels averaged, with a ratio of 0 where a link has no row")
         if max_gap := self._source.options.max_gap:
             self._end_silent_links(links, measurements, max_gap)
+        elif surveyed is None:
+            self._warn_about_silent_links(measurements)
         return links.movement()
 
     def _measurements(self) -> Iterator[_Measurement]:
@@ -180,6 +191,24 @@ class _Reader:
                 links.add(one.line, end, *one.link, 0.0)
                 self._source.count(f"links ended after {max_gap:g} s without a row")
             next_times[one.link] = one.time
+
+    def _warn_about_silent_links(self, measurements: Sequence[_Measurement]) -> None:
+        """Warn if a periodic log stops listing links. Unlike a list of changes, such a log repeats values."""
+        by_link: dict[tuple[tuple[str, str], str], list[_Measurement]] = {}
+        for one in measurements:
+            by_link.setdefault((one.link, one.channel), []).append(one)
+        if all(a.value != b.value for own in by_link.values() for a, b in pairwise(own)):
+            return
+        silent: dict[tuple[str, str], int] = {}  # the last line of each link
+        for own in by_link.values():
+            pause = max((b.time - a.time for a, b in pairwise(own)), default=0.0)
+            if len(own) > 2 and own[-1].value and 0 < SILENCE_FACTOR * pause < measurements[-1].time - own[-1].time:
+                silent[own[-1].link] = own[-1].line
+        if silent:
+            (sender, receiver), line = next(iter(silent.items()))
+            example = f"such as {sender} to {receiver} after line {line}"
+            message = f"links whose rows stop early keep their last quality ({len(silent):,}, {example})"
+            self._source.warn("silent-links", message, _END_HINT)
 
     def _timed_records(self) -> Iterator[tuple[float, int, dict[str, str]]]:
         numbers = (float(text) for _, record in self._records if is_number(text := record.get("time", "0")))

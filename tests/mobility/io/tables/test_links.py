@@ -71,6 +71,35 @@ def test_path_loss_and_signal_need_no_times(tmp_path, column):
     assert rows(read(tmp_path, f"from,to,{column}"), "path_loss") == [(0, "1", "2", 90)]
 
 
+def test_links_on_a_channel_of_their_own_are_no_survey_of_channels(tmp_path):
+    assert rows(read(tmp_path, "src,dst,channel,pdr\na,b,1,1\nb,c,6,1")) == [(0, "a", "b", 1), (0, "b", "c", 1)]
+
+
+def test_signals_of_one_moment_are_no_log(tmp_path):
+    assert rows(read(tmp_path, "time,src,dst,rssi\n0,a,b,-74"), "path_loss") == [(0, "a", "b", 90)]
+
+
+def test_a_ratio_of_zero_ends_a_link_in_a_log_of_signals(tmp_path):
+    movement = read(tmp_path, "time,src,dst,rssi,pdr\n0,a,b,-74,\n9,a,b,,0")
+    assert movement.links.tolist() == [(0, 1, 0, 9)]
+    assert movement.link_table.summary().startswith("1 directed link with path loss 90 dB in")
+
+
+@pytest.mark.parametrize(
+    "last_rows, options, is_warned",
+    [
+        ("2,b,a,1", {}, True),
+        ("2,b,a,1", {"max_gap": 30}, False),
+        ("2,b,a,1\n3,b,a,0", {}, False),
+        ("2,b,a,.8", {}, False),
+    ],
+)
+def test_a_log_that_stops_listing_a_link_gets_a_warning(tmp_path, last_rows, options, is_warned):
+    text = f"time,src,dst,pdr\n0,a,b,1\n20,a,b,.9\n0,b,a,.9\n1,b,a,1\n{last_rows}"
+    codes = [warning.code for warning in read(tmp_path, text, **options).warnings]
+    assert codes == ["silent-links"] * is_warned
+
+
 def test_a_contact_lasts_while_either_direction_delivers(tmp_path):
     movement = read(tmp_path, "t,src,dst,pdr\n0,a,b,1\n2,b,a,1\n4,a,b,0\n6,b,a,0\n8,a,b,.1\n")
     assert movement.links.tolist() == [(0, 1, 0, 6), (0, 1, 8, math.inf)]
