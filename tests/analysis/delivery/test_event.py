@@ -17,7 +17,7 @@ def test_the_kind_is_text(value, kind):
 def test_the_earliest_of_repeated_records_counts():
     records = {
         "published": [(t, 0, "app", [{"name": name}], 0, 10) for t, name in [(3, "a"), (2, "b"), (2, "c")]],
-        "forwarded": [(t, 0, None, ["link"]) for t in (4, 5)],
+        "forwarded": [(t, 0, None, ["link"], None) for t in (4, 5)],
     }
     event = PublishedEvent("0.1.1", records)
     assert (publication_time(records), event.published, event.expires) == (2, 2, 12)

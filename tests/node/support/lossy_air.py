@@ -198,6 +198,8 @@ class Host:
 class LoneHost(Host):
     """Host 1, whose peers are played by the test. Every jitter takes its mean value."""
 
+    reports_failures = False
+
     def __init__(self, **config) -> None:
         super().__init__(Air(), 1, **config)
         self.random.random = lambda: 0.5

@@ -343,7 +343,7 @@ def test_every_message_of_recovery_has_a_size():
 
     recovering = {table.class_name for table in schema.messages().values() if table.family == "recovery"}
     unused = {"RoutedFragment", "Patterns", "PatternDigest"}  # the overlay has neither fragments nor covering
-    unused |= {"BackfillOffer", "EventRequest"}  # nor backfill
+    unused |= {"BackfillOffer", "EventRequest", "Late"}  # nor backfill
     unused |= {"Heartbeat", "LogRequest", "LogReply", "PublisherSearch", "PublisherFound"}  # nor durable subscriptions
     unused |= {"Contact", "CarryOffer", "EventRequest"}  # nor carrying
     unused |= {"MplSummary", "MplRequest"}  # these need a radio
