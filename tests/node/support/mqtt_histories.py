@@ -39,9 +39,9 @@ assert boot.boot_id and boot.uptime
 boot.boot_id = lambda: str(booted_at)
 boot.uptime = lambda: time.monotonic() - booted_at
 if sys.argv[1] == "node" and os.environ["MODE"] == "broadcast":
-    from roamcast.node.adaptive.conditions import Conditions
-    assert Conditions.instability
-    Conditions.instability = lambda self: 1.0
+    from roamcast.node.adaptive.mode import ModeSelector
+    assert ModeSelector._check_unstable
+    ModeSelector._check_unstable = lambda self, now: True
 from roamcast.cli.main import main
 main(sys.argv[1:])
 """
