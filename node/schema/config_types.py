@@ -65,6 +65,7 @@ class Keys:
     gossip_adaptive: bool = False  # idle rounds lengthen the interval, by a factor of up to 16
     gossip_forward: float = 0.9  # P_forward: probability that a broker forwards pushed gossip, and that a subscriber forwards a pull
     gossip_subscribers: float = 0.5  # combined: share of the rounds that try subscribers first; the other pull steps in if there is nobody to ask
+    gossip_counters: bool = True  # pull: announce the latest event numbers (COUNTERS), which reveal a loss before the publisher's next event does
     lost_patience: float = 30.0  # s: how long to keep requesting a lost event; with push, only how long to wait for each answer
     carry_lifetime: float = 3600.0  # s: how long after its publication an event is carried, unless it has its own lifetime
     spray_copies: int = 8  # hosts that carry each event, including its publisher

@@ -98,10 +98,15 @@ class TokenBucket:
 
 
 class RateLimiter:
-    """Enforces a node's rate limits and throttles its repetitive records. All components share one instance."""
+    """Enforces a node's rate limits and throttles its repetitive records. All components share one instance.
+
+    Attributes:
+        enforced: False only in the papers' simulators, whose algorithms have no rate limits.
+    """
 
     def __init__(self, env: Runtime, limits: Mapping[str, Limit] = LIMITS) -> None:
         self._env = env
+        self.enforced = True
         self._limits = dict(limits)
         self._total: dict[str, TokenBucket] = {}
         self._per_neighbor: BoundedDict[tuple[str, NodeId], TokenBucket] = BoundedDict(MAX_TRACKED)
@@ -116,6 +121,8 @@ class RateLimiter:
 
         A refusal charges nothing. Without `neighbor`, only the total applies. Raises KeyError for an unknown class.
         """
+        if not self.enforced:
+            return True
         now = self._env.now()
         buckets = self._buckets(name, neighbor)
         for bucket in buckets:

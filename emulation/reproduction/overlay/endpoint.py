@@ -1,4 +1,4 @@
-"""The base class of the brokers in the papers' simulators, which have neither a radio nor acknowledgements."""
+"""The base class of the brokers in the papers' simulators, which have no radio, acknowledgements or rate limits."""
 
 from __future__ import annotations
 
@@ -18,6 +18,7 @@ class OverlayEndpoint(Radio):
 
     def __init__(self, node: NodeId, config: NodeConfig, env: Runtime) -> None:
         super().__init__(Peer(node, 1), config, env)
+        self.limiter.enforced = False
 
     def dropped(self, reason: str) -> None:
         self.env.record("dropped", reason=reason)

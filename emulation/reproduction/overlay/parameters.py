@@ -85,6 +85,7 @@ class Parameters(Section):
     gossip_adaptive: bool = NODE.gossip_adaptive
     gossip_forward: Annotated[float, _as_in_node("gossip_forward")] = NODE.gossip_forward  # P_forward
     gossip_subscribers: Annotated[float, _as_in_node("gossip_subscribers")] = NODE.gossip_subscribers
+    gossip_counters: bool = False  # COUNTERS, which are our addition
     lost_patience: Annotated[float, _as_in_node("lost_patience")] = NODE.lost_patience  # s
     cache_bytes: Annotated[int, _as_in_node("cache_bytes")] = 262144
     cache_lifetime: Annotated[float, _as_in_node("cache_lifetime")] = NODE.cache_lifetime  # s

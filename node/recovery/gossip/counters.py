@@ -5,7 +5,7 @@ Source: costa-epidemic-reliability, section 4.2. We add three rules:
 - The first number that a subscriber sees is its baseline; earlier events are not losses.
 - A publisher counts a withdrawn pattern for one more cache lifetime, so that a partition leaves a gap.
 - Brokers announce their latest numbers (COUNTERS). In the paper, only the next event reveals a loss, which is slow for
-  rare events and never happens for the last one.
+  rare events and never happens for the last one. `gossip_counters = false` turns this rule off.
 """
 
 from __future__ import annotations
@@ -147,19 +147,20 @@ class CounterAnnouncer:
         self._channels = ctx.channels
         self._links_for = links_for
         self._latest = latest
+        self._enabled = ctx.endpoint.config.gossip_counters
         self._unsent: dict[LinkId, dict[CounterId, None]] = {}
         self._timer: Timer | None = None
         self._send_at = 0.0
 
     def announce_pattern(self, link: LinkId, key: bytes) -> None:
         """Queue all counters of a pattern for a link that has just subscribed to it."""
-        if not self._is_full():
+        if self._enabled and not self._is_full():
             self._unsent.setdefault(link, {}).update(self._latest.of_pattern(key))
             self._schedule(ANNOUNCE_DELAY)
 
     def announce(self, counter: CounterId, in_link: LinkId | None, intervals: float = ANNOUNCE_DELAY) -> None:
         """Send a counter to the subscribed links except `in_link`, within this many gossip intervals."""
-        if self._is_full():
+        if not self._enabled or self._is_full():
             return
         for link in self._links_for(counter[0]):
             if link != in_link:

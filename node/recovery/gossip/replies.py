@@ -6,6 +6,7 @@ rate-limited, because one short request can name a whole cache, and tree repairs
 
 from __future__ import annotations
 
+import math
 from collections import deque
 
 from roamcast.node import wire
@@ -35,9 +36,12 @@ class ReplyQueue:
         now = self._env.now()
         key = (route[-1], id_of(event))
         limiter = self._endpoint.limiter
-        if key in self._replied_at and now - self._replied_at[key] < self._endpoint.config.gossip_interval:
+        if limiter.enforced and now - self._replied_at.get(key, -math.inf) < self._endpoint.config.gossip_interval:
             return
         if withholds(self._endpoint, event):
+            return
+        if not limiter.enforced:
+            self._send(route, event, published_at)
             return
         if len(self._queue) >= MAX_QUEUED_REPLIES or not limiter.allow("gossip_reply_bytes", cost=size_of(event)):
             self._endpoint.dropped("recovery_limit")
@@ -47,11 +51,14 @@ class ReplyQueue:
         self._replied_at.put(key, now)
         self._queue.append((route, event, published_at))
 
+    def _send(self, route: Route, event: AnyEvent, published_at: float) -> None:
+        self._source_router.send(route, wire.GossipAnswer(age_of(published_at, self._env.now()), event))
+
     def _send_batch(self) -> None:
         sent_bytes = 0
         for _ in range(min(BATCH_EVENTS, len(self._queue))):
             route, event, published_at = self._queue.popleft()
-            self._source_router.send(route, wire.GossipAnswer(age_of(published_at, self._env.now()), event))
+            self._send(route, event, published_at)
             sent_bytes += size_of(event)
             if sent_bytes > BATCH_BYTES:
                 break

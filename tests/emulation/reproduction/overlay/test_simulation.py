@@ -257,6 +257,7 @@ def test_outside_the_core_subscriptions_change():
 
 
 LOSSY = {
+    "gossip_counters": True,
     "dispatchers": 30,
     "available": 12,
     "patterns": 2,
@@ -379,7 +380,9 @@ def test_lossy_links_do_not_hide_a_gap_by_losing_the_baseline():
     """Each counter has about one event, so only COUNTERS can reveal its loss."""
     network = {"dispatchers": 8, "available": 8, "patterns": 2, "letters": 1, "subscribers": 1.0, "rate": 0}
     times = {"settled": 0.2, "first": 0.5, "last": 1.5, "duration": 3.0, "gossip_interval": 0.05}
-    parameters = Parameters.of(network | times | {"recovery": "combined", "loss": 0.3, "publish": 4.0})
+    parameters = Parameters.of(
+        network | times | {"recovery": "combined", "gossip_counters": True, "loss": 0.3, "publish": 4.0}
+    )
     run = Run(parameters, write(parameters))
     run.result(0.0)
     for node, dispatcher in enumerate(run.dispatchers):

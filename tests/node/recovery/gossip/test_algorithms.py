@@ -231,6 +231,16 @@ def test_counters_reveal_the_loss_of_a_last_event(pull):
 
 
 @pytest.mark.parametrize("pull", PULLS)
+def test_the_published_preset_sends_no_counters_and_detects_a_loss_by_the_next_event(pull):
+    core = RecoveryHarness(pull, preset="published", retransmission=False).subscribe("c", "a").subscribe(2, "a")
+    core.process(tagged(1, [("a", 1)]), 1)
+    core.process(tagged(3, [("a", 3)]), 1)
+    core.subscribe(3, "a").run(5.0)
+    assert not [message for _, message in core.take_sent() if type(message) is wire.Counters]
+    assert core.recovery.lost.of_pattern(A) == [(A, 9, 1, 2)]
+
+
+@pytest.mark.parametrize("pull", PULLS)
 def test_new_subscription_receives_the_latest_counters(pull):
     core = RecoveryHarness(pull).subscribe(1, "a")
     core.run(1.0)

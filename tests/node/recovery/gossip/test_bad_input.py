@@ -184,6 +184,15 @@ def test_repeated_request_gets_one_reply_per_interval():
     assert len(core.relayed) == 2
 
 
+def test_without_rate_limits_every_request_is_answered_at_once():
+    core = RecoveryHarness(Push).subscribe(2, "a")
+    core.limiter.enforced = False
+    core.process(event(1)._replace(payload=bytes(32000)), 1)
+    for _ in range(2 * MAX_QUEUED_REPLIES):
+        core.receive_routed((7, 2, LOCAL), wire.GossipRequest(((9, 1, (1,)),)))
+    assert len(core.relayed) == 2 * MAX_QUEUED_REPLIES
+
+
 def test_rate_limit_is_per_neighbor():
     core = RecoveryHarness(Push).subscribe("c", "a")
     for k in range(10 * MAX_MESSAGES):

@@ -57,11 +57,16 @@ def test_size_and_groups_are_bounded():
     ] == [False, True]
 
 
-def test_select_takes_the_newest_and_a_random_sample():
-    found = [(7, 1, k) for k in range(1000)]
-    few = digest.select(found[:10], random.Random(1))
-    assert few == found[9::-1]
-    named = digest.select(found, random.Random(1))
-    assert len(named) == len(set(named)) == digest.MAX_IDENTIFIERS
-    assert named[: digest.MAX_IDENTIFIERS // 2] == found[: -(digest.MAX_IDENTIFIERS // 2) - 1 : -1]
-    assert set(digest.select(found, random.Random(2))) != set(named)
+def test_select_begins_with_the_newest_and_repeats_nothing():
+    cached = [(7, 1, k) for k in range(1000)]
+    assert sorted(digest.select(cached[:10], random.Random(1))) == cached[:10]
+    named = list(digest.unpack(digest.pack(digest.select(cached, random.Random(1)))))
+    assert len(named) == len(set(named))
+    assert set(cached[-digest.MAX_IDENTIFIERS // 3 :]) <= set(named)
+
+
+def test_every_cached_event_is_announced_although_many_publishers_shorten_the_digest():
+    cached = [(number % 30, 1, number) for number in range(300)]
+    rng = random.Random(1)
+    announced = {one for _ in range(200) for one in digest.unpack(digest.pack(digest.select(cached, rng)))}
+    assert announced == set(cached)
