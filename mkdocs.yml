@@ -91,12 +91,10 @@ nav:
       - results/worlds.md
       - results/performance.md
       - results/dynamic-topology.md
-      - results/mobile.md
       - results/epidemic.md
       - results/self-stabilizing.md
       - results/exchange.md
-      - results/mesh.md
-      - results/location.md
+      - results/errata.md
   - Reference:
       - reference/commands.md
       - reference/scenario.md

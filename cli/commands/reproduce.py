@@ -15,32 +15,24 @@ from roamcast.cli.errors import FAILED, UserError
 from roamcast.cli.progress import for_runs
 
 if TYPE_CHECKING:
-    from roamcast.emulation.reproduction.evaluation import Evaluation
     from roamcast.emulation.reproduction.runner import Outcome
 
 HELP = "repeat a paper's evaluation, or one run of the papers' simulator"
 OVERLAY_HELP = "run the papers' simulator once: a given tree, links replaced on a schedule"
+ALL_HELP = "repeat all evaluations, which takes about an hour of CPU time"
 PAPERS = {  # name -> description, figures
-    "dynamic-topology": ("cugola-frey-murphy-picco-dynamic-topology, section V", "12 to 29"),
+    "dynamic-topology": (
+        "reconciliation: cugola-frey-murphy-picco-dynamic-topology, section V",
+        "14, 12, 13, 17, 18, 19, 20, 22, 24, 26, 27",
+    ),
     "epidemic": (
         "recovery by the algorithms of costa-epidemic-reliability",
-        "large, loss, interval, buffer, gossip, patterns, subscribers, radio, once",
+        "frequent, rare, breaks, subscribers, patterns, rate, tables",
     ),
+    "self-stabilizing": ("leased routing compared with flooding: jaeger-self-managing-thesis, chapter 3", "3.3"),
     "layered": (
         "layered self-stabilization with colored trees: jaeger-self-managing-thesis, section 4.5",
-        "healing, order, delay",
-    ),
-    "location": (
-        "location tables compared with flooded subscriptions: cugola-murphy-picco-mobile-environment, section 7.3",
-        "lifetime, speed",
-    ),
-    "mesh": (
-        "structure-less and semi-probabilistic routing: cugola-murphy-picco-mobile-environment, section 7.2",
-        "structureless, semi_probabilistic",
-    ),
-    "mobile": (
-        "the reconciliation protocols on a tree repaired over radio, compared with flooding",
-        "hosts, speed, filters, rate, interest",
+        "healing, order, timeout",
     ),
     "planned": (
         "the planned exchange of links compared with the strawman: jaeger-self-managing-thesis, section 4.4.3",
@@ -48,25 +40,7 @@ PAPERS = {  # name -> description, figures
     ),
     "self-optimizing": (
         "the heuristics CI, lMST and lMIT of jaeger-self-managing-thesis, section 5.6, and associativity",
-        "5.6 to 5.16, associativity",
-    ),
-    "self-stabilizing": (
-        "leased routing compared with flooding: jaeger-self-managing-thesis, chapter 3",
-        "3.2, 3.3, 3.9 to 3.12, 3.14 to 3.18",
-    ),
-}
-OPTIONS = {  # option -> the evaluations that leave it open, its choices, its help
-    "memory": (
-        ("dynamic-topology",),
-        ("none", "sent"),
-        "whether dispatchers remember the subscriptions sent to neighbors: none, as in the paper's figures, or sent, "
-        "as our nodes do (default: none)",
-    ),
-    "events": (
-        ("planned",),
-        ("sample", "all"),
-        "publish a sample of one event in 50 and scale the losses, or all of the thesis's events, which takes about "
-        "25 times as long (default: sample)",
+        "5.6, 5.9, 5.8, 5.13, associativity",
     ),
 }
 
@@ -75,12 +49,11 @@ class Arguments(argparse.Namespace):
     what: str
     out: Path | None
     figure: list[str]
-    seeds: int
+    seeds: int | None
     parameters: list[str]
     json: bool
     reuse_old: bool
-    memory: str | None
-    events: str | None
+    pages: Path | None
     quiet: bool
     verbose: bool
 
@@ -96,66 +69,92 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
             metavar="FIGURE",
             help=f"one of {figures}; may be repeated (default: all)",
         )
-        paper.add_argument("--seeds", type=int, default=30, metavar="N", help="runs per point (default: 30)")
-        for option, (papers, choices, description) in OPTIONS.items():
-            if name in papers:
-                paper.add_argument(f"--{option}", choices=choices, help=description)
-        paper.add_argument(
-            "--out",
-            type=Path,
-            metavar="DIR",
-            help="folder for the results, figures and page; runs of the same code are not repeated (default: "
-            f"reproduction/{name})",
-        )
-        paper.add_argument(
-            "--reuse-old", action="store_true", help="also reuse the results of other versions of the code"
-        )
-        add_verbosity(paper)
+        _add_evaluation_arguments(paper, f"reproduction/{name}")
+    everything = subparsers.add_parser("all", help=ALL_HELP, description=ALL_HELP)
+    everything.add_argument(
+        "--pages", type=Path, metavar="DIR", help="write the results into the pages of a checkout's docs/results"
+    )
+    _add_evaluation_arguments(everything, "reproduction, with a folder per evaluation")
     _add_overlay_arguments(subparsers.add_parser("overlay", help=OVERLAY_HELP, description=OVERLAY_HELP))
+
+
+def _add_evaluation_arguments(parser: argparse.ArgumentParser, default_out: str) -> None:
+    parser.add_argument(
+        "--seeds", type=int, metavar="N", help="runs per point (default: 30, and fewer where runs are long)"
+    )
+    parser.add_argument(
+        "--out",
+        type=Path,
+        metavar="DIR",
+        help="folder for the results, figures and page; runs of the same code are not repeated "
+        f"(default: {default_out})",
+    )
+    parser.add_argument("--reuse-old", action="store_true", help="also reuse the results of other versions of the code")
+    add_verbosity(parser)
 
 
 def run(args: Arguments) -> int:
     """Return 0, or 1 if some runs failed. Raises RoamcastError if nothing could be started."""
-    return _run_overlay(args) if args.what == "overlay" else _run_evaluation(args)
+    if args.what == "overlay":
+        return _run_overlay(args)
+    if args.what == "all":
+        outcomes = _run_all(args)
+    else:
+        outcomes = [_run_evaluation(args.what, args.figure, args.out or Path("reproduction", args.what), args)]
+    if args.seeds == 1:
+        print("warning: one seed gives no intervals, so every verdict is unsure")
+    return FAILED if any(outcome.findings.missing for outcome in outcomes) else 0
 
 
-def _run_evaluation(args: Arguments) -> int:
+def _run_all(args: Arguments) -> list[Outcome]:
+    from roamcast.emulation.reproduction import pages
+
+    if args.pages and not (args.pages / "index.md").is_file():
+        raise UserError(f"--pages: {args.pages} has no index.md; give the folder docs/results of a checkout")
+    outcomes = [_run_evaluation(name, [], (args.out or Path("reproduction")) / name, args) for name in PAPERS]
+    if args.pages:
+        pages.write(args.pages, outcomes)
+        print(f"Pages: {args.pages}")
+    return outcomes
+
+
+def _run_evaluation(name: str, figures: list[str], out: Path, args: Arguments) -> Outcome:
     from roamcast.cli.compiler import automatic
     from roamcast.emulation.reproduction import papers
-    from roamcast.emulation.reproduction.runner import mean_run_time, reproduce
+    from roamcast.emulation.reproduction.runner import reproduce
 
-    evaluation = papers.load(args.what)
-    options = {key: value for key in OPTIONS if (value := getattr(args, key, None))}
-    out = args.out or Path("reproduction") / args.what
+    evaluation = papers.load(name).select(figures)
     start = time.monotonic()
     with for_runs(raw(sys.stderr)) as progress:
-        report = automatic.building_first(progress, mean_run_time(evaluation, args.figure))
-        outcome = reproduce(evaluation, out, args.figure, args.seeds, options, report, args.reuse_old)
-    _print_outcome(outcome, evaluation, time.monotonic() - start)
-    if args.seeds == 1:
-        print("warning: one seed gives no intervals, so a verdict on measured numbers may be chance")
-    return FAILED if outcome.tables.missing else 0
+        report = automatic.building_first(progress, evaluation.run_time)
+        outcome = reproduce(evaluation, out, args.seeds, report, args.reuse_old)
+    _print_outcome(outcome, time.monotonic() - start)
+    return outcome
 
 
-def _print_outcome(outcome: Outcome, evaluation: Evaluation, seconds: float) -> None:
-    print(
-        f"{outcome.done} runs in {seconds:.0f} s"
-        + (f", {outcome.damaged} of them because their result was damaged" if outcome.damaged else "")
-        + (f", {outcome.retried} that had failed" if outcome.retried else "")
-        + (f", {outcome.other_code} because the code has changed" if outcome.other_code else "")
-    )
-    for note in outcome.tables.notes:
-        print(f"warning: {note}")
-    for figure, claim, measured, verdict in outcome.verdicts:
-        place = f"figure {figure}" if figure in map(str, evaluation.figures) else figure
-        print(f"{verdict:<10} {place}: {claim}\n{'':<11}ours: {measured}")
-    for line in outcome.tables.missing[:5]:
+def _print_outcome(outcome: Outcome, seconds: float) -> None:
+    from roamcast.emulation.studies.store import Miss
+
+    reasons = {
+        Miss.CORRUPT: "of them because their result was damaged",
+        Miss.FAILED: "that had failed",
+        Miss.OTHER_CODE: "because the code has changed",
+    }
+    repeated = "".join(f", {count} {text}" for miss, text in reasons.items() if (count := outcome.executed[miss]))
+    print(f"{outcome.executed.total()} runs in {seconds:.0f} s{repeated}")
+    findings = outcome.findings
+    if count := findings.other_code:
+        print(f"warning: {count:,} of {len(findings.results):,} results come from a different version of the code")
+    for judgment in findings.judgments:
+        print(f"{judgment.verdict:<10} {judgment.claim.statement} ({judgment.claim.section})")
+        print(f"{'':<11}paper: {judgment.paper}\n{'':<11}ours:  {judgment.ours}")
+    for line in findings.missing[:5]:
         print(f"missing: {line}", file=sys.stderr)
     print(f"Page: {outcome.page}")
 
 
 def _add_overlay_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.epilog = f"{_describe_defaults()}more in docs/results/index.md"
+    parser.epilog = f"{_describe_defaults()}more in docs/results/dynamic-topology.md"
     parser.add_argument(
         "parameters",
         nargs="*",
@@ -208,7 +207,7 @@ def _parse_assignments(parameters: list[str]) -> dict[str, object]:
 
 
 def _format_result(result: dict[str, Any]) -> str:
-    from roamcast.emulation.reproduction.papers.dynamic_topology import cost
+    from roamcast.emulation.reproduction.papers import reconfiguration_cost as cost
 
     parameters = result["parameters"]
     changes = result["reconfigurations"]

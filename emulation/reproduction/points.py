@@ -1,4 +1,4 @@
-"""The points of figures: means over seeds with 95% confidence intervals."""
+"""Samples over seeds, their means with 95% confidence intervals, and paired comparisons."""
 
 from __future__ import annotations
 
@@ -11,56 +11,27 @@ from numpy.typing import NDArray
 
 from roamcast.analysis.stats.confidence import estimate
 
-Swept = str | float  # a value of the parameter that a figure sweeps
 Sample = NDArray[np.float64]  # one value per seed, NaN if missing; arithmetic on samples pairs the runs of a seed
 
 
 class Point(NamedTuple):
     mean: float
-    low: float  # nan with fewer than two runs
-    high: float
-    runs: int
+    low: float = math.nan  # with fewer than two runs
+    high: float = math.nan
+    runs: int = 0
+
+    def __str__(self) -> str:
+        """Return the mean and half the interval, with as many decimals as the interval justifies."""
+        if not self.runs:
+            return "no runs"
+        half = self.high - self.mean
+        if not half > 0:
+            return f"{self.mean:,.0f}" if self.mean == round(self.mean) else f"{self.mean:,.2f}"
+        digits = 0 if half >= 2 else 1 if half >= 0.2 or abs(self.mean) >= 10 else 2
+        return f"{self.mean:,.{digits}f} ± {half:,.{digits}f}"
 
 
-MISSING = Point(math.nan, math.nan, math.nan, 0)
-
-
-class Tables:
-    """The points of all panels by (panel name, series name, x), and statistics about their runs."""
-
-    def __init__(self) -> None:
-        self.points: dict[tuple[str, str, Swept], Point] = {}
-        self.samples: dict[tuple[str, str, Swept], Sample] = {}  # behind the points, except in time series
-        self.missing: list[str] = []  # a description of each missing run
-        self.runs = 0
-        self.compared = 0  # runs whose subscription tables were compared at their end
-        self.wrong = 0  # table entries that were wrong at the end of some run
-        self.messages = 0
-        self.seconds = 0.0  # CPU time
-        self.other_code = 0  # runs from another version of the code
-        self.noted = 0  # runs whose results have notes
-        self.unsafe = 0  # runs that delivered something twice, unpublished or unsubscribed
-
-    @property
-    def notes(self) -> list[str]:
-        """Warnings about the runs behind the points."""
-        counts = (
-            (self.other_code, "results come from a different version of the code"),
-            (self.unsafe, "runs VIOLATE safety (nothing twice, unpublished, unsubscribed)"),
-            (self.noted, "runs have notes, in their files in the results folder"),
-        )
-        return [f"{count:,} of {self.runs:,} {text}" for count, text in counts if count]
-
-    def add(self, panel: str, series: str, x: Swept, values: Iterable[float]) -> None:
-        """Add a point from its values, in the order of the seeds."""
-        sample = self.samples[panel, series, x] = np.fromiter(values, float)
-        self.points[panel, series, x] = mean(sample)
-
-    def at(self, panel: str, series: str, x: Swept) -> Point:
-        return self.points.get((panel, series, x), MISSING)
-
-    def curve(self, panel: str, series: str) -> list[tuple[Swept, Point]]:
-        return [(x, point) for (name, label, x), point in self.points.items() if name == panel and label == series]
+MISSING = Point(math.nan)
 
 
 def mean(values: Iterable[float]) -> Point:
@@ -69,8 +40,13 @@ def mean(values: Iterable[float]) -> Point:
     if not interval.runs:
         return MISSING
     if interval.runs == 1:
-        return Point(interval.mean, math.nan, math.nan, 1)
+        return Point(interval.mean, runs=1)
     return Point(interval.mean, interval.mean - interval.half, interval.mean + interval.half, interval.runs)
+
+
+def total(counts: Sample) -> Sample:
+    """Return a sample whose mean is the sum over all seeds. It has no spread, so that a single violation counts."""
+    return np.where(np.isnan(counts), math.nan, np.nansum(counts))
 
 
 def ratio(values: Sample, baselines: Sample) -> Sample:

@@ -6,21 +6,18 @@ verdicts.csv and reproduction.html.
 
 from __future__ import annotations
 
-import csv
-import io
 from collections import Counter
 from collections.abc import Iterable
 from pathlib import Path
 from typing import NamedTuple
 
 from roamcast.analysis.errors import AnalysisError
-from roamcast.emulation.reproduction import aggregate, plots, report, simulators, verdicts
-from roamcast.emulation.reproduction.evaluation import Evaluation, Figure, required_runs
-from roamcast.emulation.reproduction.points import Tables
+from roamcast.emulation.reproduction import measured, plots, report, simulators
+from roamcast.emulation.reproduction.evaluation import Evaluation
+from roamcast.emulation.reproduction.findings import Findings, write_verdicts
 from roamcast.emulation.studies import engine, store
 from roamcast.emulation.studies.engine import Params, Progress, Result
 from roamcast.emulation.studies.store import Miss, locked_folder
-from roamcast.util.atomic_write import write_atomic
 from roamcast.util.stages import stage
 
 MAX_SEEDS = 1000  # per point
@@ -28,83 +25,49 @@ MAX_SEEDS = 1000  # per point
 
 class Outcome(NamedTuple):
     page: Path
-    verdicts: list[verdicts.Verdict]
-    tables: Tables
-    done: int  # newly executed runs
-    damaged: int  # of `done`, runs whose file was corrupt
-    retried: int  # of `done`, runs that had failed
-    other_code: int  # of `done`, runs whose stored result came from another version
+    findings: Findings
+    executed: Counter[Miss]  # the runs of this start, by the reason why they had no result
 
 
 def reproduce(
     evaluation: Evaluation,
     out: Path,
-    figures: Iterable[Figure] = (),
-    seeds: int = 30,
-    options: Params | None = None,
+    seeds: int | None = None,
     progress: Progress = lambda done, of, failed: None,
     reuse_old: bool = False,
 ) -> Outcome:
-    """Reproduce the figures (by default all) in `out`. `options` override the evaluation's. Raises AnalysisError.
+    """Execute the missing runs, judge the claims, and write the report in `out`. Raises AnalysisError.
 
-    `reuse_old` also accepts the results of other versions of the code. The page then says so.
+    `seeds` overrides the evaluation's own numbers of runs. `reuse_old` also accepts the results of other versions of
+    the code. The report then says so.
     """
-    selected = _select_figures(evaluation, figures)
-    if not 1 <= seeds <= MAX_SEEDS:
+    if seeds is not None and not 1 <= seeds <= MAX_SEEDS:
         raise AnalysisError(f"seeds: found {seeds}; give 1 to {MAX_SEEDS}, at least 2 for confidence intervals")
-    all_options = evaluation.options | (options or {})
     try:
         with locked_folder(out, "evaluation", evaluation.name, "page") as folder:
-            return _reproduce(evaluation, out, folder, selected, seeds, all_options, progress, reuse_old)
+            pending, misses = pending_runs(folder, evaluation.required_runs(seeds), reuse_old)
+            if pending:
+                with stage("runs"):
+                    execute(pending, folder, progress)
+            with stage("compute verdicts and draw the figures"):
+                findings = _read_findings(evaluation, folder, seeds)
+                write_verdicts(out / "verdicts.csv", [findings])
+                drawings = [plots.draw(chart, curves, out) for chart, curves in findings.charts]
+                report.write(out / "reproduction.html", findings, drawings)
+            return Outcome(out / "reproduction.html", findings, misses)
     except OSError as error:
         raise AnalysisError(
             f"{error.filename or out}: cannot be written: {error.strerror}; finished runs are kept"
         ) from None
 
 
-def mean_run_time(evaluation: Evaluation, figures: Iterable[Figure] = ()) -> float:
-    """Estimate the CPU seconds per run of the figures (by default all). Raises AnalysisError for an unknown figure."""
-    runs = required_runs(evaluation, evaluation.panels_of(_select_figures(evaluation, figures)), 1, evaluation.options)
-    return sum(map(evaluation.run_time, runs)) / max(len(runs), 1)
-
-
-def _reproduce(
-    evaluation: Evaluation,
-    out: Path,
-    folder: Path,
-    selected: tuple[Figure, ...],
-    seeds: int,
-    all_options: Params,
-    progress: Progress,
-    reuse_old: bool,
-) -> Outcome:
-    panels = evaluation.panels_of(selected)
-    pending, misses = pending_runs(folder, required_runs(evaluation, panels, seeds, all_options), reuse_old)
-    if pending:
-        with stage("runs"):
-            execute(evaluation, pending, folder, progress)
-    with stage("compute points and verdicts"):
-        points = aggregate.build(evaluation, panels, seeds, all_options, folder)
-        judgments = _judge(evaluation, selected, points)
-    drawings = {}
-    with stage("draw the figures"):
-        for panel in panels:
-            aggregate.write_csv(evaluation, panel, points, out / f"figure-{panel.name.replace(' ', '-')}.csv")
-            if panel.drawn:
-                drawings[panel.name] = plots.draw(evaluation, panel, points, out)
-    lines = io.StringIO()
-    csv.writer(lines, lineterminator="\n").writerows([verdicts.Verdict._fields, *judgments])
-    write_atomic(out / "verdicts.csv", lines.getvalue())
-    report.write(out / "reproduction.html", evaluation, panels, drawings, judgments, points, seeds, all_options)
-    return Outcome(
-        out / "reproduction.html",
-        judgments,
-        points,
-        done=len(pending),
-        damaged=misses[Miss.CORRUPT],
-        retried=misses[Miss.FAILED],
-        other_code=misses[Miss.OTHER_CODE],
-    )
+def _read_findings(evaluation: Evaluation, folder: Path, seeds: int | None) -> Findings:
+    try:
+        return Findings(evaluation, folder, seeds)
+    except KeyError as error:
+        raise AnalysisError(
+            f"{folder}: a result of another version of the code lacks {error}; run again without --reuse-old"
+        ) from error
 
 
 def pending_runs(folder: Path, runs: Iterable[Params], reuse_old: bool = False) -> tuple[list[Params], Counter[Miss]]:
@@ -119,45 +82,18 @@ def pending_runs(folder: Path, runs: Iterable[Params], reuse_old: bool = False) 
     return pending, misses
 
 
-def execute(
-    evaluation: Evaluation, runs: list[Params], folder: Path, progress: Progress = lambda done, of, failed: None
-) -> int:
-    """Execute and store the runs, and return the number that failed."""
+def execute(runs: list[Params], folder: Path, progress: Progress = lambda done, of, failed: None) -> None:
+    """Execute the runs, and store each result with its `stamp`: the date, commit and machine."""
     finished = failed = 0
+    stamp = measured.stamp(load=False)
 
     def save(params: Params, result: Result) -> None:
         nonlocal finished, failed
         key = store.key(params)
-        store.write(folder / f"{key}.json", result | {"key": key})
+        store.write(folder / f"{key}.json", result | {"key": key, "stamp": stamp})
         finished = finished + 1
         failed = failed + ("failed" in result)
         progress(finished, len(runs), failed)
 
     progress(0, len(runs), 0)
-    # The longest start first, so that no worker is left alone with one at the end.
-    engine.run_all(simulators.execute, sorted(runs, key=evaluation.run_time, reverse=True), save)
-    return failed
-
-
-def _judge(evaluation: Evaluation, selected: tuple[Figure, ...], points: Tables) -> list[verdicts.Verdict]:
-    """Judge the claims about the selected figures, and the general claims that their runs can decide."""
-    names = set(map(str, selected))
-    all_figures = set(map(str, evaluation.figures))
-    return [
-        verdict
-        for verdict in verdicts.judge(evaluation.claims, points)
-        if verdict.figure in names
-        or (verdict.figure not in all_figures and (verdict.verdict != "unmeasured" or names == all_figures))
-    ]
-
-
-def _select_figures(evaluation: Evaluation, figures: Iterable[Figure]) -> tuple[Figure, ...]:
-    """Return the evaluation's figures with these names. Raises AnalysisError for an unknown name."""
-    known = {str(figure): figure for figure in evaluation.figures}
-    requested = [str(figure) for figure in figures]
-    for figure in requested:
-        if figure not in known:
-            names = list(known)
-            choices = f"{names[0]} to {names[-1]}" if all(map(str.isdigit, names)) else ", ".join(names)
-            raise AnalysisError(f"figure {figure}: {evaluation.section} has {choices}")
-    return tuple(known[figure] for figure in requested or known)
+    engine.run_all(simulators.execute, runs, save)

@@ -1,147 +1,77 @@
-"""Verdicts, which compare a paper's claims with the measured points.
-
-agrees      a number within 10% of ours (5 points where it is a percentage), or within our 95% interval where
-            that is no wider than `close`; an order or an inequality that our means satisfy
-close       a number within 25% of ours (10 points)
-unsure      a number within our interval, which is wider than that; an order contradicted only by means whose
-            intervals overlap; a threshold within the interval of a paired comparison: too few seeds
-differs     anything else
-unmeasured  the runs are missing
-"""
+"""The one rule by which every claim is judged; see `RULE`."""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from typing import NamedTuple
 
-import numpy as np
+from roamcast.emulation.reproduction.points import Sample, mean
 
-from roamcast.emulation.reproduction.evaluation import Claim
-from roamcast.emulation.reproduction.points import Point, Sample, Swept, Tables, mean
-
-
-class Verdict(NamedTuple):
-    figure: str  # or the source of a general claim, such as "abstract"
-    says: str
-    measured: str
-    verdict: str
-
-
-class Unmeasured(Exception):
-    """The points that a claim needs are missing."""
+POINTS = 10  # The tolerance of a printed percentage, in points.
+SHARE = 0.25  # The tolerance of any other printed number, as a share of it.
+RULE = (
+    "Runs with the same seed are paired, and give one value per seed. A claim agrees if the 95 % confidence interval "
+    "of their mean lies within the range that the paper allows, differs if it lies outside, and is unsure otherwise. "
+    f"A printed percentage allows {POINTS} points either way, and any other number {100 * SHARE:g} %. A guarantee "
+    "allows no exception. Other limits are our reading of words such as “negligible”."
+)
+VERDICTS = ("agrees", "unsure", "differs", "unmeasured")  # A claim gets the last that one of its conditions has.
 
 
-def judge(claims: Iterable[Claim], tables: Tables) -> list[Verdict]:
-    """Return the verdict on each claim."""
-    verdicts = []
-    for figure, statement, check in claims:
-        try:
-            measured, verdict = check(tables)
-        except Unmeasured as error:
-            measured = str(error)
-            verdict = "unmeasured"
-        verdicts.append(Verdict(figure, statement, measured, verdict))
-    return verdicts
+class Range(NamedTuple):
+    """The values that a claim allows, including both ends."""
+
+    low: float
+    high: float
+    text: str  # as shown to the reader, without the unit
+    unit: str
 
 
-def at(tables: Tables, panel: str, series: str, x: Swept) -> Point:
-    """Return a measured point. Raises Unmeasured."""
-    point = tables.at(panel, series, x)
-    if math.isnan(point.mean):
-        raise Unmeasured(f"no runs for {series} at {x} in figure {panel}")
-    return point
+def about(value: float, unit: str = "") -> Range:
+    """Return the range around a number that the paper prints."""
+    tolerance = POINTS if unit in ("%", "points") else SHARE * value
+    return Range(value - tolerance, value + tolerance, f"{value:,g}", unit)
 
 
-def sample(tables: Tables, panel: str, series: str, x: Swept) -> Sample:
-    """Return the values behind a measured point. Raises Unmeasured."""
-    at(tables, panel, series, x)
-    return tables.samples[panel, series, x]
+def within(tolerance: float, unit: str = "") -> Range:
+    """Return the range of a difference that counts as none."""
+    return Range(-tolerance, tolerance, f"within {tolerance:g}", unit)
 
 
-def pooled(tables: Tables, panel: str, series: str) -> Sample:
-    """Return each seed's mean over the points of a curve. Raises Unmeasured."""
-    samples = [tables.samples[panel, series, x] for x, _ in _measured(tables, panel, series)]
-    return np.asarray(np.mean(samples, axis=0), float)
+def above(limit: float, unit: str = "") -> Range:
+    return Range(math.nextafter(limit, math.inf), math.inf, f"over {limit:g}", unit)
 
 
-def ends(tables: Tables, panel: str, series: str) -> tuple[float, float]:
-    """Return the first and the last measured x of a curve. Raises Unmeasured."""
-    points = curve(tables, panel, series)
-    return points[0][0], points[-1][0]
+def below(limit: float, unit: str = "") -> Range:
+    return Range(-math.inf, math.nextafter(limit, -math.inf), f"under {limit:g}", unit)
 
 
-def number(x: Swept) -> float:
-    """Narrow a swept value to a number."""
-    assert not isinstance(x, str)
-    return x
+NEVER = Range(0, 0, "0", "")  # for a guarantee, whose sample is the `points.total` of its violations
 
 
-def curve(tables: Tables, panel: str, series: str) -> list[tuple[float, Point]]:
-    """Return the measured points of a curve over numbers. Raises Unmeasured."""
-    return [(number(x), point) for x, point in _measured(tables, panel, series)]
+class Condition(NamedTuple):
+    """A measured quantity, and the range in which a claim puts it."""
+
+    label: str
+    sample: Sample
+    allowed: Range
+
+    @property
+    def verdict(self) -> str:
+        point = mean(self.sample)
+        if not point.runs:
+            return "unmeasured"
+        if self.allowed.low <= point.low and point.high <= self.allowed.high:
+            return "agrees"
+        return "differs" if point.high < self.allowed.low or point.low > self.allowed.high else "unsure"
 
 
-def _measured(tables: Tables, panel: str, series: str) -> list[tuple[Swept, Point]]:
-    points = [(x, point) for x, point in tables.curve(panel, series) if not math.isnan(point.mean)]
-    if not points:
-        raise Unmeasured(f"no runs for {series} in figure {panel}")
-    return points
+def each(samples: dict[str, Sample], allowed: Range) -> list[Condition]:
+    """Return a condition per labelled sample, so that errors in opposite directions do not cancel."""
+    return [Condition(label, sample, allowed) for label, sample in samples.items()]
 
 
-def average(tables: Tables, panel: str, series: Sequence[str]) -> float:
-    """Return the mean over all points of the series. Raises Unmeasured."""
-    values = [point.mean for name in series for _, point in _measured(tables, panel, name)]
-    return sum(values) / len(values)
-
-
-def format_point(point: Point, digits: int = 1) -> str:
-    if math.isnan(point.low):
-        return f"{point.mean:.{digits}f}"
-    return f"{point.mean:.{digits}f} ± {point.high - point.mean:.{digits}f}"
-
-
-def format_samples(samples: dict[str, Sample], digits: int = 1) -> str:
-    """Return each name with its mean and interval."""
-    return ", ".join(f"{name} {format_point(mean(values), digits)}" for name, values in samples.items())
-
-
-def above(threshold: float, *samples: Sample) -> str:
-    """Return the verdict on the claim that each sample's mean exceeds a threshold, by the 95% intervals."""
-    points = [mean(values) for values in samples]
-    if any(point.high <= threshold for point in points):
-        return "differs"
-    return "agrees" if all(point.low > threshold for point in points) else "unsure"
-
-
-def below(threshold: float, *samples: Sample) -> str:
-    """Return the verdict on the claim that each sample's mean is less than a threshold, as `above` does."""
-    return above(-threshold, *(-values for values in samples))
-
-
-def near(stated: float, point: Point, percent: bool = False) -> str:
-    """Return the verdict on a stated number."""
-    error = abs(stated - point.mean)
-    half = point.high - point.mean
-    tight, loose = (5.0, 10.0) if percent else (0.1 * abs(point.mean), 0.25 * abs(point.mean))
-    if error <= tight or error <= half <= loose:
-        return "agrees"
-    if error <= loose:
-        return "close"
-    return "unsure" if error <= half else "differs"
-
-
-def worst(*verdicts: str) -> str:
-    return max(verdicts, key=("agrees", "close", "unsure", "differs").index)
-
-
-def ascending(points: Sequence[Point]) -> str:
-    """Return the verdict on an ascending order. A single run has no interval, so it cannot refute the order."""
-    inversions = [(before, after) for before, after in zip(points, points[1:]) if before.mean > after.mean]
-    if not inversions:
-        return "agrees"
-    return "differs" if any(before.low > after.high for before, after in inversions) else "unsure"
-
-
-def holds(condition: bool) -> str:
-    return "agrees" if condition else "differs"
+def judge(conditions: Iterable[Condition]) -> str:
+    """Return the verdict on a claim, which needs all its conditions."""
+    return max((condition.verdict for condition in conditions), key=VERDICTS.index)

@@ -1,48 +1,16 @@
-"""Writing measurements into the documentation, with their provenance.
-
-A measured block lies between `<!-- measured: COMMAND -->` and `<!-- end -->`, and that command regenerates it. Its
-first line gives the date, the commit and the machine.
-"""
+"""What the benchmarks need to write their measurements into the documentation."""
 
 from __future__ import annotations
 
 import csv
-import os
-import platform
-import subprocess
 from collections.abc import Iterable, Sequence
-from datetime import date
 from pathlib import Path
 
+from roamcast.emulation.reproduction.measured import END, begin, stamp, table, write
+
+__all__ = ["END", "ROOT", "begin", "stamp", "table", "write", "write_csv"]
+
 ROOT = Path(__file__).resolve().parents[2]
-END = "<!-- end -->\n"
-
-
-def stamp(load: bool = True) -> str:
-    """Return a line with date, commit, Python version and machine, and optionally the current load."""
-    busy = f", load {os.getloadavg()[0]:.1f} when it began" if load else ""
-    return (
-        f"Measured {date.today().isoformat()} at commit {commit()}: Python {platform.python_version()}, "
-        f"{platform.machine()}, {_processor()}, {os.cpu_count()} cores{busy}.\n"
-    )
-
-
-def begin(command: str) -> str:
-    return f"<!-- measured: {command} -->\n"
-
-
-def write(page: Path, command: str, text: str) -> None:
-    """Replace the page's block for `command` with `text`. Raises ValueError unless there is exactly one."""
-    old = page.read_text(encoding="utf-8")
-    if old.count(begin(command)) != 1:
-        raise ValueError(f"{page.name} has not one part that begins with {begin(command).strip()}")
-    before, _, rest = old.partition(begin(command))
-    page.write_text(before + begin(command) + text + "\n" + END + rest.partition(END)[2], encoding="utf-8")
-
-
-def table(heading: Sequence[object], rows: Iterable[Sequence[object]]) -> str:
-    """Return a Markdown table."""
-    return "".join(f"| {' | '.join(map(str, row))} |\n" for row in (heading, ["---"] * len(heading), *rows))
 
 
 def write_csv(path: Path, heading: Sequence[object], rows: Iterable[Sequence[object]]) -> None:
@@ -50,23 +18,3 @@ def write_csv(path: Path, heading: Sequence[object], rows: Iterable[Sequence[obj
     path.parent.mkdir(parents=True, exist_ok=True)
     with path.open("w", encoding="utf-8", newline="") as file:
         csv.writer(file, lineterminator="\n").writerows([heading, *rows])
-
-
-def commit() -> str:
-    """Return the checkout's commit, with a mark if there are uncommitted changes. No page may carry that mark."""
-    head = _git("rev-parse", "--short", "HEAD") or "unknown"
-    changed = _git("status", "--porcelain", "--untracked-files=no", "--", ".", ":!docs", ":!*.md")
-    return f"{head} and changes" if changed else head
-
-
-def _git(*arguments: str) -> str:
-    return subprocess.run(
-        ["git", "-c", f"safe.directory={ROOT}", "-C", str(ROOT), *arguments], capture_output=True, text=True
-    ).stdout.strip()
-
-
-def _processor() -> str:
-    for line in Path("/proc/cpuinfo").read_text().splitlines():
-        if line.startswith("model name"):
-            return line.partition(":")[2].strip()
-    return "unknown processor"

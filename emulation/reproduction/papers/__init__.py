@@ -1,4 +1,4 @@
-"""The figures and claims of each evaluation, one package each."""
+"""The claims, charts and tables of each evaluation, one module each."""
 
 from __future__ import annotations
 
@@ -9,6 +9,5 @@ from roamcast.emulation.reproduction.evaluation import Evaluation
 
 def load(name: str) -> Evaluation:
     """Import an evaluation by its name on the command line, such as "self-optimizing"."""
-    module = name.replace("-", "_")
-    evaluation: Evaluation = getattr(import_module(f"{__name__}.{module}"), module.upper())
+    evaluation: Evaluation = import_module(f"{__name__}.{name.replace('-', '_')}").EVALUATION
     return evaluation

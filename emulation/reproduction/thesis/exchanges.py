@@ -52,7 +52,6 @@ class Experiment:
     length      brokers on the cycle
     control     control messages as the thesis counts: one per filter, and one hop for what it sends out of band
     hops        the same, with every hop that the node takes
-    packed      the node's own messages, which hold many filters each
     outside     of `control`, those on links outside the cycle
     due, lost, duplicates, misordered    deliveries
     queued, waited                       events that waited for their order, and the sum of their waits in s
@@ -99,7 +98,7 @@ class Experiment:
         cycle, old = self._choose(number)
         self._cycle = cycle
         self._ends = {cycle[0], cycle[old], cycle[old + 1], cycle[-1]}
-        self._counts = dict.fromkeys(("control", "hops", "packed", "outside", "due", "queued", "waited"), 0)
+        self._counts = dict.fromkeys(("control", "hops", "outside", "due", "queued", "waited"), 0)
         self._steps = []
         self._busy_until = clock.time + max(map(self._farthest, self._ends))
         if self._given.algorithm == "strawman":
@@ -165,7 +164,6 @@ class Experiment:
         self._busy_until = max(self._busy_until, self.world.clock.time + self.world.delays[sender][receiver])
         inner = message.message if isinstance(message, wire.Relayed) else message
         single = len(inner.filters) if isinstance(inner, (wire.Sub, wire.Unsub, wire.Snapshot)) else 1
-        counts["packed"] += 1
         counts["hops"] += single
         if receiver in self._ends or not isinstance(message, OUT_OF_BAND):
             counts["control"] += single

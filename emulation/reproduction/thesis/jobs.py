@@ -1,4 +1,4 @@
-"""The scenario of jaeger-self-managing-thesis, sections 5.6.1 to 5.6.5: costs, loads, jobs and their events.
+"""The scenario of jaeger-self-managing-thesis, sections 5.6.1 to 5.6.3: costs, loads, jobs and their events.
 
 A job is one publisher and its subscribers, all on different brokers. Everything is drawn before the run and from the
 seed alone, so all heuristics meet the same work. Times are in ticks.
@@ -18,11 +18,8 @@ from roamcast.emulation.reproduction.thesis.costs import Costs, Floats, Groups
 
 PUBLICATION_INTERVAL = 5  # of a job, on average
 REASSIGNMENT_INTERVAL = 2500  # likewise
-GAMMA = 20  # the highest processing cost plus the highest communication cost
+HIGHEST_COST = 10  # of processing, and of communication
 LONGEST_DELAY = 10  # of a link, as in section 4.4.3 and in the thesis's rule for updateInterval
-ABRUPT = (25_000, 50_000)  # experiment 5: when everything changes
-SLOW = range(25_000, 55_001, 1000)  # experiment 6: the first step changes nothing, the last completes the change
-FIXED_UNDERLAYS = (0, 1, 2)  # the seeds of T0, T1 and T2
 
 
 class Scenario(NamedTuple):
@@ -35,18 +32,6 @@ class Scenario(NamedTuple):
     subscribers: int = 9
     least_load: float = 0.1  # the highest is 1, so 1 places clients uniformly
     reassigned: bool = True
-    alpha: float = 0.5  # the share of GAMMA that is processing
-    locality: float = 0.0
-    change: str = "none"  # or "abrupt" or "slow"
-    grown: bool = False  # whether the initial tree only ever gained leaves, which makes its paths much shorter
-
-
-class Conditions(NamedTuple):
-    """The conditions between two changes."""
-
-    delays: Floats  # (brokers, brokers)
-    costs: Costs
-    loads: Floats  # (brokers,)
 
 
 class Reassignment(NamedTuple):
@@ -61,32 +46,30 @@ def _delays(seed: int, brokers: int) -> Floats:
 
 
 class Workload:
-    """The jobs, events and changes of one run."""
+    """The costs, jobs and events of one run."""
 
     def __init__(self, scenario: Scenario) -> None:
         self.scenario = scenario
-        self.conditions = self._conditions()  # by the time from which they hold, in order
+        self.delays = _delays(scenario.seed, scenario.brokers)  # (brokers, brokers)
+        draw = self._stream("conditions", 0)
+        self.costs = Costs(draw.random(scenario.brokers) * HIGHEST_COST, self.delays / LONGEST_DELAY * HIGHEST_COST)
+        self.loads = draw.uniform(scenario.least_load, 1, scenario.brokers)
         self.links = self._initial_tree()
         draw = self._stream("clients")
-        self.groups = np.array([self.place(self.conditions[0], draw) for _ in range(scenario.jobs)])
+        self.groups = np.array([self.place(draw) for _ in range(scenario.jobs)])
         self.reassignments = [
-            Reassignment(at, job, self.place(self._at(at), draw))
+            Reassignment(at, job, self.place(draw))
             for at, job in zip(*(one.tolist() for one in self._poisson("reassignments", REASSIGNMENT_INTERVAL)))
             if scenario.reassigned
         ]
         self.event_times, self.event_jobs = self._poisson("events", PUBLICATION_INTERVAL)  # (events,), in order
 
-    def place(self, now: Conditions, draw: np.random.Generator) -> Groups:
-        """The brokers of a job, by (5.15) and (5.16).
-
-        As printed, (5.16) gives no locality at 1 and does not sum to 1. We follow the text and normalize the loads.
-        """
-        by_load = now.loads / now.loads.sum()
-        locality = self.scenario.locality
+    def place(self, draw: np.random.Generator) -> Groups:
+        """Return the brokers of a job, publisher first. Each is drawn in proportion to its load."""
+        by_load = self.loads / self.loads.sum()
         publisher = draw.choice(len(by_load), p=by_load)
         others = np.delete(np.arange(len(by_load)), publisher)
-        near = now.delays[publisher, others] ** -2.0  # link costs are proportional to delays
-        odds = (1 - locality) * by_load[others] + locality * near / near.sum()
+        odds = by_load[others]
         chosen = draw.choice(others, self.scenario.subscribers, replace=False, p=odds / odds.sum())
         return np.array([publisher, *chosen])
 
@@ -107,9 +90,6 @@ class Workload:
         makes all trees about equally likely, as are those of a random walk's first visits (Aldous, Broder)."""
         draw = self._stream("tree")
         brokers = self.scenario.brokers
-        if self.scenario.grown:
-            order = draw.permutation(brokers).tolist()
-            return [(order[draw.integers(k)], order[k]) for k in range(1, brokers)]
         here = 0
         came_from = {0: 0}
         while len(came_from) < brokers:
@@ -126,30 +106,3 @@ class Workload:
         given = self.scenario
         count = draw.poisson(given.jobs * given.ticks / interval)
         return np.sort(draw.uniform(0, given.ticks, count)), draw.integers(given.jobs, size=count, dtype=np.intp)
-
-    def _at(self, time: float) -> Conditions:
-        return self.conditions[max(since for since in self.conditions if since <= time)]
-
-    def _conditions(self) -> dict[int, Conditions]:
-        if self.scenario.change == "none":
-            return {0: self._drawn(0, self.scenario.seed)}
-        first, second, last = (self._drawn(number, seed) for number, seed in enumerate(FIXED_UNDERLAYS))
-        if self.scenario.change == "abrupt":
-            return {0: first, ABRUPT[0]: second, ABRUPT[1]: last}
-        return {0: first} | {at: _between(first, last, SLOW.index(at) / (len(SLOW) - 1)) for at in SLOW[1:]}
-
-    def _drawn(self, number: int, underlay_seed: int) -> Conditions:
-        draw = self._stream("conditions", number)
-        given = self.scenario
-        delays = _delays(underlay_seed, given.brokers)
-        processing = draw.random(given.brokers) * given.alpha * GAMMA
-        links = delays / LONGEST_DELAY * (1 - given.alpha) * GAMMA
-        return Conditions(delays, Costs(processing, links), draw.uniform(given.least_load, 1, given.brokers))
-
-
-def _between(first: Conditions, last: Conditions, share: float) -> Conditions:
-    def mixed(one: Floats, other: Floats) -> Floats:
-        return (1 - share) * one + share * other
-
-    costs = Costs(*map(mixed, first.costs, last.costs))
-    return Conditions(mixed(first.delays, last.delays), costs, mixed(first.loads, last.loads))

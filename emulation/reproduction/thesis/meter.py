@@ -1,6 +1,6 @@
 """Charges the events of a workload to the tree that carried them, by (5.2), without forwarding them.
 
-Between two changes of the tree, the costs or a job's brokers, all events of a job cost the same. So the meter counts
+Between two changes of the tree or of a job's brokers, all events of a job cost the same. So the meter counts
 them at each change. It charges the same events to the initial tree and to the lower bound.
 """
 
@@ -10,7 +10,7 @@ from collections import defaultdict
 
 import numpy as np
 
-from roamcast.emulation.reproduction.thesis.costs import Costs, Floats, Tree, lower_bound
+from roamcast.emulation.reproduction.thesis.costs import Floats, Tree, lower_bound
 from roamcast.emulation.reproduction.thesis.jobs import Reassignment, Workload
 
 BIN = 1000  # ticks between measurements
@@ -24,7 +24,7 @@ class Meter:
         self._bins = workload.scenario.ticks // BIN
         self.sums: dict[str, list[float]] = defaultdict(lambda: [0.0] * self._bins)
         self.groups = workload.groups.copy()
-        self.costs = workload.conditions[0].costs
+        self.costs = workload.costs
         self.tree = self._static = Tree(workload.scenario.brokers, workload.links)
         self._charged = 0  # events
         self._prices: dict[str, Floats] = {}  # of one event of each job
@@ -51,12 +51,6 @@ class Meter:
     def set_tree(self, now: float, tree: Tree) -> None:
         self.settle(now)
         self.tree = tree
-        self._price_tree()
-
-    def set_costs(self, now: float, costs: Costs) -> None:
-        self.settle(now)
-        self.costs = costs
-        self._price_references()
         self._price_tree()
 
     def reassign(self, change: Reassignment) -> None:

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from roamcast.emulation.reproduction.overlay.events import CLIENT
 from roamcast.emulation.reproduction.thesis.caches import caches
 from roamcast.emulation.reproduction.thesis.costs import Tree
-from roamcast.emulation.reproduction.thesis.jobs import LONGEST_DELAY, Conditions, Reassignment, Scenario, Workload
+from roamcast.emulation.reproduction.thesis.jobs import LONGEST_DELAY, Reassignment, Scenario, Workload
 from roamcast.emulation.reproduction.thesis.meter import BIN, Meter
 from roamcast.emulation.reproduction.thesis.world import World
 from roamcast.node import optimize, wire
@@ -29,12 +29,13 @@ from roamcast.node.optimize.optimizer import Optimizer
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.types import NodeId
 
-SEED = "optimizing.seed"
 TICK = 0.01  # s, as in section 4.4.3
 BROADCAST_INTERVAL = 250  # ticks
 BITS_PER_ID = 12
 EXCHANGE_WAIT = 5.0  # s: longer than a LOCK takes round the longest cycles
 BY_EVENTS: dict[str, Heuristic] = {"ci": CostAndInterest(), "mit": MaximumInterestTree()}  # those that have a cache
+# The heuristic's own messages. All others belong to the planned exchange, which the thesis calls a reconfiguration.
+PURPOSES: dict[type, str] = {wire.CostBroadcast: "broadcasts", wire.CostRequest: "requests"}
 
 
 class Settings(NamedTuple):
@@ -61,15 +62,12 @@ class Settings(NamedTuple):
         )
 
 
-DEFAULTS: dict[str, Any] = Scenario._field_defaults | Settings._field_defaults
-
-
 @cache
 def job_filter(job: int) -> Filter:
     return Filter([Constraint("job", "=", (job,))])
 
 
-class _Costs:
+class _Costs(NamedTuple):
     """The costs as one broker knows them (`node.optimize.Costs`)."""
 
     links: list[float]
@@ -91,20 +89,20 @@ class Experiment:
         self.workload = workload = Workload(scenario)
         self.meter = Meter(workload)
         self._settings = settings
-        delays = workload.conditions[0].delays * TICK
+        delays = workload.delays * TICK
         self.world = world = World(settings.config(), delays, workload.links, scenario.seed, SubscriptionTable)
         world.on_sent = self._sent
         world.on_record = self._recorded
         self.records: Counter[str] = Counter()  # by kind, with the outcome or reason if there is one
-        self._costs = [_Costs() for _ in world.brokers]
+        self._prices = (workload.costs.links + workload.costs.processing).tolist()  # [sender][receiver]
+        known = map(_Costs, workload.costs.links.tolist(), workload.costs.processing.tolist())
         self.optimizers = self.make_optimizers(
-            [broker.core.optimizer_context(costs) for broker, costs in zip(world.brokers, self._costs)]
+            [broker.core.optimizer_context(costs) for broker, costs in zip(world.brokers, known)]
         )
         for broker, optimizer in zip(world.brokers, self.optimizers):
             broker.core.add(optimizer)
-        self._counts = dict.fromkeys(("broadcasts", "reconfigurations", "control messages", "exchanges"), 0.0)
+        self._counts = dict.fromkeys((*PURPOSES.values(), "reconfigurations", "control messages", "exchanges"), 0.0)
         self._newest = next(reversed(world.tree.links))
-        self._change(0, workload.conditions[0])
         for job, group in enumerate(workload.groups.tolist()):
             self._move_subscribers(job, [], group[1:])
         self._schedule()
@@ -125,14 +123,11 @@ class Experiment:
         workload = self.workload
         for optimizer in self.optimizers:
             call_at(BIN * TICK, optimizer.start)
-        for at, conditions in list(workload.conditions.items())[1:]:
-            call_at(at * TICK, partial(self._change, at, conditions))
         for change in workload.reassignments:
             call_at(change.at * TICK, partial(self._reassign, change))
 
     def run(self) -> dict[str, Any]:
-        """`sums`: a value per bin for each name; `degrees` and `static degrees`: per broker, at the end and start."""
-        static = self.meter.tree.degrees
+        """Return the result, whose `sums` have a value per bin for each name."""
         for begin in range(0, self.workload.scenario.ticks, BIN):
             self.world.clock.run((begin + BIN) * TICK)
             for name, count in self._counts.items():
@@ -141,8 +136,6 @@ class Experiment:
         self.meter.settle(self.workload.scenario.ticks)
         return {
             "sums": dict(self.meter.sums),
-            "degrees": self.meter.tree.degrees,
-            "static degrees": static,
             "records": dict(self.records),
             "link_messages": self.world.messages,
         }
@@ -163,20 +156,10 @@ class Experiment:
             if self.optimizers:
                 self.optimizers[node].subscriptions_changed()
 
-    def _change(self, at: int, now: Conditions) -> None:
-        """A link that is open keeps its delay, and so its order. Only its cost changes."""
-        self.meter.set_costs(at, now.costs)
-        self.world.delays = (now.delays * TICK).tolist()
-        self._prices = (now.costs.links + now.costs.processing).tolist()  # [sender][receiver]
-        for costs, links, processing in zip(self._costs, now.costs.links.tolist(), now.costs.processing.tolist()):
-            costs.links = links
-            costs.processing = processing
-
     # ---- the world's hooks ------------------------------------------------------------------------
     def _sent(self, message: wire.Message, sender: NodeId, receiver: NodeId) -> None:
         """As in the thesis, a message costs the same whatever its size."""
-        purpose = "broadcasts" if type(message) is wire.CostBroadcast else "reconfigurations"
-        self._counts[purpose] += self._prices[sender][receiver]
+        self._counts[PURPOSES.get(type(message), "reconfigurations")] += self._prices[sender][receiver]
         self._counts["control messages"] += 1
 
     def _recorded(self, node: NodeId, kind: str, fields: dict[str, Any]) -> None:

@@ -72,16 +72,14 @@ def test_choices_files_and_folders_are_offered(offered):
         "dynamic-topology",
         "epidemic",
         "layered",
-        "location",
-        "mesh",
-        "mobile",
+        "all",
         "planned",
         "self-optimizing",
         "self-stabilizing",
         "overlay",
     }
     assert "--json" in offered("reproduce", "overlay", "-")
-    assert "--figure" in offered("reproduce", "mobile", "-")
+    assert "--figure" in offered("reproduce", "epidemic", "-")
     assert offered("run", "p") == {"park.toml"}
     assert offered("analyse", "") == {"runs"}
     assert offered("analyse", "--out", "p") == {"park.toml"}

@@ -6,22 +6,9 @@ import re
 
 import pytest
 
+from roamcast.emulation.reproduction import papers
 from tests.support.command import here
-
-
-def test_command_line_choices_match_the_simulator():
-    import argparse
-
-    from roamcast.cli.commands import reproduce as command
-    from roamcast.emulation.reproduction import report
-    from roamcast.emulation.reproduction.overlay.parameters import MEMORIES
-
-    whole = argparse.ArgumentParser()
-    command.add_arguments(whole)
-    parser = whole._subparsers._group_actions[0].choices["dynamic-topology"]
-    assert set(MEMORIES) == set(report.MEMORIES)
-    (choices,) = (action.choices for action in parser._actions if "--memory" in action.option_strings)
-    assert sorted(choices) == sorted(MEMORIES)
+from tests.support.evaluations import run_in_process, tiny
 
 
 @pytest.mark.extended
@@ -38,13 +25,10 @@ def test_overlay_prints_the_costs_of_one_run(tmp_path):
 @pytest.mark.parametrize(
     ("paper", "option", "value"),
     [
-        ("dynamic-topology", "--memory", "some"),
-        ("epidemic", "--memory", "none"),
-        ("mobile", "--events", "all"),
         ("layered", "--figure", "1"),
         ("planned", "--figure", "4.13"),
-        ("self-optimizing", "--figure", "5.5"),
-        ("self-stabilizing", "--figure", "3.13"),
+        ("epidemic", "--seeds", "0"),
+        ("all", "--pages", "."),
     ],
 )
 def test_options_that_do_not_apply_are_refused(tmp_path, paper, option, value):
@@ -85,3 +69,35 @@ def test_per_reconfiguration_metrics_are_omitted_without_reconfigurations(tmp_pa
     assert "reconfiguration " not in calm
     assert "involved" not in calm
     assert "per reconfiguration" in here("reproduce", "overlay", *small, cwd=tmp_path).stdout
+
+
+@pytest.mark.extended
+def test_a_single_run_reports_recovered_events_and_their_cost(tmp_path):
+    done = here(
+        "reproduce",
+        "overlay",
+        "recovery=push",
+        "loss=0.1",
+        "publish=5",
+        "rate=0",
+        "dispatchers=20",
+        "available=8",
+        "patterns=2",
+        "letters=2",
+        cwd=tmp_path,
+    )
+    assert done.returncode == 0
+    assert re.search(r"^PUSH_GOSSIP +[\d,]+ +[\d,]+$", done.stdout, re.M)
+    assert re.search(r"^recovered: [\d,]+, half of them within \d\.\d\d s$", done.stdout, re.M)
+
+
+@pytest.mark.extended
+def test_an_evaluation_prints_its_verdicts(tmp_path, monkeypatch):
+    run_in_process(monkeypatch)
+    monkeypatch.setattr(papers, "load", lambda name: tiny())
+    done = here("reproduce", "dynamic-topology", "--figure", "15", cwd=tmp_path)
+    assert done.returncode == 0
+    assert re.match(
+        r"4 runs in \d+ s\ndiffers +It is dearer \(V\)\n +paper: over 2e\+06\n +ours: +strawman \d", done.stdout
+    )
+    assert (tmp_path / "reproduction/dynamic-topology/reproduction.html").is_file()

@@ -4,57 +4,22 @@ from __future__ import annotations
 
 import pytest
 
-from roamcast.emulation.reproduction import plots
-from roamcast.emulation.reproduction.papers.dynamic_topology import DYNAMIC_TOPOLOGY
-from roamcast.emulation.reproduction.papers.epidemic import EPIDEMIC
-from roamcast.emulation.reproduction.papers.mobile import MOBILE
-from roamcast.emulation.reproduction.points import Point, Tables
+from roamcast.cli.commands.reproduce import PAPERS
+from roamcast.emulation.reproduction import papers, plots
+from roamcast.emulation.reproduction.points import Point
+from roamcast.emulation.reproduction.runs import Runs
 
 
 @pytest.mark.expensive
-@pytest.mark.parametrize("evaluation", [DYNAMIC_TOPOLOGY, EPIDEMIC, MOBILE], ids=lambda one: one.name)
-def test_the_legend_covers_nothing_and_no_word_is_cut_off(evaluation):
-    """For each axis label, check the panel with the longest title, with all its curves."""
-    panels = {
-        panel.ylabel: panel for panel in sorted(evaluation.panels, key=lambda panel: len(panel.title)) if panel.drawn
-    }
-    for panel in panels.values():
-        filled = Tables()
-        filled.points.update(
-            {
-                (panel.name, series.name, x): Point(at, at, at, 2)
-                for at, series in enumerate(panel.series)
-                for x in panel.sweep[1]
-            }
-        )
-        figure = plots.chart(evaluation, panel, filled)
+@pytest.mark.parametrize("name", PAPERS)
+def test_the_legend_covers_nothing_and_no_word_is_cut_off(name):
+    for chart in papers.load(name).charts:
+        points = {1.0: Point(2, 1, 3, 2), 2.0: Point(3, 2, 4, 2)}
+        curves = [curve._replace(points=points) for curve in chart.curves(Runs(lambda params: None, "seed"))]
+        figure = plots.plot(chart, curves)
         figure.draw_without_rendering()
         (axes,) = figure.axes
-        whole = figure.bbox
-        for word in (axes.yaxis.label, axes.xaxis.label, axes.title, *figure.legends):
-            box = word.get_window_extent()
-            assert whole.x0 <= box.x0, (
-                panel.name,
-                word,
-            )
-            assert whole.y0 <= box.y0, (
-                panel.name,
-                word,
-            )
-            assert box.x1 <= whole.x1, (
-                panel.name,
-                word,
-            )
-            assert box.y1 <= whole.y1, (
-                panel.name,
-                word,
-            )
-        assert not any(legend.get_window_extent().overlaps(axes.bbox) for legend in figure.legends), panel.name
-
-
-def filled(panel: str, **curves: dict) -> Tables:
-    found = Tables()
-    for name, values in curves.items():
-        for x, value in values.items():
-            found.points[panel, name.replace("__", ", "), x] = Point(value, value, value, 3)
-    return found
+        (legend,) = figure.legends
+        for text in (axes.yaxis.label, axes.xaxis.label, axes._left_title, legend):
+            assert figure.bbox.count_contains(text.get_window_extent().corners()) == 4, (chart.figure, text)
+        assert not legend.get_window_extent().overlaps(axes.bbox), chart.figure

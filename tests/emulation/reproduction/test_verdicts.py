@@ -1,27 +1,53 @@
-"""Verdicts on stated numbers."""
+"""The rule by which claims are judged."""
 
 from __future__ import annotations
 
 import math
 
+import numpy as np
 import pytest
 
-from roamcast.emulation.reproduction import verdicts
-from roamcast.emulation.reproduction.points import Point
+from roamcast.emulation.reproduction.points import total
+from roamcast.emulation.reproduction.verdicts import NEVER, Condition, about, above, below, each, judge, within
+
+
+def verdict(values, allowed):
+    return Condition("", np.array(values, float), allowed).verdict
 
 
 @pytest.mark.parametrize(
-    "stated, point, percent, verdict",
+    "values, allowed, expected",
     [
-        (3.44, Point(3.5, 3.4, 3.6, 30), False, "agrees"),
-        (3.44, Point(4.2, 3.2, 5.2, 9), False, "agrees"),  # within a narrow interval
-        (3.44, Point(7.2, 3.2, 11.2, 3), False, "unsure"),  # the interval is too wide
-        (3.44, Point(4.2, 4.1, 4.3, 30), False, "close"),
-        (3.44, Point(7.5, 7.0, 8.0, 30), False, "differs"),
-        (75, Point(79, math.nan, math.nan, 1), True, "agrees"),
-        (75, Point(66, math.nan, math.nan, 1), True, "close"),
-        (75, Point(60, math.nan, math.nan, 1), True, "differs"),
+        ([48, 49, 50], about(50, "%"), "agrees"),
+        ([40, 50, 60], about(50, "%"), "unsure"),  # the mean is right, but the interval is too wide
+        ([60, 61, 62], about(50, "%"), "unsure"),
+        ([64, 65, 66], about(50, "%"), "differs"),
+        ([4.1, 4.2, 4.15], about(3.44), "agrees"),
+        ([4.5, 4.6, 4.55], about(3.44), "differs"),
+        ([-6.1, -6, -6.2], within(5), "differs"),
+        ([0, 0, 0], above(0), "differs"),
+        ([0, 0, 0], below(0), "differs"),
+        ([50], about(50, "%"), "unsure"),
+        ([math.nan, math.nan], above(0), "unmeasured"),
     ],
 )
-def test_verdicts_on_numbers(stated, point, percent, verdict):
-    assert verdicts.near(stated, point, percent) == verdict
+def test_the_whole_interval_decides(values, allowed, expected):
+    assert verdict(values, allowed) == expected
+
+
+def test_an_order_of_means_needs_the_paired_differences_to_agree():
+    cheap = np.array([20.0, 80, 133])
+    assert verdict(cheap + [1, 1.1, 0.9] - cheap, above(0)) == "agrees"
+    assert verdict(cheap + [9, -8, 0.2] - cheap, above(0)) == "unsure"
+
+
+def test_a_single_violation_refutes_a_guarantee():
+    assert verdict(total(np.array([0] * 29 + [math.nan])), NEVER) == "agrees"
+    assert verdict(total(np.array([0.0] * 29 + [1])), NEVER) == "differs"
+
+
+def test_errors_in_opposite_directions_do_not_cancel():
+    assert (
+        judge(each({"low": np.full(3, 5.0), "right": np.full(3, 20.0), "high": np.full(3, 35.0)}, about(20, "%")))
+        == "differs"
+    )

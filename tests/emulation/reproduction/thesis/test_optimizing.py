@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from functools import partial
-from itertools import combinations, pairwise
+from itertools import pairwise
 
 import numpy as np
 import pytest
@@ -89,7 +89,7 @@ def test_a_topology_that_is_not_a_tree_fails_the_run(links):
 def test_the_defaults_are_tables_5_1_and_5_2():
     workload = Workload(Scenario(seed=1, ticks=10_000))
     config = Settings().config()
-    _, costs, loads = workload.conditions[0]
+    costs, loads = workload.costs, workload.loads
     assert workload.groups.shape == (50, 10)
     assert all(len(set(one.group)) == 10 for one in workload.reassignments)
     assert len(workload.event_times) == approx(50 * 10_000 / 5, rel=0.02)
@@ -99,33 +99,13 @@ def test_the_defaults_are_tables_5_1_and_5_2():
     assert (config.optimize_hops, config.optimize_cache, 8 * config.optimize_filter) == (3, 4608, 55_296)
 
 
-@pytest.mark.parametrize("alpha", [0, 0.25, 1])
-def test_alpha_splits_a_total_of_twenty_between_the_costs(alpha):
-    costs = Workload(Scenario(seed=1, ticks=1000, jobs=1, alpha=alpha)).conditions[0].costs
-    assert [costs.processing.max(), costs.links.max()] == approx([20 * alpha, 20 * (1 - alpha)], rel=0.1)
-
-
-@pytest.mark.expensive
-@pytest.mark.parametrize("locality", [0, 0.5, 1])
-def test_subscribers_are_placed_by_load_and_by_distance(locality):
-    workload = Workload(SMALL._replace(brokers=3, subscribers=1, locality=locality))
+@pytest.mark.extended
+def test_clients_are_placed_by_load():
+    workload = Workload(SMALL._replace(brokers=3, subscribers=1))
+    workload.loads = np.array([0.6, 0.1, 0.3])
     draw = np.random.default_rng(1)
-    now = workload.conditions[0]._replace(loads=np.array([0.6, 0.1, 0.3]), delays=np.array([[0, 1.0, 2]] * 3) + 1e-9)
-    placed = Counter(tuple(workload.place(now, draw)) for _ in range(2000))
-    near, far = (1 - locality) * 0.1 + locality * 0.8, (1 - locality) * 0.3 + locality * 0.2
-    assert [placed[0, 1] / 2000, placed[0, 2] / 2000] == approx([0.6 * x / (near + far) for x in (near, far)], abs=0.04)
-
-
-def test_gradual_change_reaches_the_result_of_abrupt_change_in_equal_steps():
-    abrupt, slow = (Workload(SMALL._replace(change=change)).conditions for change in ("abrupt", "slow"))
-    assert list(abrupt) == [0, 25_000, 50_000]
-    assert list(slow) == [0, *range(26_000, 55_001, 1000)]
-    for part in (lambda now: now.loads, lambda now: now.costs.links, lambda now: now.costs.processing):
-        assert not any(np.allclose(part(one), part(other)) for one, other in combinations(abrupt.values(), 2))
-        assert np.allclose(list(map(part, slow.values())), np.linspace(part(abrupt[0]), part(abrupt[50_000]), 31))
-    other_seed = Workload(SMALL._replace(change="abrupt", seed=2)).conditions[25_000]
-    assert (other_seed.delays == abrupt[25_000].delays).all()
-    assert (other_seed.loads != abrupt[25_000].loads).all()
+    placed = Counter(tuple(workload.place(draw)) for _ in range(2000))
+    assert [placed[0, 1] / 2000, placed[0, 2] / 2000] == approx([0.6 * 0.25, 0.6 * 0.75], abs=0.04)
 
 
 def test_all_initial_trees_are_equally_likely(monkeypatch):
@@ -204,8 +184,7 @@ def forwarded(scenario, settings, monkeypatch):
 
 @pytest.mark.expensive
 def test_on_a_settled_tree_the_meter_equals_real_forwarding(monkeypatch):
-    monkeypatch.setattr(jobs, "ABRUPT", (500, 900))
-    sums, real = forwarded(SMALL._replace(reassigned=False, change="abrupt"), Settings("mst"), monkeypatch)
+    sums, real = forwarded(SMALL._replace(reassigned=False), Settings("mst"), monkeypatch)
     assert sums["exchanges"][1] > 3
     assert not sums["exchanges"][-1]
     assert real[:, -1] == approx([sums["forwarding"][-1], sums["messages"][-1], 3 * sums["events"][-1]], rel=1e-9)
@@ -222,8 +201,15 @@ def test_while_the_tree_and_the_jobs_change_the_meter_stays_close_to_real_forwar
 
 def test_empty_routing_tables_change_no_decision():
     empty, full = (Experiment(SMALL, Settings(subscriptions=one)).run()["sums"] for one in (False, True))
-    assert all(empty[name] == full[name] for name in ("forwarding", "broadcasts", "exchanges"))
+    assert all(empty[name] == full[name] for name in ("forwarding", "broadcasts", "requests", "exchanges"))
     assert sum(full["reconfigurations"]) > sum(empty["reconfigurations"]) > 0
+
+
+def test_requests_are_charged_to_the_heuristic_and_not_to_reconfigurations():
+    experiment = Experiment(SMALL, Settings())
+    blank = [None] * len(wire.CostRequest._fields)
+    experiment._sent(wire.CostRequest(*blank), 0, 1)
+    assert experiment._counts["requests"] > 0 == experiment._counts["reconfigurations"]
 
 
 def test_a_broadcast_costs_its_link_and_its_receiver():

@@ -1,1 +1,0 @@
-"""The measurements behind the pages on the papers' evaluations."""
