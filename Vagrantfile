@@ -46,6 +46,7 @@ Vagrant.configure("2") do |config|
     install='apt-get -q -o DPkg::Lock::Timeout=600 install -y --no-install-recommends'
     $install git gcc libc6-dev pkg-config
     $install mininet iw rfkill ethtool iproute2 net-tools procps hostapd bridge-utils wireless-tools
+    $install mosquitto babeld
   SHELL
 
   # The installer's -l installs wmediumd.

@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 import pandas as pd
 
+from roamcast.analysis.io.warehouse import RunTables
 from roamcast.analysis.network.intervals import iter_rows
 
 
@@ -20,23 +21,31 @@ class Change(NamedTuple):
     interruption: float | None  # until it had joined
     broker: int | None  # to which it attached at the new access point, if it is a roaming client
     attached_after: float | None  # counted from `at`
+    resumed_after: float | None  # from `at` to the first measured event from another host at the new access point
 
 
-def changes(associations: pd.DataFrame, moves: pd.DataFrame | None) -> list[Change]:
-    """Return the changes in order of time, from the records `host_association` and the table `moves`."""
+def changes(associations: pd.DataFrame, moves: pd.DataFrame | None, tables: RunTables) -> list[Change]:
+    """Return the changes in order of time, from the records `host_association`, the moves and the run's outcomes."""
+    if associations.empty:
+        return []
+    outcomes = tables.read("outcomes", ["node", "local", "delivered"]).to_pandas()
     attachments = [] if moves is None else list(iter_rows(moves.sort_values("at"), "device", "at", "broker"))
     found = []
     for host in associations["host"].unique().tolist():
         intervals = _intervals(associations[associations["host"] == host])
+        deliveries = outcomes["delivered"][(outcomes["node"] == host) & ~outcomes["local"]]
         for index, (left, _, at) in enumerate(intervals):
             if math.isinf(at):
                 break
             if index + 1 == len(intervals):
-                found.append(Change(at, host, left, None, None, None, None))
+                found.append(Change(at, host, left, None, None, None, None, None))
                 break
             joined, start, end = intervals[index + 1]
             following = ((broker, t - at) for device, t, broker in attachments if device == host and start <= t < end)
-            found.append(Change(at, host, left, joined, start - at, *next(following, (None, None))))
+            broker, attached_after = next(following, (None, None))
+            arrived = deliveries[deliveries.between(start, end, inclusive="left")]
+            resumed_after = float(arrived.min()) - at if len(arrived) else None
+            found.append(Change(at, host, left, joined, start - at, broker, attached_after, resumed_after))
     return sorted(found, key=lambda change: change.at)
 
 

@@ -75,7 +75,7 @@ def render(result: RunResult) -> str:
         flows=_flow_cells(result),
         playback=playback_data(result),
         moves=[] if result.moves is None else roaming.by_speed(within(result.moves, run.window, "at")),
-        reassociations=access_points.changes(result.ingest.tables["host_association"], result.moves),
+        reassociations=access_points.changes(result.ingest.tables["host_association"], result.moves, result.tables),
         max_rows=MAX_ROWS,
         episodes=result.episodes,
         suppliers=recovery.by_supplier(result.recoveries),

@@ -54,9 +54,11 @@ def run(args: Arguments) -> int:
     sections = dict(_check_world(name, args.virtual_time) for name in ([args.world] if args.world else WORLDS))
     ready = not any(sections.values())  # a world runs without the sections that follow
     if args.world in (None, "mininet") and is_linux():
+        from roamcast.emulation.middleware import registry
         from roamcast.emulation.worlds.mininet import installation
 
         sections["access points in mininet"] = installation.missing_for_access_points()
+        sections["programs for MQTT and Zenoh"] = registry.missing_programs()
     sections["analysis"] = _check_analysis()
     _print_sections(sections)
     if not args.world:

@@ -41,10 +41,12 @@ class Host:
 
     Attributes:
         id: The host's id, from 0.
-        interface: The name of its wireless interface.
+        interface: The name of its network interface.
         addresses: The IPv4 addresses of all hosts, by id.
         folder: The host's folder in the run directory, which survives crashes.
         deliver: Takes each received message, from any thread.
+        ad_hoc: Whether the interface reaches only the hosts in radio range. A Mininet-WiFi script may instead give
+            the host a cable, an access point or a mesh that forwards frames.
     """
 
     id: int
@@ -52,6 +54,7 @@ class Host:
     addresses: Sequence[str]
     folder: Path
     deliver: Callable[[bytes], None]
+    ad_hoc: bool = True
     daemons: list[tuple[str, subprocess.Popen[bytes]]] = field(default_factory=list, init=False)
 
     def spawn(self, program: str, *arguments: str) -> None:

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from pydantic import Field
 
+from roamcast.emulation import addresses
 from roamcast.emulation.linux import programs
 from roamcast.emulation.middleware.adapter import Host, Settings
 
@@ -30,12 +31,18 @@ class BabelSettings(Settings):
 
 
 def start_babel(host: Host, settings: BabelSettings = BabelSettings()) -> None:
-    """Make the host an IPv4 router. The adapter must require BABEL_PROGRAMS."""
+    """Make an ad hoc host an IPv4 router, and leave any other alone. The adapter must require BABEL_PROGRAMS."""
+    if not host.ad_hoc:
+        return
     # All hosts share a subnet, so a relay would redirect senders to next hops that are out of their range.
     for interface in ("all", host.interface):
         Path("/proc/sys/net/ipv4/conf", interface, "send_redirects").write_text("0")
+    ip = programs.which("ip") or "ip"
     # The namespace keeps its routes through a crash, unlike a real host.
-    subprocess.run([programs.which("ip") or "ip", "route", "flush", "proto", "babel"], check=True)
+    subprocess.run([ip, "route", "flush", "proto", "babel"], check=True)
+    # Babel speaks from a link-local IPv6 address, which Mininet-WiFi removes from a script's stations.
+    link_local = f"{addresses.link_local(host.id)}/{addresses.IPV6_PREFIX}"
+    subprocess.run([ip, "address", "replace", link_local, "dev", host.interface, "nodad"], check=True)
     config = CONFIG.format(
         interface=host.interface,
         hello_interval=settings.hello_interval,

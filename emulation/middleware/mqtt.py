@@ -1,4 +1,4 @@
-"""MQTT 3.1.1: one mosquitto broker, a paho client on every host, and babeld for the routes between them."""
+"""MQTT 3.1.1: one mosquitto broker, a paho client on every host, and babeld for routes in an ad hoc network."""
 
 from __future__ import annotations
 

@@ -52,6 +52,15 @@ class System(NamedTuple):
         return {"system": self.name, "settings": self.settings.model_dump(mode="json"), "libraries": versions}
 
 
+def missing_programs() -> list[str]:
+    """Return a message, with its fix, for each built-in system that lacks a program."""
+    return [
+        problem
+        for name, adapter in BUILT_IN.items()
+        for problem in programs.missing(adapter.programs, f"middleware {name}")
+    ]
+
+
 def selected(scenario: Scenario) -> System | None:
     """Return the system of [middleware], or None without that table. Raises WorkloadError and PluginError."""
     if scenario.middleware is None:

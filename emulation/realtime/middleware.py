@@ -65,7 +65,8 @@ class _Process:
         delivered = (record["event"] for record in records.read(path) if record["kind"] == "delivered")
         self._bridge = Bridge(host, epoch, table.topic, self._now, self._record, delivered)
         addresses = [plan.interface(other).ip for other in range(plan.hosts)]
-        self._host = Host(host, plan.interface(host).name, addresses, folder, self._bridge.deliver)
+        interface = plan.interface(host)
+        self._host = Host(host, interface.name, addresses, folder, self._bridge.deliver, interface.ad_hoc)
         self._thread = threading.Thread(target=self._run_adapter, name=f"adapter of host {host}", daemon=True)
         self._clock = Clock()
 

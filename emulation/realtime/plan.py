@@ -27,6 +27,7 @@ class Interface(NamedTuple):
     ip: str
     radios: Sequence[str] = ()  # the radios beneath a virtual interface such as bat0
     wired: bool = False
+    ad_hoc: bool = True  # a radio whose frames reach only the hosts in range
     access_points: Mapping[str, str] = {}  # by BSSID, their names, if the interface is a radio that joins one
 
 
@@ -136,6 +137,7 @@ class Plan:
     cwd: Path  # the caller's working directory
     neighbors: bytes = b""  # netlink messages: the addresses of all hosts, where they are permanent
     stations: list[int] = field(default_factory=list)  # by host: namespaces created by Mininet-WiFi
+    access_points: list[tuple[int, str]] = field(default_factory=list)  # of each of their radios: namespace, interface
     network: Channel | None = None  # to Mininet-WiFi's process
     interfaces: dict[int, Interface] = field(default_factory=dict)  # by host, where a user's script has chosen them
     notes: list[str] = field(default_factory=list)  # from that process, for the manifest

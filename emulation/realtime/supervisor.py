@@ -97,8 +97,9 @@ class Supervisor:
         return self._channel
 
     def _network(self) -> list[int]:
-        """Return the descriptor of the channel to Mininet-WiFi, if any."""
-        return [] if self._plan.network is None else [self._plan.network.fileno()]
+        """Return the descriptors of the channel to Mininet-WiFi and of its access points' namespaces, if any."""
+        plan = self._plan
+        return [] if plan.network is None else [plan.network.fileno(), *dict(plan.access_points)]
 
     def _self_check(self, sockets: dict[int, socket.socket]) -> None:
         plan = self._plan

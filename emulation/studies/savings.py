@@ -105,7 +105,7 @@ def _check(scenario: Scenario) -> None:
     for key, covered in COVERED.items():
         if (value := getattr(scenario.node, key)) not in covered:
             raise NoEstimate(f'the model does not cover node.{key} = "{value}"')
-    if plan.roam or not all(map(scenario.hosts.runs_node, range(hosts))):
+    if scenario.middleware or plan.roam or not all(map(scenario.hosts.runs_node, range(hosts))):
         raise NoEstimate("the model needs a broker on every host")
     if scenario.radio_overrides:
         raise NoEstimate("the model needs the same range for all hosts")

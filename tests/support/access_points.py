@@ -1,4 +1,4 @@
-"""Checks a run of the shipped scenario access-points."""
+"""Checks runs of the shipped scenarios access-points and access-points-mqtt."""
 
 from __future__ import annotations
 
@@ -12,12 +12,13 @@ from tests.support import runs
 
 BROKERS = {"ap1": 0, "ap2": 1, "ap3": 2}
 CLIENTS = (3, 4, 5)
+BEACON_INTERVAL = 0.1024  # s, hostapd's default
 
 
 def check_example(path: Path) -> None:
     """Assert that each client follows its access points to their brokers, and gets every event once and in order."""
     result = analyse_run(read(path))
-    changes = access_points.changes(result.ingest.tables["host_association"], result.moves)
+    changes = access_points.changes(result.ingest.tables["host_association"], result.moves, result.tables)
     print(*changes, sep="\n")
     assert result.run.manifest["fidelity"]["valid"]
     assert warnings(result.diagnostics) == []
@@ -34,3 +35,20 @@ def check_example(path: Path) -> None:
             expected = [record["event"] for record in published if record["node"] == publisher]
             assert len(expected) > 50
             assert [event for event in received if event in expected] == expected
+
+
+def check_middleware(path: Path) -> None:
+    """Assert that another system delivers everything across the changes, and that the airtime covers the downlink."""
+    result = analyse_run(read(path))
+    changes = access_points.changes(result.ingest.tables["host_association"], result.moves, result.tables)
+    print(*changes, sep="\n")
+    assert result.run.manifest["fidelity"]["valid"]
+    assert warnings(result.diagnostics) == []
+    assert result.numbers["ratio"] == 1
+    assert {change.host for change in changes} == set(CLIENTS)
+    assert all(change.resumed_after > change.interruption for change in changes)
+    assert not list(path.glob("programs/*/babeld.log"))  # one LAN needs no routing
+
+    # Most broadcasts are the beacons of the access points.
+    broadcasts = sum(record["broadcasts"] for record in runs.of_kind(path, "radio_traffic"))
+    assert broadcasts > 0.95 * len(BROKERS) * result.run.ended / BEACON_INTERVAL

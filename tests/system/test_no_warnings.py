@@ -13,7 +13,7 @@ from tests.support.traces import write_walk
 SHIPPED = [
     path
     for path in sorted((ROOT / "topologies").glob("*.toml"))
-    if path.stem != "access-points"  # needs Mininet-WiFi, whose tests check its warnings
+    if not path.stem.startswith("access-points")  # they need Mininet-WiFi, whose tests check their warnings
 ]
 CASES = [ROOT / "tests" / "data" / "cases" / f"{name}.toml" for name in ("away", "base", "big", "ferry")]
 

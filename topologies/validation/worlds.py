@@ -104,8 +104,9 @@ def check_middleware(scenario: Scenario) -> Iterator[Finding]:
     if scenario.middleware is None:
         return
     system = show(scenario.middleware.system)
-    if scenario.run.world not in ("netns", "hwsim"):
-        yield "middleware.system", f'{system} in world "{scenario.run.world}"', 'use the world "netns" or "hwsim"'
+    if scenario.run.world not in ("netns", "hwsim", "mininet"):
+        found = f'{system} in world "{scenario.run.world}"'
+        yield "middleware.system", found, 'use the world "netns", "hwsim" or "mininet"'
     used = {
         "workload.roam": bool(scenario.workload.roam),
         "workload.catch_up": scenario.workload.catch_up,

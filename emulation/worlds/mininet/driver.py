@@ -4,9 +4,10 @@ This file runs in the Python that has Mininet-WiFi, which need not be ours, so i
 standard library of Python 3.9. `network.py` starts it as a program; `roamcast.mininet` loads it into a user's script.
 
 It exchanges JSON objects over one socket. It first receives a description of the network, and sends {"station": number}
-with the descriptor of each station's namespace. Then {"snrs": [[number, number, dB], ..]} sets links or, in a user's
-network, {"at": [[number, x, y, z], ..]} moves stations. The answer is {"survey": ..}, or {"failed": message}, which
-ends the exchange. Only a user's network has surveys, and only a script's stations come with an "interface".
+with the descriptor of each station's namespace. Before these, it sends {"access_point": interface} likewise for each
+radio of an access point. Then {"snrs": [[number, number, dB], ..]} sets links or, in a user's network,
+{"at": [[number, x, y, z], ..]} moves stations. The answer is {"survey": ..}, or {"failed": message}, which ends the
+exchange. Only a user's network has surveys, and only a script's stations come with an "interface".
 """
 
 from __future__ import annotations
@@ -318,6 +319,7 @@ def interface(net: Any, station: Any) -> dict[str, Any]:
         "ip": ips[0],
         "radios": beneath,
         "wired": name not in radios and not beneath,
+        "ad_hoc": radios.get(name) == "adhoc",
         "access_points": access_points,
     }
 
@@ -435,6 +437,12 @@ def reporting(channel: socket.socket) -> Iterator[None]:
         channel.send(json.dumps({"failed": message}).encode())
 
 
+def send_namespace(channel: socket.socket, node: Any, message: dict[str, Any]) -> None:
+    """Send a message with the descriptor of a node's network namespace."""
+    with open(f"/proc/{node.pid}/ns/net") as namespace:
+        socket.send_fds(channel, [json.dumps(message).encode()], [namespace.fileno()])
+
+
 def serve(channel: socket.socket, net: Any, stations: list[Any], custom: bool, scripted: bool) -> None:
     """Send the stations to the run and serve its requests.
 
@@ -442,10 +450,13 @@ def serve(channel: socket.socket, net: Any, stations: list[Any], custom: bool, s
     """
     with reporting(channel), contextlib.suppress(ConnectionError):
         notes = enlarge_wmediumd_buffers()
+        for access_point in net.aps:
+            for radio in access_point.wintfs.values():
+                if type(radio).__name__ == "master":  # further SSIDs share its radio
+                    send_namespace(channel, access_point, {"access_point": radio.name})
         for number, station in enumerate(stations):
             message = {"station": number, "notes": notes, "interface": interface(net, station) if scripted else None}
-            with open(f"/proc/{station.pid}/ns/net") as namespace:
-                socket.send_fds(channel, [json.dumps(message).encode()], [namespace.fileno()])
+            send_namespace(channel, station, message)
         while request := receive(channel):
             with _lock:
                 check_wmediumd()

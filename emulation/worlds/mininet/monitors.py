@@ -1,5 +1,7 @@
 """The 802.11 captures of the world mininet, taken from a monitor interface on each station's radio.
 
+The radios of access points get one too, so that their frames count as traffic. They have no capture file.
+
 A monitor shows each received frame with its signal, and each sent frame with the retries and outcome that wmediumd
 reported (net/mac80211/status.c). hwsim0 shows neither, and mixes in the radios of every other run on the machine.
 """
@@ -26,6 +28,7 @@ from roamcast.topologies import Scenario
 from roamcast.topologies.schema.radio import LogDistanceRadio
 
 INTERFACE = "air0"
+ACCESS_POINT = -1  # in place of a host's id
 BLOCKS = 8  # of 256 KiB, in which a station's frames wait
 
 
@@ -38,21 +41,21 @@ def path_loss(scenario: Scenario) -> PathLoss | None:
     return PathLoss(nearest, radio.reference_distance, radio.exponent)
 
 
-def add(interface: str) -> None:
+def add(interface: str, name: str = INTERFACE) -> None:
     """Add the monitor to the radio of an interface. If that fails, `Monitors.missing` lists the host."""
     with suppress(SnifferError):
-        Monitor(interface, INTERFACE).add()
+        Monitor(interface, name).add()
 
 
 class Monitors:
-    """Counts the stations' traffic, and writes captures/N.air.pcap unless the scenario disables captures."""
+    """Counts the radios' traffic, and writes captures/N.air.pcap unless the scenario disables captures."""
 
     def __init__(self, plan: Plan, namespaces: list[int]) -> None:
         """`namespaces`: each host's network namespace. Registers the descriptors in `hosts` with `plan.poll`."""
-        self.hosts: dict[int, int] = {}  # by descriptor
+        self.hosts: dict[int, int] = {}  # by descriptor; ACCESS_POINT for the radio of one
         self.files: dict[int, AppendOnlyFile] = {}  # by host
         self.missing: list[int] = []  # hosts without a monitor
-        self._rings: dict[int, Ring] = {}
+        self._rings: dict[int, Ring] = {}  # by descriptor
         self._epoch = math.inf  # s since 1970, before which nothing is captured
         self._end = math.inf
         self._off: dict[int, tuple[float, float]] = {}  # s since 1970: each host's latest time off the air
@@ -60,22 +63,27 @@ class Monitors:
         home = os.open("/proc/self/ns/net", os.O_RDONLY)
         for host, namespace in enumerate(namespaces):
             kernel.setns(namespace, kernel.CLONE_NEWNET)
-            self._open(plan, host)
+            self._open(plan, host, INTERFACE)
+        for namespace, interface in plan.access_points:
+            kernel.setns(namespace, kernel.CLONE_NEWNET)
+            monitor = f"air{socket.if_nametoindex(interface)}"  # access points share a namespace
+            add(interface, monitor)
+            self._open(plan, ACCESS_POINT, monitor)
         kernel.setns(home, kernel.CLONE_NEWNET)
         os.close(home)
         for host in () if plan.scenario.mininet else plan.late():  # a user's radios stay on
             self.switch(host, False)
 
-    def _open(self, plan: Plan, host: int) -> None:
+    def _open(self, plan: Plan, host: int, monitor: str) -> None:
         try:
-            sock, _ = open_ring(INTERFACE, BLOCKS)
+            sock, _ = open_ring(monitor, BLOCKS)
         except SnifferError:
-            if not plan.interface(host).wired:
+            if host == ACCESS_POINT or not plan.interface(host).wired:
                 self.missing.append(host)
             return
         self.hosts[sock.fileno()] = host
-        self._rings[host] = Ring(sock, BLOCKS)
-        if plan.scenario.run.capture:
+        self._rings[sock.fileno()] = Ring(sock, BLOCKS)
+        if plan.scenario.run.capture and host != ACCESS_POINT:
             self.files[host] = AppendOnlyFile(
                 plan.path / "captures" / f"{host}{AIR}", file_header(RADIOTAP), plan.scenario.run.capture_limit
             )
@@ -96,9 +104,9 @@ class Monitors:
 
     def discard(self) -> None:
         """Reset the drop counts at the start of the run."""
-        for descriptor, host in self.hosts.items():
+        for descriptor, ring in self._rings.items():
             self.read(descriptor)
-            self._rings[host].dropped = 0
+            ring.dropped = 0
 
     def switch(self, host: int, on: bool) -> None:
         """A host went on or off the air. Its radio keeps sending beacons, which reach nobody and are left out."""
@@ -111,7 +119,7 @@ class Monitors:
     def read(self, descriptor: int) -> None:
         """Capture the pending frames of a descriptor in `hosts`. Raises DiskFull."""
         host = self.hosts[descriptor]
-        ring = self._rings[host]
+        ring = self._rings[descriptor]
         (since, until) = self._off.get(host, (0.0, 0.0))
         ring.socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)  # or an interface that went down stays readable
         for header, data in ring.records():
@@ -119,5 +127,5 @@ class Monitors:
             at = seconds + nanoseconds * 1e-9
             if self._epoch <= at <= self._end and not since <= at < until and not radiotap.is_beacon_copy(data):
                 self.traffic.add(data)
-                if self.files:
+                if host in self.files:
                     self.files[host].append(header + data)

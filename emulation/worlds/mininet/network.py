@@ -41,7 +41,7 @@ def missing() -> list[str]:
 
 
 def begin(plan: Plan) -> None:
-    """Create the stations, and set `plan.stations` and `plan.network`. Raises Failed."""
+    """Create the stations, and set `plan.stations`, `plan.access_points` and `plan.network`. Raises Failed."""
     _acquire_lock()
     custom = plan.scenario.mininet
     if custom and custom.attached:
@@ -52,7 +52,8 @@ def begin(plan: Plan) -> None:
         plan.network.send(_build_request(plan))
     timeout = BUILD_TIMEOUT + BUILD_TIMEOUT_PER_HOST * plan.hosts
     for host in range(plan.hosts):
-        reply = plan.network.receive(timeout)
+        while (reply := plan.network.receive(timeout)) and "access_point" in reply:
+            plan.access_points.append((plan.network.descriptors[0], reply["access_point"]))
         if reply and reply.get("refused"):
             raise Refused(reply["failed"])
         if not reply or "station" not in reply:

@@ -1,4 +1,4 @@
-"""The traffic on wmediumd's channel, counted from the transmit status that each station's monitor reports."""
+"""The traffic on wmediumd's channel, counted from the transmit status that each radio's monitor reports."""
 
 from __future__ import annotations
 

@@ -91,6 +91,7 @@ def test_one_apt_command_installs_everything_even_before_mininet_wifi_is_there(t
     assert "Mininet-WiFi is not installed" in output
     [command] = [line.split() for line in output.splitlines() if "apt install" in line]
     assert {"mininet", "iw", "gcc", "hostapd", "bridge-utils", "wireless-tools"} < set(command)
+    assert {"mosquitto", "babeld"} < set(command)
     assert len(set(command)) == len(command)
 
 

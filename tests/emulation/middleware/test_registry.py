@@ -16,7 +16,7 @@ MQTT = {"run.world": "netns", "middleware.system": "mqtt"}
 @pytest.mark.parametrize(
     ("changes", "message"),
     [
-        ({"run.world": "sim"}, 'middleware.system: .*"netns" or "hwsim"'),
+        ({"run.world": "sim"}, 'middleware.system: .*"netns", "hwsim" or "mininet"'),
         ({"middleware.system": "dds"}, 'middleware.system: found "dds"; expected "mqtt", "zenoh"'),
         ({"middleware.settings.qos": 3}, "middleware.settings.qos: found 3"),
         ({"middleware.settings.keep_alive": 3}, "middleware.settings.keep_alive: .*unknown key.*keepalive"),

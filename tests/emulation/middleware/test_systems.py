@@ -85,9 +85,12 @@ def test_events_cross_a_relay_that_crashes(tmp_path, system, settings):
 
 @pytest.mark.wifi
 @pytest.mark.needs("ip", "babeld", "mosquitto")
+@pytest.mark.parametrize("world", ["hwsim", "mininet"])
 @pytest.mark.parametrize("system", ["mqtt", "zenoh"])
-def test_events_cross_a_relay_over_802_11(tmp_path, system):
-    options = "--world=hwsim", "--out=run", "--no-analysis", f"--set=middleware.system={system}"
+def test_events_cross_a_relay_over_802_11(tmp_path, system, world):
+    if world == "mininet":
+        guest.require_mininet()
+    options = f"--world={world}", "--out=run", "--no-analysis", f"--set=middleware.system={system}"
     done = guest.roamcast(tmp_path, "run", runs.scenario_file(tmp_path, CHAIN), *options)
     assert done.returncode == 0, done.stderr
     numbers = analyse_run(tmp_path / "run").numbers

@@ -14,7 +14,7 @@ from roamcast.analysis.io.run import read
 from roamcast.analysis.result import RunResult
 from roamcast.emulation.worlds.mininet import driver
 from tests.support import access_points, runs
-from tests.support.guest import CLI, environment, require_mininet
+from tests.support.guest import CLI, TIMEOUT, environment, require_mininet
 
 pytestmark = pytest.mark.wifi
 SCENARIO = """
@@ -44,8 +44,9 @@ def python() -> str:
 
 
 def start(folder: Path, *command: str, typed: str = "") -> subprocess.CompletedProcess:
+    variables = environment(MPLBACKEND="Agg")
     return subprocess.run(
-        command, cwd=folder, env=environment(MPLBACKEND="Agg"), input=typed, text=True, capture_output=True, timeout=600
+        command, cwd=folder, env=variables, input=typed, text=True, capture_output=True, timeout=TIMEOUT
     )
 
 
@@ -54,9 +55,9 @@ def run(folder: Path, *options: str, typed: str = "") -> subprocess.CompletedPro
     return start(folder, *CLI, "run", scenario, "--virtual-time", "--no-analysis", "--out=run", *options, typed=typed)
 
 
-def run_topology(folder: Path, body: str, options: str = "{}") -> subprocess.CompletedProcess:
+def run_topology(folder: Path, body: str, options: str = "{}", *arguments: str) -> subprocess.CompletedProcess:
     (folder / "mine.py").write_text(TOPOLOGY.format(body=body, options=options))
-    return run(folder, "--set=mininet.topology=mine.py", "--allow-commands")
+    return run(folder, "--set=mininet.topology=mine.py", "--allow-commands", *arguments)
 
 
 def analysed(folder: Path, done: subprocess.CompletedProcess) -> RunResult:
@@ -153,6 +154,23 @@ def test_clients_roam_between_the_shipped_access_points(tmp_path):
     done = start(tmp_path, *CLI, *"run access-points --allow-commands --virtual-time --no-analysis --out=run".split())
     assert done.returncode == 0, done.stderr
     access_points.check_example(tmp_path / "run")
+
+
+@pytest.mark.needs("brctl", "hostapd", "iwconfig", "babeld", "mosquitto")
+@pytest.mark.parametrize("system", ["mqtt", "zenoh"])
+def test_another_system_serves_the_walk_past_the_access_points(tmp_path, system):
+    command = "run access-points-mqtt --allow-commands --virtual-time --no-analysis --out=run"
+    done = start(tmp_path, *CLI, *command.split(), f"--set=middleware.system={system}")
+    assert done.returncode == 0, done.stderr
+    access_points.check_middleware(tmp_path / "run")
+
+
+@pytest.mark.needs("babeld", "mosquitto")
+def test_mqtt_gets_routes_in_an_ad_hoc_topology(tmp_path):
+    body = "net.configureNodes(); link(a); link(b); link(c)"
+    found = analysed(tmp_path, run_topology(tmp_path, body, "{}", "--set=middleware.system=mqtt"))
+    assert contacts(found) == CHAIN
+    assert found.numbers["ratio"] > 0.8
 
 
 @pytest.mark.needs("brctl", "hostapd", "iwconfig")
