@@ -142,7 +142,7 @@ def _network(measured: Measurements) -> Iterator[object]:
         repairs = tree.repairs(records, config.window)
         links = tree.link_changes(records, config.window)
         seeking = tree.seeking_times(records, config.window)
-        yield facts.Repairs(tree.count_joins(repairs, "repair"))
+        yield facts.Repairs(len(tree.completed_repairs(records["repair_ended"], config.window)))
         yield facts.Tree(tree.count_joins(repairs, "merge"), links.elections, links.gained, seeking)
 
 

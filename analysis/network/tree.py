@@ -12,7 +12,7 @@ import numpy as np
 import pandas as pd
 
 from roamcast.analysis.metrics.facts import Exchanges, percentiles
-from roamcast.analysis.network.intervals import Tables, iter_rows
+from roamcast.analysis.network.intervals import Tables
 from roamcast.analysis.network.timeline import Window, in_window, within
 
 MAX_SAMPLES = 1200
@@ -73,10 +73,15 @@ def count_joins(repairs: pd.DataFrame, cause: str) -> int:
     return int(repairs.loc[(repairs["cause"] == cause) & (repairs["outcome"] == "joined"), "count"].sum())
 
 
+def completed_repairs(ended: pd.DataFrame, window: Window) -> pd.DataFrame:
+    """Return the records `repair_ended` of the repairs that began in the window, and ended by joining a tree."""
+    ended = _begun_within(ended, window)
+    return ended[(ended["cause"] == "repair") & (ended["outcome"] == "joined")]
+
+
 def seeking_times(tables: Tables, window: Window) -> np.ndarray:
     """Return the percentiles 0 to 100 of the time (s) from noticing a lost link until joining; empty if none."""
-    ended = iter_rows(_begun_within(tables["repair_ended"], window), "cause", "outcome", "seconds")
-    times = percentiles(np.array([seconds for *result, seconds in ended if result == ["repair", "joined"]]))
+    times = percentiles(completed_repairs(tables["repair_ended"], window)["seconds"].to_numpy(float))
     return np.array([]) if times is None else times
 
 

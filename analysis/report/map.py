@@ -19,9 +19,11 @@ from roamcast.analysis.delivery.areas import Area, subscribed_area
 from roamcast.analysis.io.filesystem import local_copy
 from roamcast.analysis.network.intervals import build_intervals, iter_rows
 from roamcast.analysis.network.modes import suspensions
+from roamcast.analysis.network.roaming import attachments
 from roamcast.analysis.report.charts import axis_limit
 from roamcast.analysis.report.event_traces import trace_events
 from roamcast.analysis.report.run_details import mininet_script
+from roamcast.analysis.report.sequence_diagrams import sequence_diagrams
 from roamcast.mobility.geo import Origin
 from roamcast.mobility.io.trace import MOVEMENTS
 
@@ -49,7 +51,9 @@ def playback_data(result: RunResult) -> Playback:
     run = result.run
     trajectories, no_map = read_trajectories(run)
     box = bounding_box(run, trajectories)
+    attached = attachments(result.ingest.tables, result.uptime, max(run.ended, result.ingest.last))
     traces, notes = trace_events(result)
+    diagrams, diagram_notes = sequence_diagrams(result)
     backdrop, backdrop_notes = ({}, []) if no_map else background(run, box)
 
     def layer(name: str, rows: pd.DataFrame, columns: list[str]) -> list[int]:
@@ -82,6 +86,8 @@ def playback_data(result: RunResult) -> Playback:
         "uptime": layer("uptime intervals", result.uptime, ["node", "up", "down"]),
         "radio": layer("radio links", result.contacts, ["i", "j", "up", "down"]),
         "tree": layer("tree links", result.tree_links, ["i", "j", "up", "down"]),
+        "clients": sorted({*run.roaming, *attached["device"].tolist()}),
+        "attachments": layer("attachments", attached, ["device", "broker", "up", "down"]),
         "broadcasting": layer("broadcasting hosts", suspended, ["node", "up", "down"]),
         "leaders": layer("leader changes", _leader_changes(result.tree_states), ["node", "up", "leader", "repairing"]),
         "areas": _subscribed_areas(result),
@@ -90,7 +96,7 @@ def playback_data(result: RunResult) -> Playback:
         "range": radio_range(run),
         "treeless": run.treeless,
     }
-    return Playback(data | backdrop | traces, notes + backdrop_notes, no_map)
+    return Playback(data | backdrop | traces | diagrams, notes + diagram_notes + backdrop_notes, no_map)
 
 
 def radio_range(run: Run) -> float | None:

@@ -24,9 +24,11 @@ UNSAFE = "safety (nothing twice, unpublished, unsubscribed) is VIOLATED"
 HEADLINE = {
     *("expected", "delivered", "ratio", "bound", "ratio_to_bound", "gap_notices"),
     *("latency_mean", "latency_median", "latency_p95", "airtime_per_delivery", "bytes_per_delivery"),
-    *("roam_moves", "heal_tables", "heal_bound", "heal_late", "heal_never"),
+    *("heal_tables", "heal_bound", "heal_late", "heal_never"),
     *("batteries_empty", "network_lifetime"),
 }
+# These rows are added where they are not zero.
+OCCASIONAL = ("broadcast_share", "repairs", "roam_moves")
 # If hosts went down, the table starts with these rows.
 CHURN_HEADLINE = ("host_churn", "link_churn", "ratio", "ratio_all")
 MAX_LOSS_ROWS = 3
@@ -122,8 +124,7 @@ class Summary(Mapping[str, float]):
             known.sort(key=lambda m: CHURN_HEADLINE.index(m.key) if m.key in CHURN_HEADLINE else len(CHURN_HEADLINE))
         if self.no_subscriber_stayed_up:
             headline = headline - {"expected"} | {"expected_all", "ratio_all_to_bound"}
-        if self.get("broadcast_share", 0) > 0:
-            headline = headline | {"broadcast_share"}
+        headline = headline | {key for key in OCCASIONAL if self.get(key, 0) > 0}
         rows = [
             self._row(m)
             for m in known

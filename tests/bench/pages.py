@@ -1,7 +1,8 @@
 """Writes the outputs and figures of the tutorials, the report's screenshot and the README's map, from real runs.
 
-    python -m tests.bench.pages [quickstart | trace-to-figure | mininet-wifi | churn | screenshot ...]  (default: all)
+    python -m tests.bench.pages [NAME ...]
 
+A name is a key of TUTORIALS in tests/support/pages.py, or `screenshot`. The default is all of them.
 Simulation is deterministic, so the numbers change only with the code. `screenshot` writes both pictures, and
 needs Chromium and its driver. The tutorial mininet-wifi needs Mininet-WiFi.
 """

@@ -15,6 +15,7 @@ from tests.support.command import ROOT, here
 DOCS = ROOT / "docs"
 TUTORIALS = {
     "quickstart": "start/quickstart.md",
+    "repair-and-handoff": "tutorials/repair-and-handoff.md",
     "trace-to-figure": "tutorials/trace-to-figure.md",
     "mininet-wifi": "tutorials/mininet-wifi.md",
     "churn": "tutorials/churn.md",

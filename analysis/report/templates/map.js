@@ -6,6 +6,7 @@
   const canvas = $("map");
   if (!canvas) return;
   const hosts = data.waypoints.length;
+  const clients = new Set(data.clients); // roaming ones
   const AREA_TIME = 300; // how long an event's destination stays visible
   // After Okabe and Ito: colorblind-safe, on light and dark backgrounds.
   const COLORS = ["#2f7fc1", "#e08214", "#1b9e77", "#c85a9a", "#b8860b", "#7b68c8", "#d1495b", "#4aa3a2"];
@@ -153,9 +154,12 @@
       ctx.strokeStyle = paint;
       line(tree.filter(([i]) => fragment[i] === f));
     }
+    if (!player.selection && $("show-events").checked) drawEvents(ctx, pixels);
+    ctx.strokeStyle = theme.warm; // above the events, which would hide a busy client's attachment
+    ctx.lineWidth = 3;
+    line(linksAt(data.attachments ?? [], t).filter(isVisible));
     ctx.globalAlpha = 1;
     if (player.selection) player.drawSelection(ctx, pixels);
-    else if ($("show-events").checked) drawEvents(ctx, pixels);
     if (!data.schematic) drawScale(ctx, zoom * 10, Math.max(margin, x0), height - 12, width - 2 * Math.max(margin, x0));
     const size = Math.max(4, Math.min(8, 60 / Math.sqrt(hosts)));
     ctx.font = "600 11px system-ui, sans-serif";
@@ -165,6 +169,7 @@
       const leads = up[h] && leader[h] === h && color.has(fragment[h]);
       ctx.beginPath();
       if (broadcasting[h]) ctx.rect(p[0] - size, p[1] - size, 2 * size, 2 * size);
+      else if (clients.has(h)) diamond(ctx, p, size + 1);
       else ctx.arc(...p, leads ? size + 2 : size, 0, 2 * Math.PI);
       if (!up[h]) {
         ctx.strokeStyle = theme.alone;
@@ -173,7 +178,8 @@
         ctx.stroke();
         ctx.setLineDash([]);
       } else {
-        ctx.fillStyle = broadcasting[h] ? theme.ink : color.get(fragment[h]) || (data.treeless ? theme.main : theme.alone);
+        const alone = clients.has(h) ? theme.warm : data.treeless ? theme.main : theme.alone;
+        ctx.fillStyle = broadcasting[h] ? theme.ink : color.get(fragment[h]) || alone;
         ctx.fill();
         ctx.strokeStyle = theme["host-edge"];
         ctx.lineWidth = 1.5;
@@ -210,7 +216,7 @@
     const running = [...up.keys()].filter((h) => up[h] && pixels[h]);
     $("count-hosts").textContent = running.length;
     $("count-partitions").textContent = data.radio.length ? new Set(running.map((h) => partition[h])).size : "–";
-    const onTree = running.filter((h) => !broadcasting[h]);
+    const onTree = running.filter((h) => !broadcasting[h] && !clients.has(h));
     if (!data.treeless) $("count-fragments").textContent = new Set(onTree.map((h) => fragment[h])).size;
   }
 
@@ -379,6 +385,14 @@
     ctx.strokeStyle = theme["host-edge"];
     ctx.lineWidth = 1.5;
     ctx.stroke();
+  }
+
+  function diamond(ctx, [x, y], radius) {
+    ctx.moveTo(x, y - radius);
+    ctx.lineTo(x + radius, y);
+    ctx.lineTo(x, y + radius);
+    ctx.lineTo(x - radius, y);
+    ctx.closePath();
   }
 
   function polyline(ctx, points) {

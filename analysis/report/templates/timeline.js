@@ -1,5 +1,5 @@
-// The timeline: fragments and partitions, a lane for each loss cause, and one for the slowest deliveries.
-// Selecting a mark sets `player.selection`, seeks to its publication, and fills the card beside the map.
+// The timeline: fragments and partitions, and lanes for each loss cause, the slowest deliveries, repairs and handoffs.
+// Selecting a mark sets `player.selection`, seeks to its time, and fills the card beside the map.
 "use strict";
 (() => {
   const { data, $, theme, resetCanvas, element, hostName: name } = player;
@@ -62,7 +62,7 @@
     cursor(ctx, width, height);
     if (player.selection && pairs.includes(player.selection)) {
       const x = toPixel(player.selection.t / 100, width);
-      ctx.fillStyle = player.selection.reason === null ? theme.ink : theme.bad;
+      ctx.fillStyle = player.selection.reason ? theme.bad : theme.ink;
       ctx.fillRect(x - 1.5, 0, 3, height);
       ctx.beginPath();
       ctx.moveTo(x - 6, 0);
@@ -106,6 +106,7 @@
         index < 0 ? "none chosen" : `${index + 1} of ${pairs.length}, at ${formatTime(player.selection.t)}`,
       );
     });
+    return canvas;
   }
 
   // Select the next or previous pair, starting at the selected one or else at the current time.
@@ -125,7 +126,9 @@
     player.setPlaying(false);
     player.selection = pair;
     updateCard();
-    if (pair) player.seek(pair.t / 100);
+    player.showSequence(pair);
+    if (pair?.diagram) $("sequence").scrollIntoView({ block: "nearest" });
+    if (pair) player.seek(pair.kind ? Math.ceil(pair.end / 100) : pair.t / 100);
     else player.draw();
   }
 
@@ -134,9 +137,22 @@
     const hint = data.losses.length
       ? "Choose a mark on the timeline to see the hops of a lost or slow event."
       : "No event was lost at a host that stayed up." + (data.slow.length ? " Choose a mark to see a slow one." : "");
-    card.className = !pair ? "" : pair.reason === null ? "slow" : "lost";
+    card.className = !pair ? "" : pair.kind ? "replacement" : pair.reason === null ? "slow" : "lost";
     card.closest(".stage").classList.toggle("selected", Boolean(pair));
-    card.replaceChildren(...(pair ? describe(pair) : [element("p", hint, "hint")]));
+    const kinds = Object.keys(data.replacements);
+    const more = kinds.length ? ` The mark of a ${kinds.join(" or a ")} shows its sequence diagram.` : "";
+    if (pair) card.replaceChildren(...(pair.kind ? describeReplacement(pair) : describe(pair)));
+    else card.replaceChildren(element("p", hint + more, "hint"));
+  }
+
+  function describeReplacement({ kind, id, number, title, diagram }) {
+    const facts = element("dl");
+    for (const [key, value] of diagram?.facts ?? []) facts.append(element("dt", key), element("dd", value));
+    const where = diagram ? "Its sequence diagram is below the timeline." : `roamcast explain RUN ${id} draws its diagram.`;
+    const row = element("p", undefined, "buttons");
+    row.append(closeButton(`${kind}s`));
+    const position = `${kind} ${formatCount(number)} of ${formatCount(data.replacements[kind].count)}`;
+    return [element("p", position, "hint"), element("h3", title), facts, element("p", where, "hint"), row];
   }
 
   function describe(pair) {
@@ -168,18 +184,23 @@
     return [element("p", rank, "hint"), element("h3", formatDelay(pair.latency))];
   }
 
-  function buttons(pair) {
-    const row = element("p", undefined, "buttons");
-    const { t, sent, deliveries } = data.events[pair.event];
-    const last = player.traceEnd(data.events[pair.event]);
+  // Return a button that ends the selection, and moves the focus to the element with this id.
+  function closeButton(focusId) {
     const close = element("button", "Close", "plain");
     close.type = "button";
     close.addEventListener("click", () => {
       if (savedSpeed !== null) player.setSpeed(savedSpeed);
       savedSpeed = null;
       select(null);
-      $(pair.reason === null ? "next-slow" : "next-loss").focus();
+      $(focusId).focus();
     });
+    return close;
+  }
+
+  function buttons(pair) {
+    const row = element("p", undefined, "buttons");
+    const { t, sent, deliveries } = data.events[pair.event];
+    const last = player.traceEnd(data.events[pair.event]);
     if ($("play")) {
       const slow = element("button", "Play it slowly");
       slow.type = "button";
@@ -196,7 +217,7 @@
       });
       row.append(slow);
     }
-    row.append(close);
+    row.append(closeButton(pair.reason === null ? "next-slow" : "next-loss"));
     return row;
   }
 
@@ -206,6 +227,10 @@
   }
   const slowByTime = [...data.slow].sort((a, b) => a.t - b.t);
   if (data.slow.length) makeLane("slowest", slowByTime, data.slow.length, "main");
+  for (const [kind, { marks, count }] of Object.entries(data.replacements)) {
+    for (const mark of marks) Object.assign(mark, { kind, id: `${kind}-${mark.number}` });
+    makeLane(`${kind}s`, marks, count, "good").id = `${kind}s`;
+  }
   $("next-slow").disabled = !data.slow.length;
   $("next-slow").addEventListener("click", () =>
     select(data.slow[(data.slow.indexOf(player.selection) + 1) % data.slow.length]),

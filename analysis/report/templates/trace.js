@@ -1,5 +1,6 @@
 // The traces of events (event_traces.py): their hops for the playback, and the selected one as a picture and a list.
-// `player.selection` is an item of `data.losses` or `data.slow`. Times are in 0.0001 s since the event's publication.
+// `player.selection` is an item of `data.losses` or `data.slow`, or a mark of `data.replacements`.
+// Times are in 0.0001 s since the event's publication.
 "use strict";
 (() => {
   const { data, theme, element, hostName: name } = player;
@@ -100,8 +101,18 @@
     ctx.setLineDash([]);
   }
 
+  player.drawSelection = (ctx, pixels) => (player.selection.kind ? drawReplacement : drawEvent)(ctx, pixels);
+
+  // Draw the old and the new link of the selected repair or handoff.
+  function drawReplacement(ctx, pixels) {
+    const [host, peer] = player.selection.old;
+    failedHop(ctx, pixels[host], pixels[peer], 3.5);
+    stroke(ctx, (player.selection.new ?? []).map((end) => pixels[end]), theme.good, 5);
+    ring(ctx, pixels[host], 17, theme.ink);
+  }
+
   // Draw the selected event: all of it in a still picture, and during the playback what has happened so far.
-  player.drawSelection = (ctx, pixels) => {
+  function drawEvent(ctx, pixels) {
     const { event, node, near, far, path, reason } = player.selection;
     const { t, source, deliveries } = data.events[event];
     const { sent, first, route, failures } = traceOf(player.selection);
@@ -127,7 +138,7 @@
       if (deliveries[k] <= now) ring(ctx, pixels[deliveries[k + 1]], 12, theme.good);
     ring(ctx, pixels[source], 17, theme.ink);
     ring(ctx, pixels[node], 17, reason === null ? theme.main : theme.bad, [5, 4]);
-  };
+  }
 
   // ---- the list
   function describeReceptions({ receptions }) {

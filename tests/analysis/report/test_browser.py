@@ -14,10 +14,12 @@ from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
 from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.sequences.diagram import Arrow, build_diagrams
+from roamcast.analysis.sequences.replacements import History, find_replacements
 from roamcast.analysis.tracing.trace import read_trace
 from tests.analysis.support.browser import chromium
 from tests.analysis.support.rundirs import network
-from tests.analysis.support.simulated import lossy_flood
+from tests.analysis.support.simulated import BREAK, handoff, link_break, lossy_flood
 from tests.support.command import here
 from tests.support.scenarios import chain, flow
 
@@ -168,11 +170,14 @@ def card(browser) -> dict[str, str]:
     }
 
 
-def test_the_numbers_on_the_page_match_the_tables(browser, outcomes, lost):
+def test_the_numbers_on_the_page_match_the_tables(browser, report, outcomes, lost):
     counted = outcomes[~outcomes["local"] & ~outcomes["node_down"]]
     assert f"{counted['in_time'].sum()} of {len(counted)} expected" in browser.find_element(By.CLASS_NAME, "cards").text
-    *names, slowest = [lane.find_element(By.CLASS_NAME, "lane-name").text.split("\n") for lane in lanes(browser)]
+    *names, slowest, repairs = [
+        lane.find_element(By.CLASS_NAME, "lane-name").text.split("\n") for lane in lanes(browser)
+    ]
     assert slowest == ["slowest", "30"]
+    assert repairs == ["repairs", f"{pd.read_parquet(report.parent / 'tables/runs')['repairs'][0]:.0f}"]
     assert len(lost) > 10
     assert {name.replace(" ", "_"): int(n) for name, n in names} == lost["reason"].value_counts().to_dict()
     charts = {
@@ -381,6 +386,47 @@ def test_a_lost_and_a_slow_event_of_a_flood_show_their_hops(browser, report, tmp
         route = [int(host) for host in card(browser)["route"].removeprefix("route: ").split(" → ")]
         assert (route[0], route[-1], len(route) - 1) == (0, slowest["node"], slowest["hops"])
         assert len({unselected, lost, picture(browser)}) == 3
+        assert [entry for entry in browser.get_log("browser") if entry["level"] == "SEVERE"] == []
+    finally:
+        browser.get(report.as_uri())
+
+
+def drawn_arrows(browser) -> list[tuple[str, str, list[str]]]:
+    """Return the label of each arrow in the sequence diagram, and the hosts on whose lifelines it starts and ends."""
+    rows = browser.execute_script("""
+        const hosts = [...document.querySelectorAll("#sequence .hosts text:not(.time)")];
+        const at = (x) => hosts.find((host) => Math.abs(host.getAttribute("x") - x) < 1).textContent;
+        return [...document.querySelectorAll("#sequence .message")].map((row) => [
+            row.querySelector("text:not(.time)").textContent,
+            at(row.querySelector("circle").getAttribute("cx")),
+            [...row.querySelectorAll("path:not(.missed)")].map((path) => at(parseFloat(path.getAttribute("d").split("M")[2]))),
+        ]);""")
+    return list(map(tuple, rows))
+
+
+@pytest.mark.parametrize(("kind", "simulate"), [("repair", link_break), ("handoff", handoff)])
+def test_selecting_a_repair_or_a_handoff_shows_its_sequence_diagram(browser, report, tmp_path, kind, simulate):
+    result = analyse_run(simulate(tmp_path), report=True)
+    history = History(result.run, result.tables, result.run.window)
+    [diagram] = build_diagrams(history, find_replacements(history, kind))
+    arrows = [step for step in diagram.steps if isinstance(step, Arrow)]
+    browser.get((tmp_path / "run/report.html").as_uri())
+    try:
+        panel = browser.find_element(By.ID, "sequence")
+        assert not panel.is_displayed()
+        lane = browser.find_element(By.ID, f"{kind}s")
+        offset = round(lane.size["width"] * (BREAK / result.run.ended - 0.5))
+        ActionChains(browser).move_to_element_with_offset(lane, offset, 0).click().perform()
+        assert panel.find_element(By.TAG_NAME, "h3").text.startswith(f"Sequence diagram of {kind} 1")
+        assert drawn_arrows(browser) == [(one.label, str(one.sender), [*map(str, one.received)]) for one in arrows]
+        assert len(panel.find_elements(By.TAG_NAME, "li")) == len(diagram.pairs) > 0
+        assert clock(browser) == pytest.approx(diagram.replacement.restored, abs=0.07)
+        browser.find_element(By.XPATH, "//button[text()='Close']").click()
+        assert not panel.is_displayed()
+
+        with_attachments = picture(browser)
+        browser.execute_script("player.data.attachments = []; player.draw()")
+        assert (picture(browser) != with_attachments) == (kind == "handoff")
         assert [entry for entry in browser.get_log("browser") if entry["level"] == "SEVERE"] == []
     finally:
         browser.get(report.as_uri())

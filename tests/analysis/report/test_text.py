@@ -30,6 +30,14 @@ def test_one_run_shows_its_numbers():
     assert any("physical bound" in line and " - " in line for line in lines)
 
 
+def test_the_brief_table_has_repairs_and_handoffs_only_if_there_were_any():
+    def rows(**counts: float) -> dict[str, str]:
+        return {label: value for _, label, value, _ in Summary("park", [numbers(**counts)]).brief_rows()}
+
+    assert {"repairs": "61", "handoffs": "22"}.items() <= rows(repairs=61, roam_moves=22).items()
+    assert not rows().keys() & {"repairs", "handoffs"}
+
+
 def test_several_runs_show_mean_and_interval():
     summary = Summary("park", [numbers(ratio=0.8), numbers(ratio=0.9), numbers(ratio=1.0)])
     mean, half, runs = summary.estimate("ratio")

@@ -1,4 +1,4 @@
-"""Small simulations whose losses have a known cause. Each function returns the run directory."""
+"""Small simulations whose losses, repairs and handoffs have a known cause. Each function returns the run directory."""
 
 from __future__ import annotations
 
@@ -8,6 +8,9 @@ from roamcast import topologies
 from roamcast.emulation import runner
 
 CHAIN = [[0, 0], [100, 0], [200, 0]]
+BREAK = 8.0  # s; the link breaks in `link_break` and `handoff`
+_RUN = {"duration": 13, "warm_up": 7, "grace": 1, "deadline": 2}
+_PUBLISH = {"at": 6.1, "every": 0.25, "spread": 0}
 
 
 def simulate(folder: Path, node: dict, positions: list = CHAIN, publish: dict | None = None, **tables) -> Path:
@@ -34,3 +37,31 @@ def lossy_flood(folder: Path) -> Path:
     """Twenty events are flooded along a chain of five hosts, whose links lose a fifth of the frames."""
     positions = [[100 * host, 0] for host in range(5)]
     return simulate(folder, {"strategy": "flood"}, positions, {"every": 0.05, "until": 6.99}, radio={"loss": 0.2})
+
+
+def link_break(folder: Path, node: dict | None = None, **tables) -> Path:
+    """Host 4 loses its parent 2, and joins host 3. Both of these are children of host 1, whose parent 0 publishes."""
+    positions = [[0, 120], [120, 120], [240, 120], [120, 0], [240, 0]]
+    defaults = {"run": _RUN, "radio": {"range": 150}, "faults": _replacing([2, 4], [3, 4])}
+    return simulate(folder, node or {}, positions, _PUBLISH, **defaults | tables)
+
+
+def handoff(folder: Path, node: dict | None = None, payload: int = 0, **tables) -> Path:
+    """The client 3 loses its broker 0, and attaches to broker 2. Host 1 lies between them, and publishes."""
+    workload = {
+        "roam": [3],
+        "subscribe": [{"hosts": [3], "filter": "kind = 'g'"}],
+        "publish": [{"hosts": [1], "event": {"kind": "g"}, "payload": payload} | _PUBLISH],
+    }
+    faults = [{"at": 0, "action": "cut", "link": [1, 3]}, *_replacing([0, 3], [2, 3])]
+    defaults = {"run": _RUN, "radio": {"range": 150}, "faults": faults, "workload": workload}
+    return simulate(folder, node or {}, [[0, 0], [120, 0], [240, 0], [120, 80]], **defaults | tables)
+
+
+def _replacing(old: list[int], new: list[int]) -> list[dict]:
+    """Return the faults that keep the new link down at first, and cut the old one at BREAK."""
+    return [
+        {"at": 0, "action": "cut", "link": new},
+        {"at": 5, "action": "restore", "link": new},
+        {"at": BREAK, "action": "cut", "link": old},
+    ]

@@ -1,6 +1,6 @@
 """Writes a figure and a table of docs/results/studies.md, with the two commands that the page shows.
 
-The README shows the same figure, and gets its caption.
+The README shows the figure of pause-time too, and gets its caption.
 
     python -m tests.bench.protocols.bench_studies {filters | pause-time} [--study DIR]
 
@@ -85,7 +85,8 @@ def main() -> None:
     stamp += f"The runs were recorded by version {results.runs[0].version}, with {seeds} seeds per point.\n"
     text = f"{stamp}\n![{description}]({figure})\n\n{table}"
     measured.write(pages.DOCS / PAGE, f"tests/bench/protocols/bench_studies.py {args.name}", text)
-    write_caption(args.name, description, seeds, results.runs[0].keys)
+    if args.name == "pause-time":
+        write_caption(args.name, description, seeds, results.runs[0].keys)
 
 
 if __name__ == "__main__":

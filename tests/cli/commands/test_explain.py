@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from roamcast.analysis.driver import analyse_run
-from tests.analysis.support.simulated import hidden_terminals, simulate
+from tests.analysis.support.simulated import hidden_terminals, link_break, simulate
 from tests.support.command import here
 
 COLLISION = "app at host 1: lost (radio): the frame of host 0 collided at host 1 with a frame of host 2"
@@ -57,4 +59,44 @@ def test_an_unknown_event_is_refused(folder, event, advice):
     done = here("explain", "run", event, cwd=folder)
     assert done.returncode == 2
     assert done.stderr.startswith(f"roamcast: {event}: no such event was published in ")
+    assert done.stderr.endswith(f"{advice}\n")
+
+
+@pytest.fixture(scope="module")
+def repaired(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("repair")
+    analyse_run(link_break(folder, {"reconcile": "strawman"}))
+    return folder
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("arguments", [(), ("repairs",)])
+def test_repairs_are_listed(repaired, arguments):
+    lines = here("explain", "run", *arguments, cwd=repaired).stdout.splitlines()
+    listed = lines[lines.index("Repairs (1):") + 1]
+    assert re.fullmatch(r"  repair-1 +8.00 s  the link 4–3 replaces 4–2 in \d+ ms; events: \d delayed, 0 lost", listed)
+    assert lines[-1].endswith("roamcast explain run repair-1")
+
+
+@pytest.mark.extended
+def test_a_repair_is_shown_as_a_sequence_diagram(repaired):
+    lines = here("explain", "run", "repair-1", cwd=repaired).stdout.splitlines()
+    assert lines[:4] == [
+        "Repair 1: the link 4–3 replaces 4–2",
+        "",
+        "      ms   0   2   1   3   4",
+        "     0.0   |   |   |   |   *  4 loses radio contact with 2",
+    ]
+    rows = [line[10:] for line in lines]
+    assert " |   |x----------o  LEAVE, not received" in rows
+    assert " |   |   |   |<--o  JOIN" in rows
+    assert " |<------o-->|   |  UNSUB (1 filter)" in rows
+    assert "updates      4 SUB, 3 UNSUB" in lines
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(("name", "advice"), [("repair-2", "from repair-1 to repair-1"), ("handoff-1", "has none")])
+def test_an_unknown_repair_or_handoff_is_refused(repaired, name, advice):
+    done = here("explain", "run", name, cwd=repaired)
+    assert done.returncode == 2
     assert done.stderr.endswith(f"{advice}\n")

@@ -1,0 +1,97 @@
+"""A run's repairs and handoffs, for the report's timeline and sequence diagrams (templates/sequence.js).
+
+The page's size is bounded: of many repairs, only some have a mark, and fewer a diagram. Both samples are spread evenly
+over the run.
+"""
+
+from __future__ import annotations
+
+import json
+from itertools import chain, zip_longest
+from typing import TYPE_CHECKING, Any
+
+from roamcast.analysis.report.event_traces import TICK
+from roamcast.analysis.sequences import text
+from roamcast.analysis.sequences.diagram import Diagram, build_diagrams
+from roamcast.analysis.sequences.notes import Note
+from roamcast.analysis.sequences.replacements import KINDS, History, Replacement, find_replacements
+from roamcast.analysis.tracing.sample import even_order
+from roamcast.analysis.tracing.text import Names
+from roamcast.util.garbage_collection import paused_gc
+
+if TYPE_CHECKING:
+    from roamcast.analysis.result import RunResult
+
+MAX_MARKS = 500  # The timeline marks this many repairs, and as many handoffs.
+MAX_DIAGRAMS = 100  # At most this many of all marks have a diagram.
+MAX_BYTES = 120_000  # The diagrams take at most this much of the page, apart from their shared labels.
+MAX_STEPS = 150  # A diagram shows this many notes and arrows.
+MAX_EVENTS = 6  # A diagram lists this many delayed or lost events.
+
+
+@paused_gc()
+def sequence_diagrams(result: RunResult) -> tuple[dict[str, Any], list[str]]:
+    """Return the data for the page's scripts, and notes on the size of the sample. Times are in TICK.
+
+    The data has these keys:
+        replacements: For each of KINDS that the run has, its `count` and its `marks` in order of time. A mark has the
+            `number`, the start `t`, the `end`, a `title`, the hosts of the `old` and `new` link, and maybe a `diagram`.
+        labels: The texts of the diagrams' steps.
+
+    A diagram has `hosts`, `steps`, the number of `omitted` steps, `facts`, `events`, and a `caption` if it lacks
+    messages. A step has its time since `t`, its label's index, and its host. That of an arrow goes on with the hosts
+    that received it, and those that missed it, if any.
+    """
+    run = result.run
+    history = History(run, result.tables, run.window)
+    found = {kind: replacements for kind in KINDS if (replacements := find_replacements(history, kind))}
+    marked = [[every[index] for index in even_order(len(every))[:MAX_MARKS]] for every in found.values()]
+    marks = {one: _encode_mark(one, run.hosts) for one in chain.from_iterable(zip_longest(*marked)) if one}
+    labels: dict[str, int] = {}
+    remaining = MAX_BYTES
+    for diagram in build_diagrams(history, list(marks)[:MAX_DIAGRAMS]):
+        encoded = _encode_diagram(diagram, labels, run.hosts)
+        if (remaining := remaining - len(json.dumps(encoded, separators=(",", ":")))) < 0:
+            break
+        marks[diagram.replacement]["diagram"] = encoded
+    data = {}
+    notes = []
+    for kind, every in found.items():
+        own = [marks[one] for one in every if one in marks]
+        data[kind] = {"count": len(every), "marks": own}
+        if (drawn := sum("diagram" in mark for mark in own)) < len(every):
+            notes.append(
+                f"of {len(every):,} {kind}s, {len(own):,} are marked and {drawn:,} have a diagram; "
+                f"`roamcast explain RUN {kind}s` has them all"
+            )
+    return {"replacements": data, "labels": list(labels)}, notes
+
+
+def _encode_mark(replacement: Replacement, names: Names) -> dict[str, Any]:
+    return {
+        "number": replacement.number,
+        "t": round(replacement.start / TICK),
+        "end": round(replacement.end / TICK),
+        "title": text.title(replacement, names),
+        "old": (replacement.host, replacement.old_peer),
+        "new": replacement.new_link,
+    }
+
+
+def _encode_diagram(diagram: Diagram, labels: dict[str, int], names: Names) -> dict[str, Any]:
+    steps: list[list[object]] = []
+    for step in diagram.steps[:MAX_STEPS]:
+        time = round((step.t - diagram.replacement.start) / TICK)
+        if isinstance(step, Note):
+            steps.append([time, labels.setdefault(step.text, len(labels)), step.host])
+        else:
+            hosts = [[host for host in step.received if host in diagram.hosts], *filter(None, [step.missed])]
+            steps.append([time, labels.setdefault(step.label, len(labels)), step.sender, *hosts])
+    encoded = {
+        "hosts": diagram.hosts,
+        "steps": steps,
+        "omitted": len(diagram.steps) - len(steps),
+        "facts": text.facts(diagram),
+        "events": text.describe_events(diagram.pairs, names, MAX_EVENTS),
+    }
+    return encoded | ({"caption": text.NO_CAPTURES} if diagram.messages is None else {})

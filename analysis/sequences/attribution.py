@@ -1,0 +1,173 @@
+"""Selects the messages that belong to one repair or handoff.
+
+Most of them name the lost link, a request or the client. Routing updates and backfill name no cause, so they count if
+they promptly follow a record or a message that belongs to it. The updates of simultaneous changes at one host may
+therefore appear in both diagrams.
+"""
+
+from __future__ import annotations
+
+import math
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Sequence
+
+from roamcast.analysis.sequences.messages import Message
+from roamcast.analysis.sequences.notes import ADD, ANY_UPDATE, REMOVE, Note
+from roamcast.analysis.sequences.replacements import History, Replacement
+
+# A host sends the routing updates that a change causes within this many seconds.
+REACTION_TIME = 0.25
+# Backfill is paced, and may pause for this many seconds between two messages on a link.
+BACKFILL_PAUSE = 1.0
+# In real time, a frame may be captured this many seconds before the record of its cause.
+CLOCK_TOLERANCE = 0.005
+
+_UPDATE_KINDS = {
+    **dict.fromkeys(("SUB", "SUB_FLUSH", "ADV", "WANT"), ADD),
+    **dict.fromkeys(("UNSUB", "UNADV"), REMOVE),
+    **dict.fromkeys(("SNAPSHOT", "REC"), ANY_UPDATE),
+}
+_ROUTING_UPDATES = _UPDATE_KINDS.keys() - {"WANT"}
+_BACKFILL = {"BACKFILL_OFFER", "EVENT_REQUEST", "LATE"}
+_LINK_TESTS = {"PROBE", "LEAVE", "RESET"}
+_REQUESTS = {"RREQ", "JOIN", "ACTIVATE", "ADOPT_REQUEST"}
+_REPLIES = {"RREP", "GRANT", "REFUSE", "ADOPT_REPLY"}
+_RECONCILIATION = {
+    *("REPLACED", "FLUSH", "INFORMED_ACTIVATE"),
+    *("RESERVE", "RESERVED", "REC_ACK", "BROKEN", "PATH_REFUSED"),
+}
+_DEPARTURE = {"ALIVE", "MOVE_ON", "MOVE_OUT", "MOVED_OUT", "RESET"}
+_ATTACHMENT = {"ATTACH", "ATTACHED", "WANT", "DENIED", "MOVE_IN", "READY", "SETTLED"}
+_TRANSFER = {"STOP", "HANDED", "FETCH"}
+_CLIENT_EVENTS = {"HAND_OUT", "PUBLISH"}
+TYPES = {
+    "repair": _ROUTING_UPDATES | _BACKFILL | _LINK_TESTS | _REQUESTS | _REPLIES | _RECONCILIATION,
+    "handoff": _ROUTING_UPDATES | _BACKFILL | _DEPARTURE | _ATTACHMENT | _TRANSFER | _CLIENT_EVENTS,
+}
+
+
+def attribute(
+    history: History,
+    replacement: Replacement,
+    messages: Iterable[Message],
+    notes: Sequence[Note],
+    delayed_events: Collection[str],
+) -> list[Message]:
+    """Return those of the messages that belong to the replacement. They must be in order of time."""
+    own = _Repair(replacement) if replacement.kind == "repair" else _Handoff(replacement, delayed_events)
+    consequences = _Consequences(history, notes)
+    selected = []
+    originals = set()
+    for message in messages:
+        if message.type not in TYPES[replacement.kind]:
+            continue
+        original = message.sender, message.type, message.first_sent
+        if message.first_sent < message.t:
+            belongs = original in originals
+        else:
+            belongs = own.names(message) or consequences.include(message)
+        if belongs:
+            originals.add(original)
+            consequences.add(message)
+            selected.append(message)
+    return selected
+
+
+class _Repair:
+    """Recognizes the messages that name a repair."""
+
+    def __init__(self, repair: Replacement) -> None:
+        self._repair = repair
+        self._link = None  # in its form on the wire
+        if (link := repair.link_ids[0]) is not None:
+            ends, _, token = link.partition(".")
+            self._link = [*map(int, ends.split("-")), int(token, 16)]
+        self._requests: set[int] = set()
+
+    def names(self, message: Message) -> bool:
+        repair = self._repair
+        fields = message.fields
+        if message.type in _LINK_TESTS:
+            return self._link is not None and fields["link_token"] == self._link[2]
+        if message.type in _REPLIES:
+            return fields["request"] in self._requests
+        if link := fields.get("reconfiguration_id"):
+            is_named = bool(link == self._link)
+        else:
+            origin = fields["route"][0] if fields.get("route") else message.sender
+            is_during = repair.noticed - CLOCK_TOLERANCE <= message.t <= repair.end + CLOCK_TOLERANCE
+            is_named = message.type in _REQUESTS and origin == repair.host and is_during
+        if is_named and "request" in fields:
+            self._requests.add(fields["request"])
+        return is_named
+
+
+class _Handoff:
+    """Recognizes the messages that name a handoff's client, or that it exchanges with its two brokers."""
+
+    def __init__(self, handoff: Replacement, delayed_events: Collection[str]) -> None:
+        self._handoff = handoff
+        self._delayed_events = delayed_events
+        self._requests: set[int] = set()
+
+    def names(self, message: Message) -> bool:
+        handoff = self._handoff
+        is_current = handoff.noticed - CLOCK_TOLERANCE <= message.t < handoff.until
+        if message.type in _TRANSFER:
+            if message.fields["device"] != handoff.host:
+                return False
+            if message.type == "STOP" and is_current and (handoff.host, message.sender) == handoff.new_link:
+                self._requests.add(message.fields["request"])
+            return message.fields["request"] in self._requests
+        ends = {message.sender, *(message.recipients or ())}
+        if handoff.host not in ends:
+            return False
+        if message.type in _DEPARTURE:
+            return handoff.old_peer in ends and handoff.start - CLOCK_TOLERANCE <= message.t <= handoff.end
+        if message.type in _ATTACHMENT:
+            return is_current and (message.t <= handoff.end or message.type == "SETTLED")
+        is_replay = message.type in _CLIENT_EVENTS and is_current and ends == set(handoff.new_link or ())
+        return is_replay and message.event in self._delayed_events
+
+
+class _Consequences:
+    """Follows routing updates from host to host, and the backfill that they cause."""
+
+    def __init__(self, history: History, notes: Sequence[Note]) -> None:
+        self._reaction_time = REACTION_TIME * history.time_scale
+        self._backfill_pause = BACKFILL_PAUSE * history.time_scale
+        # With these, a new filter can displace announced ones, and a withdrawal can uncover others.
+        self._mixes_updates = history.run.scenario.get("node", {}).get("forwarding") in ("covering", "merging")
+        self._causes: defaultdict[tuple[int, str], list[float]] = defaultdict(list)  # by host and kind of update
+        self._link_activity: dict[frozenset[int], float] = {}  # the time of each link's last SUB, offer or request
+        self._backfilled: dict[int, dict[str | None, float]] = {}  # the time of each arrival, by host and event
+        for note in notes:
+            self._add_cause(note.host, note.t, note.causes)
+
+    def include(self, message: Message) -> bool:
+        if message.type in _ROUTING_UPDATES:
+            if "reconfiguration_id" in message.fields:  # of another repair
+                return False
+            causes = (t for kind in _UPDATE_KINDS[message.type] for t in self._causes[message.sender, kind])
+            return any(-CLOCK_TOLERANCE <= message.t - t <= self._reaction_time for t in causes)
+        if message.type not in _BACKFILL:
+            return False
+        since = message.t - self._backfill_pause
+        links = (frozenset((message.sender, host)) for host in message.recipients or ())
+        if any(self._link_activity.get(link, -math.inf) >= since for link in links):
+            return True
+        arrivals = self._backfilled.get(message.sender)
+        return arrivals is not None and arrivals.get(message.event, -math.inf) >= since
+
+    def add(self, message: Message) -> None:
+        """Note the effects of a message that belongs to the replacement."""
+        for host in message.received:
+            self._add_cause(host, message.t, _UPDATE_KINDS.get(message.type, ()))
+            if message.type in ("SUB", "SUB_FLUSH", "REC", "BACKFILL_OFFER", "EVENT_REQUEST"):
+                self._link_activity[frozenset((message.sender, host))] = message.t
+            elif message.type == "LATE":
+                self._backfilled.setdefault(host, {})[message.event] = message.t
+
+    def _add_cause(self, host: int, t: float, kinds: tuple[str, ...]) -> None:
+        for kind in ANY_UPDATE if kinds and self._mixes_updates else kinds:
+            self._causes[host, kind].append(t)

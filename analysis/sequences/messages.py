@@ -1,0 +1,239 @@
+"""Reads messages of some types from a run's captures, with the hosts that received them.
+
+Every emulated world writes captures/N.pcap in one format (emulation/capture/pcap.py). Reading each packet of these
+would slow down every report, so this module searches the files for the headers of datagrams, and decodes only those
+that the capturing host has sent.
+"""
+
+from __future__ import annotations
+
+import mmap
+import re
+import struct
+from bisect import bisect_right
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from functools import cache
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+import cbor2
+
+from roamcast.analysis.captures import datagrams
+from roamcast.analysis.io.filesystem import AnyPath, local_copy
+from roamcast.node import schema
+
+if TYPE_CHECKING:
+    from roamcast.analysis.io.run import Run
+
+_HEADER = schema.header()
+_HEADER_BYTES = _HEADER.layout.size
+_PREFIX = re.escape(_HEADER.magic + bytes([_HEADER.version]))
+_ANY_HEADER = re.compile(_PREFIX + b".{%d}" % (_HEADER_BYTES - len(_HEADER.magic) - 1), re.DOTALL)
+_RECORD_HEADER = struct.Struct("<IIII")  # seconds, nanoseconds, and twice the frame's size
+_ETHERNET_BYTES = 14
+_UDP_BYTES = 8
+# The EtherType, the size of the header, the offset of its two addresses, and the size of each, for IPv4 and IPv6.
+_IP_VERSIONS = ((b"\x08\x00", 20, 12, 4), (b"\x86\xdd", 40, 8, 16))
+_FRAGMENTS = ("CHANNEL_FRAGMENT", "CHANNEL_EVENT_FRAGMENT", "ROUTED_FRAGMENT")
+
+
+class Message(NamedTuple):
+    """One transmission of a message by a node, without its envelopes. The radio's own retries do not count."""
+
+    t: float  # s; for a fragmented message, the time of its last fragment
+    sender: int
+    recipients: tuple[int, ...] | None  # None: all hosts in range
+    received: tuple[int, ...]  # the recipients whose captures hold the datagram
+    type: str
+    fields: dict[str, Any]  # as in node/schema/messages.toml
+    first_sent: float  # s; earlier than `t` if this is a retransmission
+
+    @property
+    def event(self) -> str | None:
+        """The id of the event that the message carries."""
+        fields = self.fields
+        while "event" in fields:
+            fields = _named(fields["event"])[1]
+        return "{source}.{epoch}.{sequence}".format_map(fields) if "published" in fields else None
+
+
+class _Datagram(NamedTuple):
+    t: float  # s
+    sender: int
+    destination: bytes  # an IP address
+    messages: list[Any]  # as CBOR arrays
+
+
+def read_messages(run: Run, types: Collection[str], spans: Sequence[tuple[float, float]]) -> list[Message] | None:
+    """Return the messages of these types that were sent within any of the spans (s), in order of time.
+
+    Returns None if the run has no captures. Raises OSError.
+    """
+    paths = {host: path for host in run.hosts if (path := run.path / "captures" / f"{host}.pcap").is_file()}
+    if not paths or run.world == "field":
+        return None
+    is_in_span = _span_test(spans)
+    epoch = round((run.epoch or 0.0) * 1e9)
+    codes = {schema.messages()[name].code for name in (*types, *_FRAGMENTS)}
+    addresses: dict[int, bytes] = {}  # by host
+    sent: dict[bytes, _Datagram] = {}  # by header, because a node may both broadcast and unicast one datagram
+    for host, path in paths.items():
+        with _mapped(path) as capture:
+            for t, source, destination, payload in _sent_packets(capture, host, epoch):
+                is_own = addresses.setdefault(host, source) == source  # Another host may forge or repeat the header.
+                values = _decode(payload) if is_own and is_in_span(t) else []
+                if any(_innermost(value)[0] in codes for value in values):
+                    sent.setdefault(payload[:_HEADER_BYTES], _Datagram(t, host, destination, values))
+    receivers = _receivers(paths, set(sent))
+    hosts = {address: host for host, address in addresses.items()}
+    unwrappers = {host: _Unwrapper(types) for host in paths}
+    messages: list[Message] = []
+    for header, datagram in sent.items():
+        messages += unwrappers[datagram.sender].unwrap(datagram, hosts.get(datagram.destination), receivers[header])
+    return sorted(messages, key=lambda message: message.t)
+
+
+def _span_test(spans: Sequence[tuple[float, float]]) -> Callable[[float], bool]:
+    bounds: list[float] = []  # the start and end of each span, with overlapping ones merged
+    for start, end in sorted(spans):
+        if bounds and start <= bounds[-1]:
+            bounds[-1] = max(bounds[-1], end)
+        else:
+            bounds += start, end
+    return lambda t: bisect_right(bounds, t) % 2 == 1
+
+
+@contextmanager
+def _mapped(path: AnyPath) -> Iterator[mmap.mmap | bytes]:
+    with local_copy(path) as local, local.open("rb") as file:
+        if not local.stat().st_size:  # after a full disk
+            yield b""
+            return
+        with mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as content:
+            yield content
+
+
+def _sent_packets(capture: mmap.mmap | bytes, host: int, epoch: int) -> Iterator[tuple[float, bytes, bytes, bytes]]:
+    """Yield the time, both IP addresses and the payload of a host's own datagrams, except for routine ones.
+
+    `epoch` is the start of the run, in ns since 1970.
+    """
+    header = _PREFIX + b"." + re.escape(host.to_bytes(4)) + b".{8}"  # with any flags, epoch and counter
+    for match in re.finditer(header + b"(?!%b)" % _routine_body(), capture, re.DOTALL):
+        start = match.start()
+        for ether_type, ip_bytes, address_offset, address_bytes in _IP_VERSIONS:
+            ip = start - _UDP_BYTES - ip_bytes
+            frame = ip - _ETHERNET_BYTES
+            if frame < _RECORD_HEADER.size or capture[ip - 2 : ip] != ether_type:
+                continue
+            seconds, nanoseconds, size, length = _RECORD_HEADER.unpack_from(capture, frame - _RECORD_HEADER.size)
+            if size != length or not start < frame + size <= len(capture):
+                continue  # The datagram is quoted in an ICMP error, or the file ends within it.
+            source = ip + address_offset
+            destination = source + address_bytes
+            t = (seconds * 10**9 + nanoseconds - epoch) / 1e9
+            addresses = capture[source:destination], capture[destination : destination + address_bytes]
+            yield t, *addresses, capture[start : frame + size]
+
+
+@cache
+def _routine_body() -> bytes:
+    """Return a pattern for the start of most datagrams' CBOR: a lone ACK or BEAT, or a lone EVENT for one neighbor."""
+    code = {name: re.escape(cbor2.dumps(spec.code)) for name, spec in schema.messages().items()}
+    number = rb"(?:[\x00-\x17]|\x18.|\x19..|\x1a....)"
+    event = rb"%b\x81\x83%b{3}.%b" % (code["DATA"], number, code["EVENT"])
+    return rb"\x81.(?:%b|%b|%b)" % (code["ACK"], code["BEAT"], event)
+
+
+def _decode(payload: bytes) -> list[Any]:
+    """Return the CBOR arrays of a datagram's messages, or none if it cannot be read."""
+    plain = datagrams.decrypt(payload, ()) if datagrams.is_encrypted(payload) else payload
+    try:
+        return list(cbor2.loads(plain[_HEADER_BYTES:])) if plain else []
+    except cbor2.CBORDecodeError:
+        return []
+
+
+def _receivers(paths: dict[int, AnyPath], headers: set[bytes]) -> dict[bytes, list[int]]:
+    """Return the hosts whose captures hold each of the datagrams."""
+    receivers = defaultdict(list)
+    for host, path in paths.items() if headers else ():
+        with _mapped(path) as capture:
+            for header in headers.intersection(_ANY_HEADER.findall(capture)):
+                receivers[header].append(host)
+    return receivers
+
+
+class _Unwrapper:
+    """Takes one sender's messages out of their envelopes, reassembles fragments, and recognizes retransmissions."""
+
+    def __init__(self, types: Collection[str]) -> None:
+        self._types = types
+        self._first_sent: dict[tuple[Any, ...], float] = {}  # by the numbers in a message's envelope
+        self._fragments: defaultdict[tuple[Any, ...], list[bytes]] = defaultdict(list)
+        self._reassembled: dict[tuple[Any, ...], list[Any]] = {}  # by the numbers of the last fragment
+
+    def unwrap(self, datagram: _Datagram, destination: int | None, receivers: list[int]) -> Iterator[Message]:
+        """Yield the wanted messages of a datagram, given the hosts whose captures hold it."""
+        last_type, last = _named(datagram.messages[-1])
+        if last_type == "ADDRESSED":  # a broadcast that stands for a unicast
+            destination = last["recipient"]
+        for value in datagram.messages:
+            envelope, outer = _named(value)
+            recipients = None if destination is None else (destination,)
+            numbers: list[tuple[Any, ...]] = []
+            if "recipients" in outer:
+                recipients = tuple(entry[0] for entry in outer["recipients"])
+                numbers = [tuple(entry) for entry in outer["recipients"] if envelope != "ONCE"]
+            elif envelope == "RELAY":
+                numbers = [(destination, outer["number"])]
+            is_repeated = any(key in self._first_sent for key in numbers)
+            first_sent = min([self._first_sent.setdefault(key, datagram.t) for key in numbers], default=datagram.t)
+            name, fields = _named(_innermost(value))
+            if name in _FRAGMENTS and (whole := self._reassemble(fields, numbers, is_repeated)):
+                name, fields = _named(_innermost(whole))
+            if name in self._types:
+                addressed = (host for host in receivers if recipients is None or host in recipients)
+                received = tuple(host for host in addressed if host != datagram.sender)
+                yield Message(datagram.t, datagram.sender, recipients, received, name, fields, first_sent)
+
+    def _reassemble(self, fields: dict[str, Any], numbers: list[tuple[Any, ...]], is_repeated: bool) -> list[Any]:
+        """Return the message that the fragment with these fields completes, or an empty list."""
+        is_last = fields["last"] if "last" in fields else fields["index"] + 1 == fields["count"]
+        for key in () if is_repeated else numbers:
+            stream = key[0], fields.get("number")
+            self._fragments[stream].append(fields["data"])
+            if is_last:
+                with suppress(cbor2.CBORDecodeError):  # The first fragments may precede the span.
+                    message = cbor2.loads(b"".join(self._fragments.pop(stream)))
+                    if _is_message(message):
+                        self._reassembled[key] = message
+        return self._reassembled.get(numbers[0], []) if numbers else []
+
+
+@cache
+def _layouts() -> dict[int, tuple[str, tuple[str, ...], int]]:
+    """Return the name, the fields and the position of the enclosed message (or 0) of each type, by its code."""
+    layouts = {}
+    for spec in schema.messages().values():
+        names = tuple(field.name for field in spec.fields)
+        layouts[spec.code] = spec.name, names, 1 + names.index("message") if "message" in names else 0
+    return layouts
+
+
+def _is_message(value: object) -> bool:
+    if not isinstance(value, list) or not value or not isinstance(value[0], int) or value[0] not in _layouts():
+        return False
+    return len(value) == 1 + len(_layouts()[value[0]][1])
+
+
+def _innermost(message: list[Any]) -> list[Any]:
+    while position := _layouts()[message[0]][2]:
+        message = message[position]
+    return message
+
+
+def _named(message: list[Any]) -> tuple[str, dict[str, Any]]:
+    name, fields, _ = _layouts()[message[0]]
+    return name, dict(zip(fields, message[1:], strict=False))

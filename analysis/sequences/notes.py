@@ -1,0 +1,105 @@
+"""What the hosts recorded during a repair or a handoff, as the notes of its diagram."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from roamcast.analysis.sequences.replacements import History, Replacement
+
+# The kinds of routing updates that a host may send after a note or a message.
+ADD = ("add",)
+REMOVE = ("remove",)
+ANY_UPDATE = ADD + REMOVE
+
+# The note for each record of a reconfiguration that names no host, and the updates that may follow.
+_RECONCILIATION = {
+    "unsubscriptions_deferred": ("defers withdrawing {filters}", ()),
+    "unsubscriptions_processed": ("withdraws the old routes ({cause})", REMOVE),
+    "link_activated": ("activates the link, holds back {held_filters}", ADD),
+    "path_reserved": ("has reserved the path", ANY_UPDATE),
+    "path_refused": ("falls back to informed ({reason})", ANY_UPDATE),
+    "path_broken": ("abandons the path ({reason})", ANY_UPDATE),
+    "path_done": ("learns that the path is done", ANY_UPDATE),
+}
+
+
+class Note(NamedTuple):
+    """Something that one host did, at time `t` (s). The text goes on from the host's name."""
+
+    t: float
+    host: int
+    text: str
+    causes: tuple[str, ...] = ()  # the kinds of routing updates that may follow
+
+
+def notes_of(history: History, replacement: Replacement) -> list[Note]:
+    """Return the notes in order of time. Raises OSError."""
+    recorded = _repair_notes if replacement.kind == "repair" else _handoff_notes
+    return sorted([*_loss_notes(history, replacement), *recorded(history, replacement)], key=lambda note: note.t)
+
+
+def counted(count: int, noun: str) -> str:
+    """Return a phrase such as "1 filter" or "2 filters"."""
+    return f"{count:,} {noun}{'' if count == 1 else 's'}"
+
+
+def _loss_notes(history: History, replacement: Replacement) -> Iterator[Note]:
+    lost = replacement.lost
+    peer = replacement.old_peer
+    if lost is None or peer is None:
+        return
+    if any(row["down"] == lost for row in history.rows("uptime", "node", peer)):
+        yield Note(lost, peer, "goes down")
+    elif history.between("host_association", "host", replacement.host, lost, lost):
+        yield Note(lost, replacement.host, "leaves its access point")
+    else:
+        yield Note(lost, replacement.host, f"loses radio contact with {history.name(peer)}")
+
+
+def _repair_notes(history: History, repair: Replacement) -> Iterator[Note]:
+    old, new = repair.link_ids
+    for record in history.rows("link_lost", "link", old):
+        text = f"closes the link to {history.name(record['neighbor'])} ({_words(record['reason'])})"
+        yield Note(record["t"], record["node"], text, REMOVE)
+    for record in history.rows("link_gained", "link", new):
+        yield Note(record["t"], record["node"], f"opens a link to {history.name(record['neighbor'])}", ANY_UPDATE)
+    if old is None:
+        yield Note(repair.noticed, repair.host, "searches for a parent")
+    if new is None:
+        yield Note(repair.end, repair.host, "has a parent again", ANY_UPDATE)
+    for kind, (template, causes) in _RECONCILIATION.items():
+        for record in history.rows(kind, "reconfiguration_id", old):
+            counts = {key: counted(value, "filter") for key, value in record.items() if key.endswith("filters")}
+            yield Note(record["t"], record["node"], _words(template.format_map(record | counts)), causes)
+    for record in history.rows("subscriptions_released", "link", new):
+        yield Note(record["t"], record["node"], "releases the held filters", ADD)
+
+
+def _handoff_notes(history: History, handoff: Replacement) -> Iterator[Note]:
+    device = handoff.host
+    for record in history.between("device_detached", "node", device, handoff.noticed, handoff.noticed):
+        yield Note(record["t"], device, f"detaches ({_words(record['reason'])})")
+    for record in history.between("host_association", "host", device, handoff.start, handoff.end):
+        if record["access_point"] is not None:
+            yield Note(record["t"], device, f"joins the access point {record['access_point']}")
+    for record in history.between("device_attached", "node", device, handoff.noticed, handoff.end)[:1]:
+        yield Note(record["t"], device, f"attaches to {history.name(record['broker'])}")
+    for kind, text in (("session_suspended", "buffers the client's events"), ("session_closed", "ends the session")):
+        records = history.between(kind, "device", device, handoff.since, handoff.until)
+        for record in [record for record in records if record["node"] == handoff.old_peer][:1]:
+            yield Note(record["t"], record["node"], text, REMOVE if kind == "session_closed" else ())
+    for record in history.between("handoff", "device", device, handoff.noticed, handoff.until):
+        broker = history.name(record["previous_broker"])
+        if record["outcome"] == "fetched":
+            text = f"has {counted(record['events'], 'event')} from {broker}"
+            text += f", {record['duplicates']:,} of them twice" if record["duplicates"] else ""
+        else:
+            text = f"gets no events from {broker} ({record['outcome']})"
+        yield Note(record["t"], record["node"], text)
+    for record in history.between("device_admitted", "node", device, handoff.noticed, handoff.until)[:1]:
+        yield Note(record["t"], device, "is served, after a timeout" if record["timed_out"] else "is served")
+
+
+def _words(text: str) -> str:
+    return text.replace("_", " ")

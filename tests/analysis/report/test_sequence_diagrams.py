@@ -1,0 +1,43 @@
+"""The limits on the repairs that a report marks and draws."""
+
+from __future__ import annotations
+
+import pytest
+
+from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.report import sequence_diagrams
+from tests.analysis.support.simulated import link_break
+
+pytestmark = pytest.mark.extended
+
+
+@pytest.fixture(scope="module")
+def result(tmp_path_factory):
+    """Host 4 changes its parent three times."""
+    faults = [{"at": 0, "action": "cut", "link": [3, 4]}]
+    for at, old, new in ((8, 2, 3), (12, 3, 2), (16, 2, 3)):
+        faults += [{"at": at - 3, "action": "restore", "link": [new, 4]}, {"at": at, "action": "cut", "link": [old, 4]}]
+    run = {"duration": 19, "warm_up": 7, "deadline": 1}
+    return analyse_run(link_break(tmp_path_factory.mktemp("repairs"), run=run, faults=faults))
+
+
+@pytest.mark.parametrize(
+    ("limits", "marked", "drawn"),
+    [({}, 3, 3), ({"MAX_MARKS": 2, "MAX_DIAGRAMS": 1}, 2, 1), ({"MAX_BYTES": 100}, 3, 0)],
+)
+def test_a_note_says_how_many_repairs_are_left_out(result, monkeypatch, limits, marked, drawn):
+    for name, value in limits.items():
+        monkeypatch.setattr(sequence_diagrams, name, value)
+    data, notes = sequence_diagrams.sequence_diagrams(result)
+    repairs = data["replacements"]["repair"]
+    assert (repairs["count"], len(repairs["marks"])) == (3, marked)
+    assert sum("diagram" in mark for mark in repairs["marks"]) == drawn
+    expected = [f"of 3 repairs, {marked} are marked and {drawn} have a diagram"] if limits else []
+    assert [note.partition(";")[0] for note in notes] == expected
+
+
+def test_a_long_diagram_is_cut_off(result, monkeypatch):
+    monkeypatch.setattr(sequence_diagrams, "MAX_STEPS", 4)
+    diagram = sequence_diagrams.sequence_diagrams(result)[0]["replacements"]["repair"]["marks"][0]["diagram"]
+    assert len(diagram["steps"]) == 4
+    assert diagram["omitted"] > 10

@@ -1,0 +1,185 @@
+"""The diagrams of scripted breaks and handoffs, against the captures as the node's own codec reads them."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import NamedTuple
+
+import pytest
+
+from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.sequences.diagram import Arrow, Diagram, build_diagrams
+from roamcast.analysis.sequences.notes import Note
+from roamcast.analysis.sequences.replacements import KINDS, History, find_replacements
+from roamcast.emulation import addresses
+from roamcast.emulation.capture import pcap
+from roamcast.emulation.worlds.sim.world import EPOCH
+from roamcast.node import wire
+from tests.analysis.support.simulated import BREAK, handoff, link_break
+
+pytestmark = pytest.mark.extended
+
+HEADERS = 42  # bytes of Ethernet, IPv4 and UDP
+ROUTINE = {"HELLO", "BEAT", "NEWS", "MISSED", "LOAD", "MODE", "LEADER", "SETTINGS", "ACK", "RELAY_ACK", "ADDRESSED"}
+
+
+class Sent(NamedTuple):
+    t: float
+    sender: int
+    type: str
+    received: tuple[int, ...]
+
+
+def diagrams_of(path: Path) -> list[Diagram]:
+    result = analyse_run(path)
+    history = History(result.run, result.tables, result.run.window)
+    found = {kind: find_replacements(history, kind) for kind in KINDS}
+    assert len(found["repair"]) == result.numbers["repairs"]
+    assert not found["handoff"] or len(found["handoff"]) == result.numbers["roam_moves"]
+    return build_diagrams(history, [*found["repair"], *found["handoff"]])
+
+
+def captured(path: Path) -> list[tuple[Sent, wire.Message]]:
+    """Return every message since the break that is not routine, without its envelopes."""
+    frames = {int(file.stem): list(pcap.read(file)) for file in (path / "captures").glob("*.pcap")}
+    payloads = {host: {frame[HEADERS:] for _, frame in own} for host, own in frames.items()}
+    found = {}
+    for host, own in frames.items():
+        for time, frame in own:
+            datagram = wire.decode(frame[HEADERS:])
+            t = round((time - round(EPOCH * 1e9)) / 1e9, 6)
+            if datagram.sender.node != host or t < BREAK:
+                continue
+            for index, message in enumerate(datagram.messages):
+                recipients = [other for other in frames if frame[:6] in (addresses.mac(other), b"\xff" * 6)]
+                if isinstance(datagram.messages[-1], wire.Addressed):
+                    recipients = [datagram.messages[-1].recipient]
+                if hasattr(message, "recipients"):
+                    recipients = [entry[0] for entry in message.recipients]
+                while hasattr(message, "message"):
+                    message = message.message
+                received = tuple(sorted(h for h in recipients if h != host and frame[HEADERS:] in payloads[h]))
+                if message.name not in ROUTINE:
+                    found.setdefault((host, datagram.counter, index), (Sent(t, host, message.name, received), message))
+    return list(found.values())
+
+
+def drawn(diagram: Diagram) -> list[Sent]:
+    arrows = [step for step in diagram.steps if isinstance(step, Arrow)]
+    return sorted(
+        Sent(round(message.t, 6), arrow.sender, arrow.label.split()[0], arrow.received)
+        for arrow in arrows
+        for message in arrow.messages
+    )
+
+
+def notes(diagram: Diagram) -> list[tuple[int, str]]:
+    return [(step.host, step.text) for step in diagram.steps if isinstance(step, Note)]
+
+
+@pytest.mark.parametrize(
+    ("node", "characteristic"),
+    [
+        ({"reconcile": "strawman"}, "UNSUB"),
+        ({"reconcile": "timed"}, "UNSUB"),
+        ({"reconcile": "notified", "flush": "piggyback"}, "SUB_FLUSH"),
+        ({"reconcile": "informed"}, "INFORMED_ACTIVATE"),
+        ({"reconcile": "path"}, "REC"),
+        ({"forwarding": "simple", "parent_selection": "nearest"}, "RREQ"),
+    ],
+)
+def test_a_repair_has_the_messages_of_the_capture(tmp_path, node, characteristic):
+    path = link_break(tmp_path, node)
+    [diagram] = diagrams_of(path)
+    expected = sorted(sent for sent, _ in captured(path) if sent.type != "EVENT")
+    assert drawn(diagram) == expected
+    assert {"PROBE", "RREP", "JOIN", "ACTIVATE", "LATE", characteristic} <= {sent.type for sent in expected}
+
+
+def test_a_handoff_has_the_messages_of_the_capture(tmp_path):
+    path = handoff(tmp_path)
+    [diagram] = diagrams_of(path)
+    messages = captured(path)
+    [ready] = [sent.t for sent, _ in messages if sent.type == "READY"]
+
+    def is_part(sent: Sent, message: wire.Message) -> bool:
+        if sent.type == "HAND_OUT":
+            return sent.sender == 2 and message.event.published < ready
+        return sent.t < ready if sent.type == "ALIVE" else sent.type not in ("EVENT", "SERVED")
+
+    expected = sorted(sent for sent, message in messages if is_part(sent, message))
+    assert drawn(diagram) == expected
+    assert {"ALIVE", "ATTACH", "SUB", "STOP", "UNSUB", "HANDED", "HAND_OUT"} <= {sent.type for sent in expected}
+    assert diagram.hosts == [0, 1, 2, 3]
+    assert len(diagram.pairs) == sum(sent.type == "HAND_OUT" for sent in expected)
+
+
+def test_a_buffer_that_is_handed_over_in_fragments_is_one_message_on_each_hop(tmp_path):
+    path = handoff(tmp_path, payload=900)
+    [diagram] = diagrams_of(path)
+    assert "HANDED" not in {sent.type for sent, _ in captured(path)}
+    handed = [message for message in diagram.messages if message.type == "HANDED"]
+    assert [(message.sender, message.received) for message in handed] == [(0, (1,)), (1, (2,))]
+    assert (2, f"has {len(handed[0].fields['events'])} events from 0") in notes(diagram)
+
+
+def test_encrypted_captures_are_read(tmp_path):
+    pytest.importorskip("cryptography")
+    [diagram] = diagrams_of(link_break(tmp_path, {"encryption": True, "secret": "emulated"}))
+    assert {"JOIN", "SUB", "LATE"} <= {sent.type for sent in drawn(diagram)}
+
+
+def test_the_updates_of_an_unrelated_subscription_are_left_out(tmp_path):
+    workload = {
+        "subscribe": [{"hosts": [4], "filter": "kind = 'g'"}, {"hosts": [0], "at": 8.1, "filter": "kind = 'h'"}],
+        "publish": [{"hosts": [0], "at": 6.1, "every": 0.25, "event": {"kind": "g"}}],
+    }
+    path = link_break(tmp_path, {"reconcile": "strawman"}, workload=workload)
+    [diagram] = diagrams_of(path)
+    joined = diagram.replacement.restored
+    subscriptions = sorted(sent for sent, _ in captured(path) if sent.type == "SUB")
+    assert subscriptions[0].t < joined
+    assert [sent for sent in drawn(diagram) if sent.type == "SUB"] == [
+        sent for sent in subscriptions if sent.t > joined
+    ]
+
+
+@pytest.mark.parametrize(("backfill_window", "reason"), [(10, None), (0, "link_broke")])
+def test_the_events_of_the_outage_are_delayed_or_else_lost(tmp_path, backfill_window, reason):
+    [diagram] = diagrams_of(link_break(tmp_path, {"backfill_window": backfill_window}))
+    during = [t for step in range(20) if BREAK < (t := 6.1 + 0.25 * step) < diagram.replacement.restored]
+    assert [pair["published"] for pair in diagram.pairs] == pytest.approx(during)
+    assert diagram.pairs[0]["reason"] == reason
+
+
+def test_a_crashed_parent_is_the_start_of_the_repair(tmp_path):
+    faults = [
+        {"at": 0, "action": "cut", "link": [3, 4]},
+        {"at": 5, "action": "restore", "link": [3, 4]},
+        {"at": BREAK, "action": "crash", "host": 2},
+    ]
+    [diagram] = diagrams_of(link_break(tmp_path, faults=faults))
+    assert diagram.steps[0][:3] == (BREAK, 2, "goes down")
+    assert diagram.pairs
+
+
+def test_without_captures_a_diagram_has_the_records(tmp_path):
+    path = link_break(tmp_path)
+    [complete] = diagrams_of(path)
+    for file in (path / "captures").iterdir():
+        file.unlink()
+    [diagram] = diagrams_of(path)
+    assert diagram.messages is None
+    assert diagram.steps == [step for step in complete.steps if isinstance(step, Note)]
+    assert {(4, "loses radio contact with 2"), (4, "opens a link to 3"), (3, "opens a link to 4")} <= {*notes(diagram)}
+    assert diagram.pairs == complete.pairs
+
+
+def test_a_capture_that_ends_within_a_packet_is_read_up_to_there(tmp_path):
+    path = link_break(tmp_path)
+    [complete] = diagrams_of(path)
+    file = path / "captures/4.pcap"
+    file.write_bytes(file.read_bytes()[:-3])
+    (path / "captures/0.pcap").write_bytes(b"")
+    [diagram] = diagrams_of(path)
+    assert [sent for sent in drawn(diagram) if sent.sender == 4] == [one for one in drawn(complete) if one.sender == 4]
