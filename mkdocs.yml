@@ -24,6 +24,7 @@ nav:
       - start/install.md
       - start/quickstart.md
   - Tutorials:
+      - tutorials/repair-and-handoff.md
       - tutorials/trace-to-figure.md
       - tutorials/mininet-wifi.md
       - tutorials/field-test.md

@@ -22,6 +22,13 @@ def test_the_quick_start_shows_a_significant_gain(tmp_path):
     assert re.search(r"(?m)^difference +\+\d", comparison)
 
 
+def test_informed_leaves_out_the_hosts_that_strawman_involves(tmp_path):
+    strawman, informed, handoff = pages.follow(pages.read(pages.TUTORIALS["repair-and-handoff"]), tmp_path)
+    hosts = [set(diagram.splitlines()[2].split()[1:]) for diagram in (strawman, informed)]
+    assert hosts == [set("abcdef"), set("cdef")]
+    assert re.search(r"(?s)ALIVE.*WANT.* SUB.*STOP.*UNSUB.*HANDED.*HAND_OUT", handoff)
+
+
 def test_a_trace_becomes_a_figure(tmp_path):
     list(pages.follow(with_two_seeds("trace-to-figure"), tmp_path))
     assert (tmp_path / "studies/range/figure-ratio_to_bound.pdf").is_file()
