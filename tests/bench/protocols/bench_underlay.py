@@ -13,7 +13,6 @@ import numpy as np
 
 from roamcast.emulation.reproduction.points import mean
 from roamcast.emulation.reproduction.thesis.underlay import Underlay, generate
-from roamcast.emulation.reproduction.verdicts import format_point
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -60,7 +59,7 @@ def main() -> None:
         columns["BRITE"] = [describe(read(path), chance) for path in args.files]
     rows = [["mean ± 95 % interval", *(f"{name}, {len(found)} underlays" for name, found in columns.items())]]
     rows += [
-        [row, *(format_point(mean([float(one[row]) for one in found])) for found in columns.values())]
+        [row, *(str(mean([float(one[row]) for one in found])) for found in columns.values())]
         for row in columns["ours"][0]
     ]
     lines = [f"| {' | '.join(row)} |\n" for row in rows]
