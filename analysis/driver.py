@@ -11,6 +11,7 @@ from typing import Any
 import pyarrow as pa
 
 from roamcast.analysis import stages
+from roamcast.analysis.captures.signal import write_signals
 from roamcast.analysis.delivery.event import EVENT_FIELDS
 from roamcast.analysis.errors import file_errors
 from roamcast.analysis.io import ingest, splits, warehouse
@@ -53,7 +54,8 @@ def analyse_run(
                 buckets[bucket].append((kind, records))
         evaluated = [stages.evaluate_bucket(network, bucket, buckets.pop(bucket), tables) for bucket in sorted(buckets)]
 
-        result = stages.build_result(network, evaluated, tables)
+        signals = write_signals(network.run, network.movement, tables)
+        result = stages.build_result(network, evaluated, signals, tables)
         commit_result(result, inputs, setting=setting, keep_records=keep_records, report=report)
     return result
 

@@ -3,7 +3,7 @@
 1. `build_network` derives the intervals of hosts, links and subscriptions.
 2. `bucket_records` assigns the records that name an event to buckets, by a hash of the event. On Spark, a shuffle does.
 3. `evaluate_bucket` finds the outcomes of one bucket's events.
-4. `build_result` combines the buckets and adds the per-run measurements.
+4. `build_result` combines the buckets and the signals (captures/signal.py), and adds the per-run measurements.
 
 The stages connect the kernels to the warehouse. driver.py calls them in one process, and spark/distributed.py in tasks.
 """
@@ -20,7 +20,7 @@ import pandas as pd
 import pyarrow as pa
 
 from roamcast import mobility
-from roamcast.analysis.captures.signal import read_signals
+from roamcast.analysis.captures.signal import SignalResult
 from roamcast.analysis.delivery import ordering
 from roamcast.analysis.delivery.event import EVENT_FIELDS, event_columns
 from roamcast.analysis.delivery.outcomes import EventTotals, evaluate_events
@@ -123,7 +123,9 @@ def evaluate_bucket(
     return BucketResult(results.totals, aggregate.partial_counts(results.outcomes, network.run.window))
 
 
-def build_result(network: Network, buckets: Sequence[BucketResult], tables: RunTables) -> RunResult:
+def build_result(
+    network: Network, buckets: Sequence[BucketResult], signals: SignalResult, tables: RunTables
+) -> RunResult:
     """Combine the results of all buckets, and measure the tree, the overhead and the order of deliveries."""
     run = network.run
     ingest = network.ingest
@@ -141,9 +143,6 @@ def build_result(network: Network, buckets: Sequence[BucketResult], tables: RunT
         order = ordering.check(run.order, ordering.steps(history))
     if network.attachments is not None:
         moves = roaming.moves(network.movement, records, network.attachments, totals.attachments)
-    signals = read_signals(run)
-    if len(signals.table):
-        tables.write("signals", signals.table)
     host_energy = energy.by_host(run.scenario.get("radio", {}), records, run.window)
     tables.write("energy", host_energy)
     suspended = modes.suspensions(records, spans.uptime)

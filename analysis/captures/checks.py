@@ -13,6 +13,7 @@ from roamcast.analysis.captures import datagrams
 from roamcast.analysis.captures.files import Capture, CaptureSet
 from roamcast.analysis.captures.headers import ENCRYPTED, LOOPBACK, MONITOR, RELAYED, is_placeholder
 from roamcast.analysis.captures.links import MAX_CLOCK_OFFSET, SEQUENCE_MODULUS
+from roamcast.analysis.captures.packet import DAMAGE
 from roamcast.analysis.captures.summary import CaptureSummary, Row
 from roamcast.analysis.quality.messages import enumerate_briefly
 from roamcast.diagnostics import Diagnostic
@@ -21,7 +22,7 @@ MIN_PAUSE = 30.0  # s without any frame, in which a sniffer may not have listene
 TIME_MARGIN = 5.0  # s by which a capture may extend beyond its run
 MIN_EVIDENCE = 10  # late or repeated datagrams; fewer may be a driver's glitch
 MIN_DUPLICATE_SHARE = 0.1
-_CAPTURE_LOSSES = {"cut", "dropped", "filtered", "unread"}  # defects of frames that were intact on the air
+_CAPTURE_LOSSES = {"dropped", "filtered", "unread"}  # defects of frames that were intact on the air
 # These may hold events, which are not decoded.
 _OPAQUE_MESSAGES = {"CHANNEL_FRAGMENT", "CHANNEL_EVENT_FRAGMENT", "BROADCAST_FRAGMENT", "ROUTED_FRAGMENT", "HANDED"}
 
@@ -38,7 +39,8 @@ def check_captures(summary: CaptureSummary) -> list[Diagnostic]:
     profiles = _group(summary.profile, "capture")
     links = _group(summary.links, "receiver")
     defects = _group(summary.aggregates["malformed"].to_pylist(), "capture")
-    for capture in summary.captures.captures:
+    for capture in {capture.name: capture for capture in summary.captures.captures}.values():
+        diagnostics += _check_damage(defects[capture.name])
         if losses := sorted({row["what"] for row in defects[capture.name]} & _CAPTURE_LOSSES):
             message = f"frames are incomplete or missing ({', '.join(losses)}), and may count as lost on the air"
             diagnostics.append(problem(capture.name, message))
@@ -57,6 +59,14 @@ def check_skipped(captures: CaptureSet) -> Iterator[Diagnostic]:
     if captures.skipped:
         message = f"skipped as second copies or for their extensions: {enumerate_briefly(captures.skipped)}"
         yield problem("captures", message, "unpack or rename them")
+
+
+def _check_damage(malformed: Iterable[Row]) -> Iterator[Diagnostic]:
+    """Name each damaged file in rows of the table `malformed`."""
+    for file, rows in sorted(_group((row for row in malformed if row["what"] in DAMAGE), "file").items()):
+        first = min(rows, key=lambda row: row["first_offset"])
+        message = f"damaged at byte {first['first_offset']:,} ({first['example']}); the readable frames are used"
+        yield problem(file, f"{message}, and the others may count as lost on the air")
 
 
 def check_placeholders(key: str, signals: Iterable[int | None]) -> Iterator[Diagnostic]:
@@ -173,14 +183,18 @@ def _check_network(summary: CaptureSummary) -> Iterator[Diagnostic]:
 
 
 def _check_coverage(summary: CaptureSummary) -> Iterator[Diagnostic]:
-    if datagrams.ENCRYPTED in summary.aggregates["airtime"]["type"].to_pylist():
+    captured = summary.aggregates["airtime"]["type"].to_pylist()
+    if datagrams.TRUNCATED in captured:
+        message = "the snap length has cut datagrams, so the tables lack their beacons, events and message types"
+        yield problem("", message, "capture whole frames, as with `tcpdump -s 0`")
+    elif datagrams.ENCRYPTED in captured:
         how = "encrypted with another key" if summary.captures.secrets else "encrypted"
         message = f"datagrams are {how}, so the tables lack their beacons, events and message types"
         yield problem("", message, "give the network's key file with --keys")
     elif nodes := _nodes(row for row in summary.profile if row["sender"] not in {None, *summary.known_neighborhoods}):
         message = f"the hidden terminals leave out nodes whose full neighbor list was not captured ({nodes})"
         yield Diagnostic("capture-info", "", message, "capture for longer")
-    if types := sorted(_OPAQUE_MESSAGES.intersection(summary.aggregates["airtime"]["type"].to_pylist())):
+    if types := sorted(_OPAQUE_MESSAGES.intersection(captured)):
         message = f"events inside {' and '.join(types)} messages are not decoded, so the counts of events lack them"
         yield Diagnostic("capture-info", "", message)
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
@@ -18,6 +19,7 @@ from roamcast.analysis.errors import AnalysisError, file_errors
 from roamcast.analysis.io import run as runs
 from roamcast.analysis.io.filesystem import AnyPath, PathLike, expand
 from roamcast.analysis.io.warehouse import input_fingerprint, run_tables
+from roamcast.analysis.quality.messages import enumerate_briefly
 from roamcast.analysis.quality.run_files import check_files
 from roamcast.analysis.spark import capture_jobs
 from roamcast.analysis.spark.pipeline import analyse_runs
@@ -26,7 +28,9 @@ from roamcast.diagnostics import Diagnostic, warnings
 from roamcast.util.stages import stage
 
 FILES = "captures"  # the run id of captures that are given without a run
-GetSession = Callable[[], Any]  # returns the SparkSession; called only if there is work
+GetSession = Callable[
+    [int], Any
+]  # returns the SparkSession for captures of a size (bytes); called only if there is work
 
 
 def frames(
@@ -39,7 +43,7 @@ def frames(
     if out is not None and not out.parent.is_dir():
         raise AnalysisError(f"{out}: there is no folder {out.parent}; create it, or choose another with --out")
     with stage("start Spark"):
-        spark = get_session()
+        spark = get_session(_size(sets))
     for status in analyse_runs(spark, [captures.run for captures in sets if captures.run]):
         if status.error:
             yield checks.problem("", f"the records are not compared: {status.error}").format()
@@ -58,10 +62,11 @@ def ingest(paths: Sequence[PathLike], get_session: GetSession, secrets: Secrets 
     """Update the tables of runs, including `frames`, and yield status lines. Failed runs raise after all others."""
     sets = _read_runs([path for pattern in paths for path in expand(pattern)])
     sets = [captures._replace(secrets=secrets) for captures in sets]
-    statuses = analyse_runs(get_session, [captures.run for captures in sets if captures.run])
+    session = partial(get_session, _size(sets))
+    statuses = analyse_runs(session, [captures.run for captures in sets if captures.run])
     analysed = [(captures, status) for captures, status in zip(sets, statuses, strict=True) if not status.error]
     if pending := [captures for captures, _ in analysed if captures.captures and not store.is_usable(captures)]:
-        _ingest_frames(get_session(), pending)
+        _ingest_frames(session(), pending)
     for captures, status in analysed:
         marker = store.read_marker(captures) or {}
         if status.state == "unchanged" and captures not in pending:
@@ -79,19 +84,24 @@ def ingest(paths: Sequence[PathLike], get_session: GetSession, secrets: Secrets 
 def find_capture_sets(paths: Sequence[PathLike]) -> list[CaptureSet]:
     """Return a capture set for each run directory, and one for all files, which count as sniffers' captures."""
     directories = []
-    files = dict[str, Capture]()
+    files = dict[tuple[str, str], Capture]()
     for path in (path for pattern in paths for path in expand(pattern)):
         if not path.is_file():
             if CAPTURE_FILE.fullmatch(path.name):
                 raise AnalysisError(f"{path}: no such file; give a capture, or a run directory")
             directories.append(path)
             continue
+        name = capture_name(path.name)
+        capture = Capture(f"capture {name}" if name.isdecimal() else name, path)  # a number would mean a node
+        if (other := files.setdefault((name, capture.piece), capture)) is not capture:
+            raise AnalysisError(f"{path} and {other.path} have the same name in the tables; rename one")
+    errors = {}
+    for _, path in files.values():
         with file_errors(path):
-            if error := format_error(path):
-                raise AnalysisError(f"{path}: not a capture ({error}); give a file in the format pcap or pcapng")
-        if (name := capture_name(path.name)) in files:
-            raise AnalysisError(f"{path} and {files[name].path} have the same name in the tables; rename one")
-        files[name] = Capture(f"capture {name}" if name.isdecimal() else name, path)  # a number would mean a node
+            errors[path] = format_error(path)
+    if errors and all(errors.values()) and not directories:  # beside others, a damaged file gets a warning
+        path, error = next(iter(errors.items()))
+        raise AnalysisError(f"{path}: not a capture ({error}); give a file in the format pcap or pcapng")
     sets = _read_runs(directories)
     for path, captures in zip(directories, sets, strict=True):
         if not captures.captures:
@@ -110,6 +120,10 @@ def _read_runs(paths: Sequence[AnyPath]) -> list[CaptureSet]:
     return list(sets.values())
 
 
+def _size(sets: Sequence[CaptureSet]) -> int:
+    return sum(captures.size for captures in sets)
+
+
 def _ingest_frames(spark: Any, sets: Sequence[CaptureSet]) -> None:
     fingerprints = []
     for run in (captures.run for captures in sets if captures.run):
@@ -119,12 +133,12 @@ def _ingest_frames(spark: Any, sets: Sequence[CaptureSet]) -> None:
     with running_jobs(spark):
         capture_jobs.store_frames(spark, sets)
         table, disagreements = capture_jobs.check_stored(spark, sets)
-    counts = {row["run_id"]: (row["frames"], row["malformed"]) for row in table.to_pylist()}
+    counts = {row["run_id"]: (row["frames"], row["malformed"], row["files"]) for row in table.to_pylist()}
     for captures, fingerprint in zip(sets, fingerprints, strict=True):
-        total, malformed = counts.get(captures.run_id, (0, 0))
+        total, malformed, files = counts.get(captures.run_id, (0, 0, []))
         diagnostics = list(checks.check_skipped(captures))
         if malformed:
-            message = f"{malformed:,} of {total:,} frames are malformed"
+            message = f"{malformed:,} of {total:,} frames are malformed, in {enumerate_briefly(files)}"
             diagnostics.append(checks.problem("captures", message, "see `roamcast capture frames`"))
         if captures.run_id in disagreements:
             diagnostics += checks.check_disagreements(disagreements[captures.run_id])

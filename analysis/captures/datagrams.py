@@ -1,7 +1,8 @@
 """Decode Roamcast datagrams by the message schema (node/schema/), independently of the node's codec.
 
 Types and bounds are checked as strictly as by a node. Authentication tags, attributes and filters are not verified.
-An encrypted datagram that no given key opens counts as one message of the type ENCRYPTED.
+An encrypted datagram that no given key opens counts as one message of the type ENCRYPTED, and one that a snap length
+has cut as one of the type TRUNCATED.
 """
 
 from __future__ import annotations
@@ -9,7 +10,7 @@ from __future__ import annotations
 import json
 import math
 from collections.abc import Callable
-from functools import cache, lru_cache
+from functools import cache
 from importlib.util import find_spec
 from typing import Any, NamedTuple
 
@@ -28,8 +29,11 @@ _RESERVED = 8  # likewise
 _EVENT_ID = ("source", "epoch", "sequence")  # fields whose values name an event
 _NOT_AN_ENVELOPE = "RELAYED"  # holds a message, but nodes count it under its own name
 ENCRYPTED = "ENCRYPTED"
+TRUNCATED = "TRUNCATED"
+HEADER_BYTES = _LAYOUT.size
 _FLAGS_OFFSET = 3
 Secrets = tuple[bytes, ...]  # group keys
+Fields = bool | frozenset[str]  # the messages that get their `fields`: all, none, or those of the given types
 Validator = Callable[[Any], bool]
 
 
@@ -67,13 +71,18 @@ class Malformed(Exception):
     """A datagram violates the schema. The message has the form "keyword: details"."""
 
 
-@lru_cache(maxsize=1 << 15)  # the captures of all receivers hold the same datagram
-def decode_datagram(payload: bytes, with_fields: bool = True, secrets: Secrets = ()) -> Datagram | None:
-    """Decode a UDP payload, or return None if it lacks Roamcast's magic number. Raises Malformed."""
-    if not payload.startswith(HEADER.magic):
+def decode_datagram(
+    payload: bytes, with_fields: Fields = True, secrets: Secrets = (), size: int | None = None
+) -> Datagram | None:
+    """Decode a UDP payload, or return None if it lacks Roamcast's magic number. Raises Malformed.
+
+    `size` is the original size (bytes) of a payload that may have been cut. One cut within the header gives None.
+    """
+    size = size or len(payload)
+    if not payload.startswith(HEADER.magic) or len(payload) < min(size, _LAYOUT.size):
         return None
-    if len(payload) < _LAYOUT.size + 1:
-        raise Malformed(f"short: a datagram of {len(payload)} bytes")
+    if size < _LAYOUT.size + 1:
+        raise Malformed(f"short: a datagram of {size} bytes")
     header = dict(zip(_HEADER_FIELDS, _LAYOUT.unpack_from(payload), strict=True))
     if header["version"] != HEADER.version:
         raise Malformed(f"version: {header['version']}, and this is version {HEADER.version}")
@@ -84,15 +93,17 @@ def decode_datagram(payload: bytes, with_fields: bool = True, secrets: Secrets =
     if not header["epoch"]:
         raise Malformed("epoch: 0")
     tag = HEADER.tag_bytes if flags & _AUTHENTICATED else 0
-    if len(payload) > HEADER.max_datagram + overhead:
-        raise Malformed(f"oversize: {len(payload)} bytes")
-    if len(payload) < _LAYOUT.size + 1 + tag + overhead:
+    if size > HEADER.max_datagram + overhead:
+        raise Malformed(f"oversize: {size} bytes")
+    if size < _LAYOUT.size + 1 + tag + overhead:
         raise Malformed("short: no room for the tag")
-    if plain := decrypt(payload, secrets) if encrypted else payload:
-        messages = _messages(plain[_LAYOUT.size : len(plain) - tag], len(payload), with_fields)
+    if len(payload) < size:
+        messages = [Message(TRUNCATED, None, size, [], None, None)]
+    elif plain := decrypt(payload, secrets) if encrypted else payload:
+        messages = _messages(plain[_LAYOUT.size : len(plain) - tag], size, with_fields)
     else:
-        messages = [Message(ENCRYPTED, None, len(payload), [], None, None)]
-    return Datagram(header["sender"], header["epoch"], header["counter"], bool(tag), len(payload), messages)
+        messages = [Message(ENCRYPTED, None, size, [], None, None)]
+    return Datagram(header["sender"], header["epoch"], header["counter"], bool(tag), size, messages)
 
 
 def is_encrypted(payload: bytes) -> bool:
@@ -124,7 +135,7 @@ def claimed_sender(payload: bytes) -> int | None:
     return _LAYOUT.unpack_from(payload)[_HEADER_FIELDS.index("sender")] if len(payload) >= _LAYOUT.size else None
 
 
-def _messages(body: bytes, size: int, with_fields: bool) -> list[Message]:
+def _messages(body: bytes, size: int, with_fields: Fields) -> list[Message]:
     try:
         values = canonical.loads(body, HEADER.max_depth)
     except canonical.NotCbor:
@@ -140,7 +151,7 @@ def _messages(body: bytes, size: int, with_fields: bool) -> list[Message]:
     ]
 
 
-def _message(value: Any, size: int, with_fields: bool) -> Message:
+def _message(value: Any, size: int, with_fields: Fields) -> Message:
     spec, fields = _validate(value)
     to = _recipients(spec, fields)
     inner = fields
@@ -152,7 +163,8 @@ def _message(value: Any, size: int, with_fields: bool) -> Message:
     ):
         envelope = envelope or spec.name
         spec, inner = _validate(inner[index])
-    as_json = _to_json(dict(zip(_field_names(spec.name), inner))) if with_fields else None
+    has_fields = with_fields if isinstance(with_fields, bool) else spec.name in with_fields
+    as_json = _to_json(dict(zip(_field_names(spec.name), inner))) if has_fields else None
     name = counted_type(inner[0]) if spec.name == "STRATEGY_CONTROL" else spec.name
     return Message(name, envelope, size, to, _event(spec, inner), as_json)
 

@@ -1,4 +1,8 @@
-"""The table `frames`: its columns, and the conversion of packets to rows."""
+"""The table `frames`: its columns, and the conversion of packets to rows.
+
+The conversion has two steps. `read_headers` needs the frames in their file's order. `decode_payloads` takes them in any
+order, and decodes equal datagrams once, so Spark brings the copies from all captures together between the steps.
+"""
 
 from __future__ import annotations
 
@@ -8,6 +12,7 @@ from itertools import islice
 from typing import Any, NamedTuple
 
 import pyarrow as pa
+import pyarrow.compute as pc
 
 from roamcast.analysis.captures import datagrams
 from roamcast.analysis.captures.airtime import AMPDU_DELIMITER, DefaultRates, estimate_airtime
@@ -39,7 +44,13 @@ class Column(NamedTuple):
 
 
 COLUMNS = (
-    Column("capture", _STR, "", "the file's name without extensions; in a run, the id of the capturing host"),
+    Column(
+        "capture",
+        _STR,
+        "",
+        "the file's name without extensions and rotation number; in a run, the id of the capturing host",
+    ),
+    Column("file", _STR, "", "the file's name; a rotated capture has several"),
     Column("offset", _INT, "B", "position of this row's data in the uncompressed file"),
     Column("size", _INT, "B", "size of this row's data in the file, including the record's header"),
     Column("time", _INT, "ns", "time since 1970 by the capture's clock; null if not recorded"),
@@ -79,6 +90,15 @@ COLUMNS = (
     Column("malformed", _STR, "", "the defect, as a keyword, a colon and details; null if there is none"),
 )
 SCHEMA = pa.schema([(column.name, column.type) for column in COLUMNS])
+# The result of `read_headers`. `payload` and its original size `bytes` are null except on Roamcast's port.
+UNDECODED = pa.schema(
+    [
+        *(field for field in SCHEMA if field.name not in (*datagrams.Datagram._fields, "malformed")),
+        ("payload", pa.binary()),
+        SCHEMA.field("bytes"),
+        SCHEMA.field("malformed"),
+    ]
+)
 _NO_DATAGRAM = (None,) * len(datagrams.Datagram._fields)
 
 
@@ -89,14 +109,63 @@ def decode_frames(
     schema: pa.Schema = SCHEMA,
     secrets: datagrams.Secrets = (),
 ) -> Iterator[pa.RecordBatch]:
-    """Yield a row per packet. `schema` may leave out columns of SCHEMA, and trailing fields of MESSAGE."""
-    message_fields = len(schema.field("messages").type.value_type) if "messages" in schema.names else 0
-    rows = _rows(packets, capture, rates, secrets, with_fields=message_fields == len(MESSAGE))
+    """Yield a row per packet, by both steps. `schema` is as for `decode_payloads`."""
+    for batch in read_headers(packets, capture, rates):
+        yield decode_payloads(batch, schema, secrets)
+
+
+def read_headers(
+    packets: Iterable[Packet], capture: str, rates: DefaultRates, file: str = "", schema: pa.Schema = UNDECODED
+) -> Iterator[pa.RecordBatch]:
+    """Yield a row per packet of one file. `schema` may leave out columns of UNDECODED."""
+    rows = _rows(packets, capture, file, rates)
     while batch := list(islice(rows, BATCH_ROWS)):
-        columns: dict[str, Any] = dict(zip(SCHEMA.names, zip(*batch, strict=True), strict=True))
-        if 0 < message_fields < len(MESSAGE):
-            columns["messages"] = [row and [item[:message_fields] for item in row] for row in columns["messages"]]
+        columns = dict(zip(UNDECODED.names, zip(*batch, strict=True), strict=True))
         yield pa.RecordBatch.from_pydict(columns, schema)
+
+
+def decode_payloads(
+    frames: pa.RecordBatch,
+    schema: pa.Schema = SCHEMA,
+    secrets: datagrams.Secrets = (),
+    with_fields: datagrams.Fields = True,
+) -> pa.RecordBatch:
+    """Decode each distinct datagram in a result of `read_headers`, and return the frames.
+
+    `schema` may leave out columns of SCHEMA and trailing fields of MESSAGE, and may keep other columns of `frames`.
+    """
+    message_fields = len(schema.field("messages").type.value_type) if "messages" in schema.names else 0
+    with_fields = message_fields == len(MESSAGE) and with_fields
+    distinct: dict[tuple[bytes | None, int | None], int] = {}
+    payloads = zip(frames["payload"].to_pylist(), frames["bytes"].to_pylist(), strict=True)
+    indices = pa.array([distinct.setdefault(payload, len(distinct)) for payload in payloads], _INT)
+    results = [_decode(payload, size, with_fields, secrets) for payload, size in distinct]
+    rows = [(*(datagram or _NO_DATAGRAM), error) for datagram, error in results]
+    values: dict[str, Any] = dict(zip((*datagrams.Datagram._fields, "malformed"), zip(*rows, strict=True), strict=True))
+    if 0 < message_fields < len(MESSAGE):
+        values["messages"] = [row and [item[:message_fields] for item in row] for row in values["messages"]]
+    columns = {
+        field.name: pa.array(values[field.name], field.type).take(indices)
+        if field.name in values
+        else frames[field.name]
+        for field in schema
+    }
+    if "malformed" in columns:
+        columns["malformed"] = pc.coalesce(frames["malformed"], columns["malformed"])
+    return pa.RecordBatch.from_pydict(columns, schema)
+
+
+def complete_payloads(frames: pa.RecordBatch) -> pa.RecordBatch:
+    """Give each datagram that a snap length has cut the payload of a whole copy, if `frames` has one."""
+    if not pc.any(pc.less(pc.binary_length(frames["payload"]), frames["bytes"])).as_py():
+        return frames
+    rows = list(zip(frames["payload"].to_pylist(), frames["bytes"].to_pylist(), strict=True))
+    whole = {(data[: datagrams.HEADER_BYTES], size): data for data, size in rows if data and len(data) == size}
+    payloads = [
+        whole.get((data[: datagrams.HEADER_BYTES], size), data) if data and len(data) < size else data
+        for data, size in rows
+    ]
+    return frames.set_column(frames.schema.get_field_index("payload"), "payload", pa.array(payloads, pa.binary()))
 
 
 def drop_senders(packets: Iterable[Packet], senders: Collection[int]) -> Iterator[Packet]:
@@ -111,32 +180,41 @@ def extract_datagram(
     headers: Headers, with_fields: bool = True, secrets: datagrams.Secrets = ()
 ) -> tuple[datagrams.Datagram | None, str | None]:
     """Return a frame's Roamcast datagram and its defect. Both are None for valid foreign traffic."""
+    payload, size, error = _find_payload(headers)
+    return (None, error) if error else _decode(payload, size, with_fields, secrets)
+
+
+def _find_payload(headers: Headers) -> tuple[bytes | None, int | None, str | None]:
+    """Return the UDP payload on Roamcast's port, its original size, and the frame's defect."""
     if headers.error:
-        return None, headers.error
+        return None, None, headers.error
     if headers.ports and datagrams.PORT in headers.ports:
-        try:
-            return datagrams.decode_datagram(headers.payload or b"", with_fields, secrets), None
-        except datagrams.Malformed as error:
-            return None, str(error)
+        return headers.payload, headers.payload_bytes, None
     if _UDP_HEADER.search(headers.undecoded or headers.payload or b""):
-        return None, "unread: a datagram in an aggregate or a tunnel, or behind an extension or damaged header"
+        return None, None, "unread: a datagram in an aggregate or a tunnel, or behind an extension or damaged header"
     if headers.ports and headers.payload and headers.payload.startswith(_PREFIX):
-        return None, f"unread: a datagram on UDP port {headers.ports[1]}; only port {datagrams.PORT} is read"
-    return None, None
+        return None, None, f"unread: a datagram on UDP port {headers.ports[1]}; only port {datagrams.PORT} is read"
+    return None, None, None
 
 
-def _rows(
-    packets: Iterable[Packet], capture: str, rates: DefaultRates, secrets: datagrams.Secrets, with_fields: bool
-) -> Iterator[tuple[Any, ...]]:
+def _decode(
+    payload: bytes | None, size: int | None, with_fields: datagrams.Fields, secrets: datagrams.Secrets
+) -> tuple[datagrams.Datagram | None, str | None]:
+    try:
+        return datagrams.decode_datagram(payload or b"", with_fields, secrets, size), None
+    except datagrams.Malformed as error:
+        return None, str(error)
+
+
+def _rows(packets: Iterable[Packet], capture: str, file: str, rates: DefaultRates) -> Iterator[tuple[Any, ...]]:
     previous = Headers()
     reassembler = Reassembler()
     for packet in packets:
-        record = (capture, packet.offset, packet.size, packet.time, packet.length, len(packet.data))
+        record = (capture, file, packet.offset, packet.size, packet.time, packet.length, len(packet.data))
         if packet.link_type is None or packet.length is None:
-            yield (*record, *[None] * (len(COLUMNS) - len(record) - 1), packet.error)
+            yield (*record, *[None] * (len(UNDECODED) - len(record) - 1), packet.error)
             continue
         headers = decode_headers(packet.link_type, packet.length, packet.data, packet.has_fcs, reassembler)
-        datagram, error = (None, packet.error) if packet.error else extract_datagram(headers, with_fields, secrets)
         airtime = _recorded_airtime(headers, previous)
         is_broadcast = headers.is_broadcast
         estimate = 0.0 if headers.kind in (LOOPBACK, MONITOR) else airtime
@@ -150,8 +228,7 @@ def _rows(
             *(headers.signal, headers.rate, headers.frequency, headers.air_bytes, headers.trailer, airtime, estimate),
             *(headers.retry, headers.retries, headers.failed),
             *(headers.station, headers.target, is_broadcast, headers.cell, headers.source, headers.destination),
-            *(datagram or _NO_DATAGRAM),
-            error,
+            *((None, None, packet.error) if packet.error else _find_payload(headers)),
         )
         previous = headers
 

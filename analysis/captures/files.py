@@ -12,16 +12,21 @@ from roamcast.analysis.io.filesystem import AnyPath
 if TYPE_CHECKING:
     from roamcast.analysis.io.run import Run
 
-CAPTURE_FILE = re.compile(r"([^.].*?)(\.air)?\.(pcap|pcapng|cap)(\.gz)?", re.IGNORECASE)
+# The pieces of a rotated capture are numbered by tcpdump (3.pcap1), logrotate (3.pcap.1), or dumpcap and editcap
+# (3_00001_20260101120000.pcap).
+CAPTURE_FILE = re.compile(
+    r"(?P<name>[^.].*?)(?P<air>\.air)?(?P<piece>_\d{5,}_\d{14})?\.(pcap|pcapng|cap)(?P<number>\.?\d+)?(\.gz)?",
+    re.IGNORECASE,
+)
 HOST_NAME = "0|[1-9][0-9]{0,9}"  # a capture with any other name is a sniffer's
 ETHERNET_WORLDS = ("sim", "netns")  # the medium writes their captures, which have no radio headers
-_ROTATED_OR_COMPRESSED = re.compile(
-    r"[^.].*\.(pcap|pcapng|cap)(\.?\d+(\.gz)?|\d*\.(xz|zst|lz4|bz2|zip))", re.IGNORECASE
-)
+# A capture is typically this many times as large as its gzipped file.
+GZIP_RATIO = 4
+_COMPRESSED = re.compile(r"[^.].*\.(pcap|pcapng|cap)(\.?\d+)?\.(xz|zst|lz4|bz2|zip)", re.IGNORECASE)
 
 
 class Capture(NamedTuple):
-    """A capture file, with its name in the tables."""
+    """A capture file, with its name in the tables. The files of a rotated capture share their name."""
 
     name: str
     path: AnyPath
@@ -30,6 +35,12 @@ class Capture(NamedTuple):
     def host(self) -> int | None:
         """The capturing host, or None for a sniffer."""
         return int(self.name) if re.fullmatch(HOST_NAME, self.name) else None
+
+    @property
+    def piece(self) -> str:
+        """The part of the file's name that numbers the files of a rotated capture, or ""."""
+        match = CAPTURE_FILE.fullmatch(self.path.name)
+        return (match["piece"] or "") + (match["number"] or "") if match else ""
 
 
 class CaptureSet(NamedTuple):
@@ -47,10 +58,20 @@ class CaptureSet(NamedTuple):
         captures, skipped = list_captures(run.path / "captures")
         return cls(run_id, captures, run, skipped)
 
+    @classmethod
+    def with_signals(cls, run: Run) -> CaptureSet:
+        """Return the captures in a run directory, or none if its world writes no radio headers."""
+        return cls("", [], run) if run.world in ETHERNET_WORLDS else cls.of_run(run)
+
     @property
     def hosts(self) -> set[int]:
         """The hosts that have a capture."""
         return {capture.host for capture in self.captures if capture.host is not None}
+
+    @property
+    def size(self) -> int:
+        """The bytes in all files, with an estimate for gzipped ones. Raises OSError."""
+        return sum(path.stat().st_size * (GZIP_RATIO if path.suffix == ".gz" else 1) for _, path in self.captures)
 
     @property
     def is_truncated(self) -> bool:
@@ -70,25 +91,24 @@ class CaptureSet(NamedTuple):
 
 
 def capture_name(file_name: str) -> str:
-    """Return a file name without its capture extensions: "3" for 3.air.pcap.gz."""
+    """Return a file name without its capture extensions: "3" for 3.air.pcap.gz, and for 3.pcap1."""
     match = CAPTURE_FILE.fullmatch(file_name)
-    return match[1] if match else file_name
+    return match["name"] if match else file_name
 
 
 def list_captures(folder: AnyPath) -> tuple[list[Capture], list[str]]:
-    """Return the captures in a folder, and the names of skipped ones: second copies and unsupported extensions.
+    """Return the capture files in a folder, and the names of skipped ones: second copies and unsupported extensions.
 
     N.air.pcap silently replaces N.pcap, which holds the same data frames.
     """
-    captures: dict[str, Capture] = {}
-    skipped = []
-    for file_name in sorted(path.name for path in folder.iterdir()) if folder.is_dir() else ():
-        name = capture_name(file_name)
-        if not CAPTURE_FILE.fullmatch(file_name):
-            if _ROTATED_OR_COMPRESSED.fullmatch(file_name):
-                skipped.append(file_name)
-        elif name not in captures:
-            captures[name] = Capture(name, folder / file_name)
-        elif ".air." not in captures[name].path.name:
-            skipped.append(file_name)
-    return list(captures.values()), skipped
+    names = sorted(path.name for path in folder.iterdir()) if folder.is_dir() else []
+    matches = [match for match in map(CAPTURE_FILE.fullmatch, names) if match]
+    on_air = {match["name"] for match in matches if match["air"]}
+    captures: dict[tuple[str, str], Capture] = {}
+    skipped = list(filter(_COMPRESSED.fullmatch, names))
+    for match in matches:
+        if match["air"] or match["name"] not in on_air:
+            capture = Capture(match["name"], folder / match.string)
+            if captures.setdefault((capture.name, capture.piece), capture) is not capture:
+                skipped.append(match.string)
+    return list(captures.values()), sorted(skipped)

@@ -115,7 +115,8 @@ class Headers:
     source: str | None = None  # IP addresses
     destination: str | None = None
     ports: tuple[int, int] | None = None
-    payload: bytes | None = None  # of UDP
+    payload: bytes | None = None  # of UDP, as far as it was captured
+    payload_bytes: int | None = None  # its original size
     undecoded: bytes = b""  # content that may hold UDP, such as an A-MSDU or a tunnel
     outgoing: bool = False  # by the cooked header
     interface: int | None = None  # the kernel's index, in SLL2
@@ -143,21 +144,26 @@ class _HeaderError(Exception):
     """A header is truncated, or has an invalid length or checksum."""
 
 
+class _Truncated(_HeaderError):
+    """The captured bytes end within a header."""
+
+
 def decode_headers(
     link_type: int | None, length: int, data: bytes, has_fcs: bool = False, reassembler: Reassembler | None = None
 ) -> Headers:
     """Decode the captured `data` of a frame of `length` bytes. Defects are returned in `Headers.error`.
 
     Radiotap frames ignore `has_fcs`. With a `reassembler`, the fragment that completes a datagram carries the payload.
+    A frame that a snap length has cut is valid if its kind is known, and lacks the fields behind the cut.
     """
     headers = Headers()
     try:
         if link_type == RADIOTAP:
-            data, removed, padded = _radiotap(headers, length, data)
-            if headers.kind == PREAMBLE and not data:  # as when a radio sounds the channel
+            frame, removed, padded = _radiotap(headers, length, data)
+            if headers.kind == PREAMBLE and not frame:  # as when a radio sounds the channel
                 headers.air_bytes = 0
             else:
-                _ieee802_11(headers, length - removed, data, padded)
+                _ieee802_11(headers, length - removed, frame, padded)
         elif link_type == IEEE802_11:
             if has_fcs and len(data) == length and _has_bad_fcs(data):
                 headers.error = BAD_FCS
@@ -180,7 +186,8 @@ def decode_headers(
             else:
                 headers.kind = "ip fragment" if headers.kind == "data" else headers.kind
     except _HeaderError as error:
-        headers.error = headers.error or str(error)
+        is_snapped = isinstance(error, _Truncated) and len(data) < length and headers.kind is not None
+        headers.error = headers.error or (None if is_snapped else str(error))
     return headers
 
 
@@ -197,7 +204,7 @@ def _require_nonzero(rest: bytes, layer: str) -> None:
 
 def _require(data: bytes, size: int, layer: str) -> None:
     if len(data) < size:
-        raise _HeaderError(f"{layer}: {len(data)} bytes, but its header needs {size}")
+        raise _Truncated(f"{layer}: {len(data)} bytes, but its header needs {size}")
 
 
 def _radiotap(headers: Headers, length: int, data: bytes) -> tuple[bytes, int, bool]:
@@ -457,12 +464,11 @@ def _network(headers: Headers, kind: int, length: int, data: bytes) -> None:
     if headers.trailer is not None:
         headers.trailer += length - total_length
     if protocol == UDP and (offset or more):
-        if len(data) < total_length:
-            raise _HeaderError(f"cut: the capture kept {len(data)} of the {total_length} bytes of an IP fragment")
+        _require(data, total_length, "ip")
         headers.fragment = Fragment(addresses, identification, offset, more, data[header_size:total_length])
     elif protocol == UDP:
         _udp(headers, total_length - header_size, data[header_size:total_length])
-        if not headers.is_own and not headers.error:
+        if not headers.is_own and len(headers.payload or b"") == headers.payload_bytes:
             _verify_checksum(headers, addresses, data[header_size:total_length])
     elif protocol not in QUOTING:
         headers.undecoded = data[header_size:total_length]
@@ -475,8 +481,7 @@ def _udp(headers: Headers, length: int, data: bytes) -> None:
         raise _HeaderError(f"udp: invalid length {size} in a packet of {length} bytes")
     headers.ports = source, destination
     headers.payload = data[8:size]
-    if len(data) < size:
-        headers.error = f"cut: the capture kept {len(data)} of the {size} bytes of UDP"
+    headers.payload_bytes = size - 8
 
 
 def _verify_checksum(headers: Headers, addresses: bytes, udp: bytes) -> None:

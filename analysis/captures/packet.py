@@ -5,6 +5,8 @@ from __future__ import annotations
 from typing import NamedTuple
 
 MAX_PACKET_BYTES = 1 << 18  # libpcap's limit
+# These keywords of `Packet.error` mean that the file is damaged, as opposed to a frame on the air.
+DAMAGE = frozenset({"file", "gzip", "cut", "record", "block"})
 
 
 class Interface(NamedTuple):

@@ -25,7 +25,7 @@ EPB_FLAGS = 2
 EPB_DROPCOUNT = 4
 ISB_IFDROP = 5
 ISB_OSDROP = 7
-RECEIVE_ERROR = "block: the frame was received with errors"
+RECEIVE_ERROR = "received: the interface reports errors in this frame"
 FILTERED = "filtered: an interface kept only the frames that passed a capture filter"
 
 

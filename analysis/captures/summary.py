@@ -15,7 +15,7 @@ from typing import Any
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from roamcast.analysis.captures.datagrams import ENCRYPTED
+from roamcast.analysis.captures.datagrams import ENCRYPTED, TRUNCATED
 from roamcast.analysis.captures.files import CaptureSet
 
 Row = dict[str, Any]
@@ -142,7 +142,8 @@ def relevant_disagreements(table: pa.Table, captures: CaptureSet) -> pa.Table:
     """Keep the counts of the hosts that have a capture, and the datagrams of the nodes that left no records."""
     recorded = captures.run.hosts.keys() - set(captures.run.missing_hosts) if captures.run else set()
     hosts = captures.hosts
-    if f"{ENCRYPTED} messages sent" in table["what"].to_pylist():  # only whole datagrams can be compared
+    undecoded = {f"{name} messages sent" for name in (ENCRYPTED, TRUNCATED)}
+    if undecoded.intersection(table["what"].to_pylist()):  # only the numbers of datagrams can be compared
         table = table.filter(pc.field("what").isin(["datagrams sent", UNRECORDED]))
     keep = [
         row["node"] not in recorded if row["what"] == UNRECORDED else row["node"] in hosts for row in table.to_pylist()

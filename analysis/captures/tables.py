@@ -14,7 +14,8 @@ from pyspark.sql.functions import expr
 from pyspark.sql.pandas.types import from_arrow_schema
 
 from roamcast.analysis.captures import decode, store
-from roamcast.analysis.captures.files import ETHERNET_WORLDS, HOST_NAME, CaptureSet
+from roamcast.analysis.captures.datagrams import Fields
+from roamcast.analysis.captures.files import HOST_NAME, CaptureSet
 from roamcast.analysis.captures.headers import COOKED_OUT, TO_HOST
 from roamcast.analysis.captures.links import SCHEMA as LINKS
 from roamcast.analysis.captures.links import link_statistics
@@ -23,8 +24,7 @@ from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io import run as runs
 from roamcast.analysis.io.filesystem import PathLike, as_path
 from roamcast.analysis.spark.parquet import read_parquet
-from roamcast.analysis.spark.pcap_source import Scan, read_scans
-from roamcast.analysis.spark.session import parallelism
+from roamcast.analysis.spark.pcap_source import read_sets
 from roamcast.node import schema as wire_schema
 
 VIEWS = ("frames", "airtime")
@@ -37,8 +37,10 @@ _AIRTIME_INPUT = pa.schema(
     [*map(decode.SCHEMA.field, _AIRTIME_COLUMNS), ("messages", pa.list_(pa.struct(list(decode.MESSAGE)[:3])))]
 )
 _PUBLISHER = "bigint(substring_index(event, '.', 1))"
+_ACK_FIELD = "cumulative_ack"
+_BEACONS = ("HELLO", "NEWS", "BEAT")
 # A beacon that follows a REPLY only repeats the latest one.
-_NEW_BEACON = "(m, i) -> m.type IN ('HELLO', 'NEWS', 'BEAT') AND NOT get(messages, i - 1).type <=> 'REPLY'"
+_NEW_BEACON = f"(m, i) -> m.type IN {_BEACONS} AND NOT get(messages, i - 1).type <=> 'REPLY'"
 
 
 def view(spark: SparkSession, name: str, directories: Mapping[str, PathLike]) -> DataFrame:
@@ -53,26 +55,36 @@ def view(spark: SparkSession, name: str, directories: Mapping[str, PathLike]) ->
 
 
 def read_frames(
-    spark: SparkSession, sets: Sequence[CaptureSet], schema: pa.Schema = decode.SCHEMA, receptions: bool = True
+    spark: SparkSession,
+    sets: Sequence[CaptureSet],
+    schema: pa.Schema = decode.SCHEMA,
+    with_fields: Fields = True,
+    receptions: bool = True,
 ) -> DataFrame:
     """Return the frames of capture sets: from Parquet where `ingest` has stored them, otherwise from the captures.
 
-    Without `receptions`, datagrams may be left out of the receivers' captures if the sender's capture has them all.
+    `with_fields` and `receptions` allow the reader to leave data out; see `pcap_source.read_sets`.
     """
-    scans = []
     stored = []
+    unread = []
     for captures in sets:
         if store.is_usable(captures):
             stored.append(captures)
-        elif paths := {name: str(path.resolve()) for name, path in captures.captures}:
-            is_complete = captures.run and captures.run.world in ETHERNET_WORLDS and not captures.is_truncated
-            sent_only = sorted(captures.hosts) if is_complete and not receptions else []
-            scans.append(Scan(captures.run_id, paths, captures.rates, sent_only))
-    secrets = tuple(dict.fromkeys(secret for captures in sets for secret in captures.secrets))
-    parts = [read_scans(spark, scans, schema, parallelism(spark), secrets)] if scans else []
-    if stored or not scans:
+        elif captures.captures:
+            unread.append(captures)
+    parts = [read_sets(spark, unread, schema, with_fields, receptions)] if unread else []
+    if stored or not unread:
         parts.append(read_stored(spark, stored, schema=schema))
     return _union(*parts)
+
+
+def read_for_summary(spark: SparkSession, sets: Sequence[CaptureSet]) -> DataFrame:
+    """Return the annotated frames, with only the columns and the messages' fields that the aggregations read."""
+    schema = pa.schema([field for field in decode.SCHEMA if field.name not in ("captured", "trailer", "airtime")])
+    acknowledging = (
+        spec.name for spec in wire_schema.messages().values() if any(field.name == _ACK_FIELD for field in spec.fields)
+    )
+    return annotate(read_frames(spark, sets, schema, frozenset({*_BEACONS, *acknowledging})))
 
 
 def read_stored(
@@ -90,6 +102,7 @@ def annotate(frames: DataFrame) -> DataFrame:
         "link IN ('radiotap', '802.11') AS wireless",
         "retries IS NOT NULL OR retry IS NOT TRUE AS original",  # a transmit report stands for the first attempt
         "coalesce(retries, bigint(retry)) AS repeats",
+        "xxhash64(messages) AS content",  # stands for the messages where frames are grouped
     )
 
 
@@ -100,7 +113,7 @@ def transmissions(frames: DataFrame) -> DataFrame:
     captures, so the larger of two lower bounds counts: the fullest capture, and the hosts' own transmit reports.
     """
     # The rate fallback sends one datagram as a unicast and as a broadcast, with the same counter.
-    keys = ["run_id", "sender", "epoch", "counter", "copy", "bytes", "messages", "foreign_kind"]
+    keys = ["run_id", "sender", "epoch", "counter", "copy", "bytes", "content", "foreign_kind"]
     valid = frames.where("malformed IS NULL").selectExpr(
         "*",
         "sender IS NOT NULL AND broadcast AS copy",
@@ -117,7 +130,7 @@ def transmissions(frames: DataFrame) -> DataFrame:
     }
     sums["original_airtime"] = "sum(int(original) * estimated_airtime)"
     sums["reported_original_airtime"] = "sum(if(reported IS NULL, NULL, estimated_airtime))"
-    return _aggregate(
+    counted = _aggregate(
         _aggregate(
             valid, [*keys, "capture", "host"], **sums, wireless="any(wireless)", first="min(time)", last="max(time)"
         ),
@@ -130,6 +143,7 @@ def transmissions(frames: DataFrame) -> DataFrame:
         captured_by_sender="any(host = sender)",
         captured_by_host="any(host IS NOT NULL)",
     )
+    return counted.join(frames.select("content", "messages").distinct(), "content")
 
 
 def airtime(transmissions: DataFrame) -> DataFrame:
@@ -252,9 +266,9 @@ def events(transmissions: DataFrame, receptions: DataFrame) -> DataFrame:
 def _acknowledgements(transmissions: DataFrame) -> DataFrame:
     """Return (event, node) for each event whose recipient acknowledged it, cumulatively or selectively."""
     messages = transmissions.selectExpr("run_id", "sender", "inline(messages)").selectExpr("*", "inline(to)")
-    acks = messages.where("event IS NULL AND contains(fields, 'cumulative_ack')").selectExpr(
+    acks = messages.where(f"event IS NULL AND contains(fields, '{_ACK_FIELD}')").selectExpr(
         *("run_id", "node AS sender", "sender AS node", "nonce"),
-        "bigint(get_json_object(fields, '$.cumulative_ack')) AS expected",
+        f"bigint(get_json_object(fields, '$.{_ACK_FIELD}')) AS expected",
         "nullif(bigint(conv(get_json_object(fields, '$.sack'), 10, -10)), 0) AS sack",  # 64 bits, made signed
     )
     selected = "transform(filter(sequence(0, 63), i -> getbit(sack, i) = 1), i -> expected + 1 + i)"
@@ -308,10 +322,10 @@ def rates(frames: DataFrame) -> DataFrame:
 
 
 def malformed(frames: DataFrame) -> DataFrame:
-    """Return the defects of each capture, by keyword."""
+    """Return the defects of each file, by keyword."""
     return _aggregate(
         frames.where("malformed IS NOT NULL"),
-        ["run_id", "capture", "substring_index(malformed, ':', 1) AS what"],
+        ["run_id", "capture", "file", "substring_index(malformed, ':', 1) AS what"],
         rows="count(*)",
         bytes="sum(size)",
         first_offset="min(offset)",
@@ -320,8 +334,9 @@ def malformed(frames: DataFrame) -> DataFrame:
 
 
 def counts(frames: DataFrame) -> DataFrame:
-    """Return the numbers of all frames and of malformed ones."""
-    return _aggregate(frames, ["run_id"], frames="count(*)", malformed="count(malformed)")
+    """Return the numbers of all frames and of malformed ones, and the names of the files that hold those."""
+    files = "sort_array(collect_set(if(malformed IS NULL, NULL, file)))"
+    return _aggregate(frames, ["run_id"], frames="count(*)", malformed="count(malformed)", files=files)
 
 
 def profile(frames: DataFrame) -> DataFrame:

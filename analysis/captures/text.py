@@ -21,7 +21,7 @@ _TABLES = {  # title and sort keys; "-" means descending
     "rates": ("Rates and retries of the capturing radios", ("-retries", "capture", "target", "rate")),
     "hidden": ("Hidden terminals: never heard each other, shared receivers (as far as the captures show)", ("a", "b")),
     "events": ("Events on the air", ("first", "event")),
-    "malformed": ("Malformed", ("capture", "-rows", "what")),
+    "malformed": ("Malformed", ("capture", "file", "-rows", "what")),
     "disagreements": ("Frames against records", ("node", "what")),
 }
 _UNITS = {

@@ -185,7 +185,7 @@ TABLES = {
         "one row per frame that a radio received from a known sender other than its own host; "
         "only where captures have radiotap headers (worlds `hwsim` and `mininet`; "
         "`roamcast capture record --monitor`, whose file goes to "
-        "`captures/N.pcap`; also `N.pcapng`, `N.cap`, each also with `.gz`)",
+        "`captures/N.pcap`; also `N.pcapng`, `N.cap`, each also rotated or with `.gz`)",
         (
             Column("receiver", "int64", "", "the receiving host"),
             Column("sender", "int64", "", "the sending host"),

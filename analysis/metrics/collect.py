@@ -178,7 +178,8 @@ def _optional(result: RunResult) -> Iterator[object]:
     yield tree.exchange_facts(result.ingest.tables, window, result.run.exchanges)
     yield roaming.roaming_facts(result.moves, window, result.sent, result.sums.counts)
     yield recovery.recovery_facts(result.recoveries, result.sent)
-    yield from result.signals.facts(window)
+    yield result.signals.signals
+    yield result.signals.fades
 
 
 ANALYSIS_FACTS = (_losses, _connectivity, _optional)

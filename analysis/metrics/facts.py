@@ -168,7 +168,7 @@ class LatencyParts(NamedTuple):
 class Signals(NamedTuple):
     """Received signal strengths."""
 
-    levels: np.ndarray  # dBm, one for each frame received; not empty
+    frames: dict[int, int]  # by dBm, in ascending order; not empty
 
 
 class Fades(NamedTuple):

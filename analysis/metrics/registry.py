@@ -163,7 +163,11 @@ def _bytes_per_delivery(sent: Sent) -> float:
 
 
 def _level(signals: Signals, percent: int) -> float:
-    return float(np.percentile(signals.levels, percent))
+    """Return a percentile (dBm), interpolated between the two nearest frames as by `np.percentile`."""
+    counts = np.array(list(signals.frames.values()))
+    last = np.cumsum(counts) - 1  # the rank of each level's last frame
+    ranks = np.column_stack([last - counts + 1, last]).ravel()
+    return float(np.interp(last[-1] * percent / 100, ranks, np.repeat(list(signals.frames), 2)))
 
 
 METRICS: list[Metric] = [

@@ -14,9 +14,16 @@ from roamcast.analysis.captures import store, tables
 from roamcast.analysis.captures.files import CaptureSet
 from roamcast.analysis.captures.summary import CaptureSummary, relevant_disagreements, select_run
 from roamcast.analysis.io.schema import arrow_schema
-from roamcast.util.stages import stage
+from roamcast.util.stages import PROGRESS, stage
 
 _RECORDS = {"traffic": ("node", "datagrams_sent", "sent"), "delivered": ("node", "event")}
+_STEPS = {
+    "profile": "decoding the frames",
+    "stored frames": "decoding and storing the frames",
+    "counts": "counting the frames",
+    "links": "finding who heard whom",
+    "disagreements": "comparing the frames with the records",
+}
 
 
 def summarize(spark: SparkSession, sets: Sequence[CaptureSet], max_events: int | None = None) -> list[CaptureSummary]:
@@ -28,9 +35,11 @@ def summarize(spark: SparkSession, sets: Sequence[CaptureSet], max_events: int |
 
         def persist(table: DataFrame) -> DataFrame:
             stack.callback(table.unpersist)
-            return table.persist(StorageLevel.MEMORY_AND_DISK)
+            return table.persist(
+                StorageLevel.DISK_ONLY
+            )  # the file cache makes this about as fast, and the heap stays small
 
-        frames = tables.annotate(persist(tables.read_frames(spark, sets)))
+        frames = persist(tables.read_for_summary(spark, sets))
         transmissions = persist(tables.transmissions(frames))
         receptions = persist(tables.receptions(frames))
         events = tables.events(transmissions, receptions)
@@ -71,7 +80,7 @@ def store_frames(spark: SparkSession, sets: Sequence[CaptureSet]) -> None:
 
 
 def check_stored(spark: SparkSession, sets: Sequence[CaptureSet]) -> tuple[pa.Table, dict[str, pa.Table]]:
-    """Return (run_id, frames, malformed) of the output of `store_frames`, and the disagreements by run id."""
+    """Return `tables.counts` of the output of `store_frames`, and the disagreements by run id."""
     frames = tables.annotate(tables.read_stored(spark, sets))
     counts = _collect("counts", tables.counts(frames))
     return counts, _compare(spark, sets, tables.transmissions(frames), tables.receptions(frames))
@@ -98,5 +107,6 @@ def _compare(
 
 
 def _collect(name: str, query: DataFrame) -> pa.Table:
+    PROGRESS.info("captures: %s ...", _STEPS.get(name, f"computing the table {name}"))
     with stage(f"captures: {name}"):
         return query.toArrow()

@@ -5,6 +5,8 @@
     3. scan the records that name an event, shuffle them by event, and evaluate each partition
     4. combine the totals and commit, in one task
 
+If the captures have signals, two more jobs come before the third, with a task for each split (captures/signal.py).
+
 Only the third job shuffles, and its columns are typed. The network and each task's summary are Python objects, which
 reach later jobs through the run's staging folder, so that the driver never holds them.
 """
@@ -13,7 +15,7 @@ from __future__ import annotations
 
 import hashlib
 import pickle
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import lru_cache, reduce
 from typing import Any
 
@@ -23,6 +25,8 @@ from pyspark import TaskContext
 from pyspark.sql import DataFrame, SparkSession
 from pyspark.sql.types import Row
 
+from roamcast.analysis.captures import signal
+from roamcast.analysis.captures.scan import CaptureSplit
 from roamcast.analysis.delivery.event import EVENT_FIELDS, event_columns
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io import splits, warehouse
@@ -78,6 +82,12 @@ def analyse_large_run(
         parsed = _run_tasks(spark, len(partitions), parse, "digest string")
         [network] = _run_tasks(spark, 1, build_network, "digest string, buckets long")
 
+    captures = signal.find_splits(run)
+    with stage("read the signals"):
+        if captures:
+            progress(f"{run.path.name}: reading the signals in the captures")
+        staged, written = _write_signals(spark, captures, network.digest, tables) if captures else ([], [])
+
     def evaluate(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
         from roamcast.analysis import stages
 
@@ -90,9 +100,9 @@ def analyse_large_run(
     def commit(_: int) -> dict[str, Any]:
         from roamcast.analysis import driver, stages
 
-        result = stages.build_result(
-            _load(tables, network.digest), [_load(tables, row.digest) for row in evaluated], tables
-        )
+        history = _load(tables, network.digest)
+        signals = signal.summarize(history.run, captures, staged, written)
+        result = stages.build_result(history, [_load(tables, row.digest) for row in evaluated], signals, tables)
         driver.commit_result(result, inputs, report=report)
         return {"run_id": tables.run_id}
 
@@ -101,6 +111,25 @@ def analyse_large_run(
         buckets = event_records(spark, tables).repartition(network.buckets, "event")
         evaluated = buckets.mapInArrow(evaluate, "digest string").collect()
         _run_tasks(spark, 1, commit, "run_id string")
+
+
+def _write_signals(
+    spark: SparkSession, splits: Sequence[CaptureSplit], network_digest: str, tables: warehouse.RunTables
+) -> tuple[list[signal.StagedSplit], list[signal.WrittenSplit]]:
+    """Write the table `signals`, and return the small results of both steps for each split."""
+
+    def for_each_split(function: Callable[[int], object]) -> list[Any]:
+        rows = _run_tasks(spark, len(splits), lambda part: {"result": pickle.dumps(function(part))}, "result binary")
+        return [pickle.loads(row.result) for row in rows]
+
+    staged = for_each_split(lambda part: signal.stage_split(splits[part], tables, part))
+    known = signal.known_senders(splits, staged)
+
+    def write(part: int) -> signal.WrittenSplit:
+        network = _load(tables, network_digest)
+        return signal.write_split(network.run, network.movement, int(splits[part].capture), known[part], tables, part)
+
+    return staged, for_each_split(write)
 
 
 def event_records(spark: SparkSession, tables: warehouse.RunTables) -> DataFrame:

@@ -1,6 +1,6 @@
 """Starts a Spark driver in this process: embedded, on a cluster's master, or in the JVM of `spark-submit`.
 
-The embedded Spark is tuned for short jobs, and listens only on loopback.
+The embedded Spark listens only on loopback. It is tuned for short jobs, or for the captures to read (sizing.py).
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from pyspark.sql import SparkSession
 
 from roamcast import compiled
 from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.spark import versions
+from roamcast.analysis.spark import sizing, versions
 from roamcast.util.stages import PROGRESS
 
 CLASS_ARCHIVE = Path(sys.prefix, "java.jsa")  # see class_archive.py
@@ -75,10 +75,13 @@ JVM_OPTIONS = [
 ]
 
 
-def start(master: str | None = None, cores: int | None = None, archive_to: Path | None = None) -> SparkSession:
+def start(
+    master: str | None = None, cores: int | None = None, archive_to: Path | None = None, input_bytes: int | None = None
+) -> SparkSession:
     """Start a session on `master`, else on that of `spark-submit`, else embedded on `cores`.
 
-    With `archive_to`, the JVM writes a class archive at its exit. Raises AnalysisError.
+    With `archive_to`, the JVM writes a class archive at its exit. `input_bytes` is the size of the captures, for a
+    session that serves only their analysis. Raises AnalysisError.
     """
     logging.getLogger().addFilter(_is_not_interrupt)
     logging.getLogger("py4j").setLevel(logging.CRITICAL)  # it logs the errors that it raises
@@ -90,7 +93,7 @@ def start(master: str | None = None, cores: int | None = None, archive_to: Path 
                 context = SparkContext(master)
             else:
                 master = master or f"local[{cores or '*'}]"
-                conf = _configure(master, archive_to)
+                conf = _configure(master, archive_to, input_bytes)
                 context = SparkContext(conf=conf, gateway=SparkContext._gateway or _launch_jvm(conf, stderr))
         except Exception as error:
             reason = _failure_reason(error, stderr)
@@ -114,14 +117,15 @@ def worker_environment() -> dict[str, str]:
     return variables
 
 
-def _configure(master: str, archive_to: Path | None) -> SparkConf:
+def _configure(master: str, archive_to: Path | None, input_bytes: int | None) -> SparkConf:
     """Return Spark's settings, and set the environment variables that the JVM inherits."""
     settings = dict(DEFAULTS)
     if master.startswith("local"):
         archive = [f"-XX:SharedArchiveFile={CLASS_ARCHIVE}"] if CLASS_ARCHIVE.is_file() else []
         if archive_to:
             archive = [f"-XX:ArchiveClassesAtExit={archive_to}"]
-        settings |= EMBEDDED | {"spark.driver.extraJavaOptions": shlex.join(JVM_OPTIONS + archive)}
+        sized, options = ({}, []) if input_bytes is None else sizing.for_captures(input_bytes)
+        settings |= EMBEDDED | sized | {"spark.driver.extraJavaOptions": shlex.join(JVM_OPTIONS + options + archive)}
     if _SAME_MACHINE.fullmatch(master):
         os.environ.setdefault("SPARK_LOCAL_IP", "127.0.0.1")  # or Spark resolves the host name, which may fail
     for name, value in worker_environment().items():

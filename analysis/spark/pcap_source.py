@@ -5,27 +5,32 @@
 
 Python data sources get no column pruning from Spark, so `.schema(...)` may name a subset of the columns. Defects of a
 file appear in the column `malformed`.
+
+`read_sets` gives the same rows for many runs. Unlike a data source it can shuffle, and so decodes a datagram once
+however many captures hold it. It also spares the Python processes that Spark starts to plan a data source.
 """
 
 from __future__ import annotations
 
-import json
+import math
 import weakref
-from collections.abc import Iterator, Sequence
-from typing import Any, NamedTuple
-from uuid import uuid4
+import zlib
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import pairwise
 
+import numpy as np
 import pyarrow as pa
 from pyspark.sql import DataFrame, SparkSession
 from pyspark.sql.pandas.types import from_arrow_schema, to_arrow_schema
 from pyspark.sql.types import StructType
 
-from roamcast.analysis.captures import decode, pcap
-from roamcast.analysis.captures.airtime import DefaultRates
-from roamcast.analysis.captures.datagrams import Secrets
-from roamcast.analysis.captures.files import Capture, capture_name, list_captures
+from roamcast.analysis.captures import decode, scan
+from roamcast.analysis.captures.datagrams import HEADER_BYTES, Fields
+from roamcast.analysis.captures.files import Capture, CaptureSet, capture_name, list_captures
 from roamcast.analysis.io.filesystem import as_path
 from roamcast.analysis.spark import versions
+from roamcast.analysis.spark.session import parallelism
+from roamcast.util.garbage_collection import paused_gc
 
 try:
     from pyspark.sql.datasource import DataSource, DataSourceReader, InputPartition
@@ -33,23 +38,14 @@ except ImportError:
     versions.require("reading captures")
     raise
 
-MIN_PARTITION_BYTES = 4 << 20
+_RUN_ID = pa.field("run_id", pa.string())
+# A shuffle key has the index of the capture set above a hash of this many bits.
+_HASH_BITS = 32
 _registered: weakref.WeakSet[SparkSession] = weakref.WeakSet()
 
 
-class Scan(NamedTuple):
-    """The captures of one run, and how to read them."""
-
-    run_id: str
-    paths: dict[str, str]  # by capture name
-    rates: Sequence[Any] = ()  # the fields of DefaultRates
-    sent_only: Sequence[int] = ()  # hosts whose datagrams are read only from their own capture
-
-
 class PcapDataSource(DataSource):
-    """Options: `path`, or `scans` (a JSON list of `Scan`); `numPartitions`, a hint for inputs of medium size."""
-
-    secrets: Secrets = ()
+    """Options: `path`; `numPartitions`, a hint for inputs of medium size."""
 
     @classmethod
     def name(cls) -> str:
@@ -59,52 +55,29 @@ class PcapDataSource(DataSource):
         return from_arrow_schema(decode.SCHEMA)
 
     def reader(self, schema: StructType) -> PcapReader:
-        if unknown := sorted(set(self.options) - {"path", "scans", "numpartitions"}):
+        if unknown := sorted(set(self.options) - {"path", "numpartitions"}):
             raise ValueError(f"pcap: unknown option {unknown[0]}; give load() one capture or folder")
-        if "scans" in self.options:
-            scans = [Scan(*fields) for fields in json.loads(self.options["scans"])]
-        else:
-            scans = [Scan("", {name: str(path.resolve()) for name, path in _find(self.options.get("path", "."))})]
-        return PcapReader(scans, to_arrow_schema(schema), int(self.options.get("numPartitions", 8)), self.secrets)
+        captures = CaptureSet("", _find(self.options.get("path", ".")))
+        return PcapReader(captures, to_arrow_schema(schema), int(self.options.get("numPartitions", 8)))
 
 
 class PcapReader(DataSourceReader):
     """Splits large files, and packs small ones into shared partitions."""
 
-    def __init__(self, scans: Sequence[Scan], schema: pa.Schema, parallelism: int, secrets: Secrets = ()) -> None:
-        self._secrets = secrets
-        self._scans = scans
+    def __init__(self, captures: CaptureSet, schema: pa.Schema, parallelism: int) -> None:
+        self._captures = captures
         self._schema = schema
         self._parallelism = parallelism
 
     def partitions(self) -> list[InputPartition]:
-        splits = []
-        sizes = []
-        for index, scan in enumerate(self._scans):
-            for name, location in scan.paths.items():
-                path = as_path(location)
-                size = path.stat().st_size
-                for split in pcap.split_file(path, size):
-                    splits.append((index, name, split))
-                    sizes.append((split.end or size) - split.start)
-        target = min(max(sum(sizes) // self._parallelism + 1, MIN_PARTITION_BYTES), pcap.SPLIT_BYTES)
-        # Keeping the order keeps a run's captures together, so that they share the cache of decoded datagrams.
-        partitions: dict[int, InputPartition] = {}
-        position = 0
-        for item, size in zip(splits, sizes, strict=True):
-            partitions.setdefault((position + size // 2) // target, InputPartition([])).value.append(item)
-            position += size
-        return list(partitions.values())
+        splits = scan.split_captures(self._captures)
+        partitions = scan.partition([split.size for split in splits], self._parallelism)
+        return [InputPartition([splits[index] for index in indices]) for indices in partitions]
 
     def read(self, partition: InputPartition) -> Iterator[pa.RecordBatch]:
-        decoded = pa.schema([field for field in self._schema if field.name != "run_id"])
-        for index, name, split in partition.value:
-            scan = self._scans[index]
-            packets = pcap.read_packets(split)
-            if scan.sent_only:
-                packets = decode.drop_senders(packets, {host for host in scan.sent_only if str(host) != name})
-            for batch in decode.decode_frames(packets, name, DefaultRates(*scan.rates), decoded, self._secrets):
-                yield batch.append_column("run_id", pa.repeat(scan.run_id, len(batch))).select(self._schema.names)
+        for split in partition.value:
+            for batch in scan.read_split(split):
+                yield decode.decode_payloads(batch, self._schema)
 
 
 def register(spark: SparkSession) -> None:
@@ -114,29 +87,75 @@ def register(spark: SparkSession) -> None:
         _registered.add(spark)
 
 
-def read_scans(
-    spark: SparkSession, scans: Sequence[Scan], schema: pa.Schema, parallelism: int, secrets: Secrets = ()
+def read_sets(
+    spark: SparkSession,
+    sets: Sequence[CaptureSet],
+    schema: pa.Schema,
+    with_fields: Fields = True,
+    receptions: bool = True,
 ) -> DataFrame:
-    """Return the frames of many runs: `run_id`, then the columns of `schema`."""
-    register(spark)
-    source = _register_with_keys(spark, secrets) if secrets else "pcap"
-    reader = spark.read.format(source).schema(from_arrow_schema(pa.schema([("run_id", pa.string()), *schema])))
-    return reader.load(scans=json.dumps(scans), numPartitions=parallelism)
+    """Return the frames of many runs: `run_id`, then the columns of `schema`. A partition has each run's rows together.
+
+    For the other parameters, see `decode.decode_payloads` and `scan.split_captures`. Raises OSError.
+    """
+    by_set = [scan.split_captures(captures, receptions) for captures in sets]
+    splits = [(number, split) for number, own in enumerate(by_set) for split in own]
+    partitions = scan.partition([split.size for _, split in splits], parallelism(spark))
+    # A small run goes to few tasks, so that its stored frames make few files.
+    buckets = [math.ceil((1 + sum(split.size for split in own)) / scan.MIN_PARTITION_BYTES) for own in by_set]
+    run_ids = [captures.run_id for captures in sets]
+    secrets = [captures.secrets for captures in sets]
+    needed = {*schema.names, "offset", "payload", "bytes"}
+    undecoded = pa.schema([field for field in decode.UNDECODED if field.name in needed])
+
+    def read(batches: Iterable[pa.RecordBatch]) -> Iterator[tuple[int, pa.RecordBatch]]:
+        for part in (part for batch in batches for part in batch["id"].to_pylist()):
+            for number, split in (splits[index] for index in partitions[part]):
+                yield from ((number, frames) for frames in scan.read_split(split, undecoded))
+
+    def decode_all(batches: Iterable[tuple[int, pa.RecordBatch]]) -> Iterator[pa.RecordBatch]:
+        with paused_gc():
+            for number, frames in batches:
+                frames = decode.decode_payloads(decode.complete_payloads(frames), schema, secrets[number], with_fields)
+                yield frames.add_column(0, _RUN_ID, pa.repeat(run_ids[number], len(frames)))
+
+    def read_with_keys(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
+        with paused_gc():
+            for number, frames in read(batches):
+                hashes = _hashes(frames)
+                frames = frames.append_column("key", pa.array(number << _HASH_BITS | hashes))
+                yield frames.append_column("bucket", pa.array(number << _HASH_BITS | hashes % buckets[number]))
+
+    tasks = spark.range(len(partitions), numPartitions=len(partitions))
+    result = from_arrow_schema(schema.insert(0, _RUN_ID))
+    if not any(len({split.capture for split in own if not split.dropped_senders}) > 1 for own in by_set):  # no copies
+        return tasks.mapInArrow(lambda batches: decode_all(read(batches)), result)
+    keyed = from_arrow_schema(pa.schema([*undecoded, ("key", pa.int64()), ("bucket", pa.int64())]))
+    rows = tasks.mapInArrow(read_with_keys, keyed)
+    if len(partitions) > 1:
+        rows = rows.repartition(len(partitions), "bucket")
+    return rows.sortWithinPartitions("key").mapInArrow(lambda batches: decode_all(_regroup(batches)), result)
 
 
-def _register_with_keys(spark: SparkSession, keys: Secrets) -> str:
-    """Register a format that holds the keys, and return its name. Options would appear in Spark's plans and logs."""
-    unique_name = f"pcap_{uuid4().hex}"
+def _hashes(frames: pa.RecordBatch) -> np.ndarray:
+    """Return a hash of each frame's datagram header, which all copies share. Other frames spread by their offsets."""
+    rows = zip(frames["payload"].to_pylist(), frames["offset"].to_pylist(), strict=True)
+    hashes = [zlib.crc32(payload[:HEADER_BYTES] if payload else offset.to_bytes(8)) for payload, offset in rows]
+    return np.array(hashes, np.int64)
 
-    class DecryptingSource(PcapDataSource):
-        secrets = keys
 
-        @classmethod
-        def name(cls) -> str:
-            return unique_name
-
-    spark.dataSource.register(DecryptingSource)
-    return unique_name
+def _regroup(batches: Iterable[pa.RecordBatch]) -> Iterator[tuple[int, pa.RecordBatch]]:
+    """Cut batches that are sorted by `key` so that each has whole keys of one capture set, and yield its index too."""
+    rest: list[pa.RecordBatch] = []  # the rows of the latest key, which the next batch may continue
+    for batch in batches:
+        [frames] = pa.Table.from_batches([*rest, batch]).combine_chunks().to_batches()
+        keys = frames["key"].to_numpy()
+        starts = sorted({0, *(np.flatnonzero(np.diff(keys >> _HASH_BITS)) + 1), np.searchsorted(keys, keys[-1])})
+        for start, end in pairwise(starts):
+            yield int(keys[start]) >> _HASH_BITS, frames[start:end]
+        rest = [frames[starts[-1] :]]
+    for frames in rest:
+        yield frames["key"][0].as_py() >> _HASH_BITS, frames
 
 
 def _find(location: str) -> list[Capture]:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 import pyarrow as pa
 
+from roamcast.analysis.captures.files import CaptureSet
 from roamcast.analysis.errors import AnalysisError, file_errors
 from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path
 from roamcast.analysis.io.run import Run, read
@@ -22,7 +23,8 @@ from roamcast.util.stages import PROGRESS, stage
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
-# Bytes of records. Between these sizes, a run is divided only if it would leave processors idle.
+# These are bytes of records, and of captures with signals. Between the two sizes, a run is divided only if it would
+# leave processors idle.
 MIN_LARGE_RUN = 64 << 20
 MAX_SMALL_RUN = 256 << 20
 
@@ -61,7 +63,7 @@ def analyse_runs(
                 run = source if isinstance(source, Run) else read(path)
                 tables = warehouse.partition(run_id(run)) if warehouse else run_tables(run)
                 if not tables.is_current(run) or (reports and not tables.report_path(run).is_file()):
-                    sizes[tables] = sum(log.stat().st_size for log in run.logs)
+                    sizes[tables] = sum(log.stat().st_size for log in run.logs) + CaptureSet.with_signals(run).size
                     pending[tables] = run
                     sudo.declare_output(run.path if tables.owns(run) else tables.root)
             targets.append((run, tables))

@@ -43,12 +43,18 @@ class WorkerLostError(AnalysisError):
 
 
 def get_session(
-    spark: SparkSession | None = None, master: str | None = None, remote: str | None = None, *, cores: int | None = None
+    spark: SparkSession | None = None,
+    master: str | None = None,
+    remote: str | None = None,
+    *,
+    cores: int | None = None,
+    input_bytes: int | None = None,
 ) -> SparkSession:
     """Return `spark`, else a session on `remote` or `master`, else this process's session, else a new one.
 
     A new session follows SPARK_REMOTE or `spark-submit`. Otherwise it is embedded, on `cores` processors (default:
-    all). Raises AnalysisError if the server is unreachable, Spark cannot start, or it already runs on another master.
+    all), and tuned for captures of `input_bytes`, if given.
+    Raises AnalysisError if the server is unreachable, Spark cannot start, or it already runs on another master.
     """
     if spark is not None:
         return _supported(spark)
@@ -62,7 +68,7 @@ def get_session(
         if master is None:
             remote = remote or os.environ.get("SPARK_REMOTE")
         requirements.check(master, remote)
-        return _connect(remote) if remote else launch.start(master, cores)
+        return _connect(remote) if remote else launch.start(master, cores, input_bytes=input_bytes)
 
 
 def is_connect(spark: SparkSession) -> bool:

@@ -41,16 +41,16 @@ def captured_transmissions(run: Run, event: str) -> list[Transmission]:
     """Return the transmissions of an event that the hosts' captures hold. Raises OSError."""
     folder = run.path / "captures"
     has_log = (folder / MEDIUM_LOG).is_file()
-    paths = {
-        host: folder / f"{host}.pcap" if has_log else capture.path  # only these files share the log's timestamps
+    paths = dict.fromkeys(  # only the files N.pcap share the log's timestamps
+        (host, folder / f"{host}.pcap" if has_log else capture.path)
         for capture in list_captures(folder)[0]
         if (host := capture.host) is not None
-    }
-    frames = sorted((frame for host, path in paths.items() for frame in _frames(run, host, path, event)), key=_time)
+    )
+    frames = sorted((frame for host, path in paths for frame in _frames(run, host, path, event)), key=_time)
     sent = [frame for frame in frames if frame.host == frame.sender]
     if has_log:
         return list(_logged_attempts(sent, folder / MEDIUM_LOG))
-    hosts = {_own_address(host, path): host for host, path in paths.items()}
+    hosts = {_own_address(host, path): host for host, path in paths}
     return list(_matched_frames(sent, frames, hosts))
 
 

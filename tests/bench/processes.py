@@ -18,7 +18,7 @@ INTERVAL = 0.2  # s between samples; rusage would miss the processes that nobody
 class Usage(NamedTuple):
     elapsed: float  # s
     cpu: Counter[str]  # s by role: "python" (the command), "jvm" (its child), "others" and "total"
-    memory: Counter[str]  # peak resident MB by role
+    memory: Counter[str]  # peak resident MB by role, and of the "largest other" process
 
 
 def measure(command: Sequence[object], environment: Mapping[str, str] | None = None) -> Usage:
@@ -34,7 +34,9 @@ def measure(command: Sequence[object], environment: Mapping[str, str] | None = N
             for pid, fields in _session_members(process.pid):
                 role = "python" if pid == process.pid else "jvm" if int(fields[1]) == process.pid else "others"
                 seconds[pid] = role, (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-                resident.update(dict.fromkeys((role, "total"), int(fields[21]) * os.sysconf("SC_PAGE_SIZE") / 1e6))
+                megabytes = int(fields[21]) * os.sysconf("SC_PAGE_SIZE") / 1e6
+                resident.update(dict.fromkeys((role, "total"), megabytes))
+                resident |= Counter({"largest other": megabytes * (role == "others")})
             peak |= resident
             time.sleep(INTERVAL)
     finally:

@@ -8,7 +8,6 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.analysis.captures.signal import read_signals
 from tests.analysis.support import captures as build
 from tests.support.command import here
 
@@ -20,8 +19,8 @@ CASES = Path(__file__).parents[1] / "data" / "cases"
 @pytest.mark.parametrize("name", ["1.pcap", "1.pcapng", "1.pcap.gz"])
 def test_case_20_the_format_is_detected_from_the_content(tmp_path, form, compressed, name):
     data = getattr(build, form)([build.radiotap(node, build.hello(node, 1)) for node in (2, 3)], 127)
-    table, warnings = read_signals(build.field_run(tmp_path, {name: gzip.compress(data) if compressed else data}))
-    assert not warnings
+    table, result = build.read_signals(build.field_run(tmp_path, {name: gzip.compress(data) if compressed else data}))
+    assert not result.warnings
     assert [(row["sender"], row["t"], row["signal"]) for row in table.to_pylist()] == [(2, 0, -60), (3, 1, -60)]
 
 

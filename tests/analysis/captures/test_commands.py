@@ -87,7 +87,7 @@ def test_frames_agree_with_the_records_of_a_chain(folder, output, run):
 @pytest.mark.expensive
 def test_missing_frames_are_reported(ingested, output):
     assert set(output("damaged", "disagreements").node) == {4}
-    for warning in ("datagrams sent (nodes 4)", "events delivered from other hosts (nodes 4)", "frames are malformed"):
+    for warning in ("datagrams sent (nodes 4)", "events delivered from other hosts (nodes 4)", "malformed, in 4.pcap"):
         assert ingested.stderr.count(warning) == 1
 
 
@@ -102,10 +102,17 @@ def test_a_numbered_file_outside_a_run_is_treated_as_a_sniffer_capture(output):
     assert output("captures", "hearing").receiver.tolist() == ["capture 1"]
 
 
+def test_rotated_files_are_one_capture_and_a_damaged_one_refuses_nothing(tmp_path):
+    for name, content in {"walk.pcap": SNIFFED, "walk.pcap1": b""}.items():
+        (tmp_path / name).write_bytes(content)
+    [captures] = commands.find_capture_sets(sorted(tmp_path.iterdir()))
+    assert [capture.name for capture in captures.captures] == ["walk", "walk"]
+
+
 @pytest.mark.expensive
 def test_frames_are_stored_until_a_capture_changes(ingested, folder, tmp_path):
     run = shutil.copytree(folder / "damaged", tmp_path / "damaged")
-    status, *warnings = commands.ingest([run], lambda: pytest.fail("needs no Spark"))
+    status, *warnings = commands.ingest([run], lambda size: pytest.fail("needs no Spark"))
     assert "nothing has changed" in status
     assert warnings
     assert set(warnings) <= set(ingested.stderr.splitlines())

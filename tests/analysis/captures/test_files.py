@@ -28,6 +28,20 @@ def test_the_air_capture_replaces_the_ethernet_capture(tmp_path):
     assert listing(tmp_path, "2.pcap", "2.air.pcap") == ({"2.air.pcap": ("2", 2)}, [])
 
 
-@pytest.mark.parametrize("name", ["walk.pcap1", "walk.pcap.2", "other.pcapng.zst", "walk.pcap.gz", "walk.pcapng"])
+@pytest.mark.parametrize(
+    "names",
+    [
+        ("2.pcap", "2.pcap1", "2.pcap10"),
+        ("2.pcap00", "2.pcap01.gz"),
+        ("2.air.pcap", "2.air.pcap.1", "2.air.pcap.2.gz"),
+        ("2_00001_20260101120000.pcapng", "2_00002_20260101120100.pcapng"),
+        ("2.air_00000_20260101120000.pcap", "2.air_00001_20260101120100.pcap"),
+    ],
+)
+def test_rotated_files_belong_to_one_capture(tmp_path, names):
+    assert listing(tmp_path, *names) == (dict.fromkeys(names, ("2", 2)), [])
+
+
+@pytest.mark.parametrize("name", ["walk.pcap1.xz", "other.pcapng.zst", "walk.pcap.gz", "walk.pcapng"])
 def test_copies_and_unsupported_extensions_are_reported(tmp_path, name):
     assert listing(tmp_path, "walk.pcap", name) == ({"walk.pcap": ("walk", None)}, [name])

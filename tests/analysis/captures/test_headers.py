@@ -14,6 +14,7 @@ from scapy.utils import checksum
 
 from roamcast.analysis.captures import headers
 from roamcast.analysis.captures.headers import EXTENDED, RADIOTAP_NAMESPACE, VENDOR_NAMESPACE
+from roamcast.analysis.captures.pcap import FILE_HEADER
 from roamcast.cli.commands.capture import dissect
 from roamcast.emulation.capture import radiotap
 from roamcast.emulation.capture.pcap import ethernet_frame
@@ -122,6 +123,25 @@ def test_the_fcs_of_snapped_and_own_frames_is_not_verified(tmp_path):
     cut = complete[:36] + struct.pack("<I", len(complete)) + complete[40:]
     for data in (cut, with_radiotap(2 | 1 << 15, b"\x10\0\0\0", beacon)):
         assert decode_bytes(tmp_path, data)["malformed"].to_pylist() == [None]
+
+
+@pytest.mark.parametrize(("frame", "link", "link_header"), [(AIR, 127, 39), (PLAIN, 105, 24), (WIRED, 1, 14)])
+def test_a_snapped_frame_counts_with_its_original_length(tmp_path, frame, link, link_header):
+    lengths = range(link_header, len(frame) + 1)
+    records = b"".join(build.snapped([frame], length, link)[FILE_HEADER:] for length in lengths)
+    *cut, whole = decode_bytes(tmp_path, build.pcap([], link) + records).to_pylist()
+    assert [row["captured"] for row in cut] == list(lengths[:-1])
+    for row in cut:
+        assert (row["malformed"], row["air"], row["estimated_airtime"]) == (
+            None,
+            whole["air"],
+            whole["estimated_airtime"],
+        )
+        if row["captured"] >= len(frame) - len(HELLO) + build.HEADER.layout.size:
+            assert (row["sender"], row["counter"], row["bytes"]) == (1, 1, len(HELLO))
+            assert [(item["type"], item["bytes"]) for item in row["messages"]] == [("TRUNCATED", len(HELLO))]
+        else:
+            assert row["sender"] is None
 
 
 def test_a_channel_is_read_from_xchannel(tmp_path):

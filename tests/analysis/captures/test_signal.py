@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
-import math
 import struct
+from dataclasses import replace
 
+import numpy as np
 import pytest
 
 from roamcast import mobility
-from roamcast.analysis.captures.signal import read_signals
+from roamcast.analysis.metrics.facts import Signals
+from roamcast.analysis.metrics.registry import _level
 from tests.analysis.support import captures as build
 from tests.analysis.support.captures import (
     field_run,
     hello,
     patched,
+    read_signals,
     with_radiotap,
 )
 
@@ -55,9 +58,31 @@ CASES = {  # host 0's capture, the senders of its rows, and its warning
 @pytest.mark.parametrize("case", CASES)
 def test_senders_and_warnings(tmp_path, case):
     data, senders, warning = CASES[case]
-    result = read_signals(field_run(tmp_path, {"0.pcap": data}))
-    assert result.table["sender"].to_pylist() == senders
+    table, result = read_signals(field_run(tmp_path, {"0.pcap": data}))
+    assert table["sender"].to_pylist() == senders
     assert [warning in str(item) for item in result.warnings] == [True] * bool(warning)
+
+
+@pytest.mark.parametrize("names", [("0.pcap", "0.pcap1"), ("0.pcap.1", "0.pcap")], ids=["tcpdump", "logrotate"])
+def test_a_transmitter_stays_known_in_the_next_file_of_a_rotated_capture(tmp_path, names):
+    pieces = capture(management(1), datagram(1)), capture(management(1), management(2), datagram(2), start=2)
+    table, result = read_signals(field_run(tmp_path, dict(zip(names, pieces))))
+    assert sorted(zip(table["t"].to_pylist(), table["sender"].to_pylist())) == [(1, 1), (2, 1), (4, 2)]
+    assert not result.warnings
+
+
+def test_a_damaged_file_is_named_and_the_others_are_read(tmp_path):
+    files = {"0.pcap": capture(datagram(1)), "0.pcap1": b"no capture", "0.pcap2": capture(datagram(2), start=2)}
+    table, result = read_signals(field_run(tmp_path, files))
+    assert table["sender"].to_pylist() == [1, 2]
+    assert [item.key for item in result.warnings] == ["captures/0.pcap1"]
+
+
+@pytest.mark.parametrize("frames", [{-70: 1}, {-90: 1, -60: 1}, {-90: 2, -71: 19, -70: 1, -50: 22}])
+@pytest.mark.parametrize("percent", [5, 50])
+def test_percentiles_of_the_counts_equal_those_of_the_frames(frames, percent):
+    levels = np.repeat(list(frames), list(frames.values()))
+    assert _level(Signals(frames), percent) == pytest.approx(np.percentile(levels, percent))
 
 
 def test_the_analysis_reports_the_signals_of_hosts_only(tmp_path, study):
@@ -75,8 +100,7 @@ def test_a_fade_is_the_signal_minus_the_path_loss_model(tmp_path, gain):
     run.scenario["radio"]["tx_power"] = 15
     run.scenario["hosts"]["1"] = {"tx_power": 15 + gain}
     trajectories = [mobility.Trajectory([0], [[0, 0]]), mobility.Trajectory([0, 2], [[6, 8], [114, 152]])]
-    mobility.write(mobility.Movement(["0", "1"], trajectories, 30), run.path / "trace.movements.gz")
-    result = read_signals(run)
-    table = result.table.to_pydict()
+    signals, result = read_signals(replace(run, window=(0, 60)), mobility.Movement(["0", "1"], trajectories, 30))
+    table = signals.to_pydict()
     assert table["distance"] + table["model"] + table["fade"] == pytest.approx([10, 100, gain - 60, gain - 90, -4, 2])
-    assert result.facts((0, math.inf))[1] == pytest.approx((-1, 3))
+    assert result.fades == pytest.approx((-1, 3))

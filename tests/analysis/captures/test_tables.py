@@ -77,6 +77,7 @@ def readdressed(old, new):
 NEIGHBORS = {0: (1,), 1: (0, 2), 2: (1,)}
 CHAIN = [hello(node, 1, heard) for node, heard in NEIGHBORS.items()]
 BEACONS = [hello(1, k) for k in range(60)]
+SNAP_LENGTH = len(BEACONS[0]) - 2
 REPLY = message("REPLY", nonce=bytes(8))
 KEYED = wire.encode(Peer(3, 1), 1, wire.decode(build.hello(3, 1)).messages, MAC_CONTEXT)
 OTHER_CELL = hello(3).replace(b"\2romcx", b"\2other")
@@ -142,7 +143,11 @@ WARNINGS = {  # cases that start with "run" are part of a field run
         "CHANNEL_FRAGMENT",
     ),
     "empty": ([], "a: no frame holds"),
-    "truncated": (timed((0, BEACONS))[:-5], "incomplete or missing (cut)"),
+    "truncated": (timed((0, BEACONS))[:-5], "a.pcap: damaged at byte"),
+    "damaged piece": ({"a.pcap": BEACONS, "a.pcap1": b"no capture"}, "a.pcap1: damaged at byte 0"),
+    "pieces": ({"a.pcap": BEACONS[:3], "a.pcap1": timed((4, BEACONS[4:]))}, ""),
+    "snapped": (build.snapped(BEACONS, SNAP_LENGTH), "the snap length has cut datagrams"),
+    "snapped by one": ({"a": BEACONS, "b": build.snapped(BEACONS, SNAP_LENGTH)}, ""),
     "ethernet": (build.pcap([build.ethernet(1, build.hello(1, 1))]), "read as a sniffer's"),
     "own frames": ([own(hello(1))], "read as a sniffer's"),
     "interfaces": (build.pcapng([hello(1)], 127) + build.pcapng([hello(2)], 127, kind=3), "from 2 interfaces"),
@@ -167,7 +172,9 @@ WARNINGS = {  # cases that start with "run" are part of a field run
 
 def write_case(folder, name, case) -> CaptureSet:
     files = {
-        f"{capture}.pcap": content if isinstance(content, bytes) else build.pcap(content, 127)
+        capture if "." in capture else f"{capture}.pcap": content
+        if isinstance(content, bytes)
+        else build.pcap(content, 127)
         for capture, content in (case if isinstance(case, dict) else {"a": case}).items()
     }
     run = build.field_run(folder, files)
@@ -264,6 +271,18 @@ def test_reported_retries_count_once(rows, case):
 @pytest.mark.parametrize("case", ["foreign by hosts", "foreign by sniffers"])
 def test_foreign_frames_count_by_the_larger_lower_bound(rows, case):
     assert rows(case, "airtime", "type messages bytes") == [("802.11 beacon", 3, 3 * 64)]
+
+
+def test_the_files_of_a_rotated_capture_are_one_receiver(rows):
+    assert rows("pieces", "hearing", "receiver frames beacons_missed") == [("a", 59, 1)]
+
+
+def test_snapped_datagrams_count_once_with_their_original_length(rows):
+    columns = "messages bytes airtime"
+    whole = rows("damaged piece", "airtime", f"type {columns}")
+    assert rows("snapped by one", "airtime", f"type {columns}") == whole
+    assert rows("snapped", "airtime", f"type {columns}") == [("TRUNCATED", *whole[0][1:])]
+    assert rows("snapped", "hearing", "sender frames signal_median") == [(1, 60, -60)]
 
 
 @pytest.mark.parametrize("case", HIDDEN)

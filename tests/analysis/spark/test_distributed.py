@@ -12,6 +12,7 @@ from roamcast.analysis.io.run import read
 from roamcast.analysis.io.schema import TABLES
 from roamcast.analysis.io.warehouse import RunTables
 from roamcast.analysis.spark.distributed import analyse_large_run
+from tests.analysis.support import captures as build
 from tests.analysis.support import reference
 from tests.analysis.support.rundirs import Log
 from tests.analysis.support.simulated import hidden_terminals
@@ -42,6 +43,19 @@ def test_the_frames_of_an_event_reach_the_task_that_evaluates_it(spark, tmp_path
     analyse_large_run(spark, read(path), tables, bucket_records=40)
     assert len(tables.files("outcomes")) > 1
     assert ["collided at host 1" in detail for detail in tables.read("outcomes")["detail"].to_pylist()] == [True] * 26
+
+
+def test_tasks_read_the_signals_of_rotated_captures(spark, tmp_path):
+    datagrams = [build.radiotap(2, build.hello(2, 1), signal=level) for level in (-50, -60, -70)]
+    foreign = [build.radiotap(2, b"", signal=-80)] * 4
+    files = {"0.pcap": build.pcap(datagrams, 127), "0.pcap1": build.pcap(foreign, 127, start=3), "1.pcap": b"damaged"}
+    run = build.field_run(tmp_path, files)
+    tables = RunTables(tmp_path / "warehouse", "field")
+    analyse_large_run(spark, run, tables)
+    assert tables.read("signals")["signal"].to_pylist() == [-50, -60, -70, *[-80] * 4]
+    expected = analyse_run(run).tables
+    assert tables.read("signals") == expected.read("signals")
+    assert tables.marker()["summary"] == expected.marker()["summary"]
 
 
 def test_a_run_without_events_is_committed(spark, tmp_path):

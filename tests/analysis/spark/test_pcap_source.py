@@ -5,9 +5,12 @@ from __future__ import annotations
 import gzip
 import os
 
+import pyarrow as pa
 import pytest
 from pyspark.sql.datasource import CaseInsensitiveDict
 
+from roamcast.analysis.captures import decode, scan
+from roamcast.analysis.captures.files import CaptureSet, list_captures
 from roamcast.analysis.spark import pcap_source
 from tests.analysis.support import captures as build
 
@@ -27,6 +30,31 @@ def test_spark_reads_a_folder(spark, tmp_path):
     assert sorted(map(tuple, rows)) == [("0", "ethernet", 1, ["HELLO"]), ("roof", "radiotap", 2, ["HELLO"])]
 
 
+@pytest.mark.expensive
+def test_the_shuffle_brings_the_copies_of_a_datagram_together_and_changes_no_row(spark, tmp_path, monkeypatch):
+    monkeypatch.setattr(scan, "MIN_PARTITION_BYTES", 1000)
+    monkeypatch.setattr(pcap_source, "parallelism", lambda spark: 3)
+    for host in range(3):
+        frames = [build.radiotap(5, build.hello(5, k), signal=-60 - host) for k in range(1, 40)]
+        (tmp_path / f"{host}.pcap").write_bytes(build.pcap([*frames, build.radiotap(1, b"foreign")], 127))
+    frames = pcap_source.read_sets(spark, [CaptureSet("run", list_captures(tmp_path)[0])], decode.SCHEMA)
+    rows = frames.selectExpr("*", "spark_partition_id() AS task").toArrow()
+    places = {(row["counter"], row["task"]) for row in rows.to_pylist() if row["sender"]}
+    assert len(places) == 39
+    assert len({task for _, task in places}) > 1
+    direct = reader(path=tmp_path)
+    expected = pa.Table.from_batches(batch for part in direct.partitions() for batch in direct.read(part))
+    actual = rows.select(decode.SCHEMA.names).sort_by([("capture", "ascending"), ("offset", "ascending")])
+    assert actual.to_pylist() == expected.to_pylist()
+
+
+def test_no_batch_divides_the_copies_of_a_datagram_or_mixes_runs():
+    second = 1 << 32
+    batches = [pa.record_batch({"key": keys}) for keys in ([1, 2], [2, 2], [2, 3, second, second + 1], [second + 1])]
+    actual = [(number, batch["key"].to_pylist()) for number, batch in pcap_source._regroup(batches)]
+    assert actual == [(0, [1]), (0, [2, 2, 2, 2, 3]), (1, [second]), (1, [second + 1] * 2)]
+
+
 @pytest.mark.parametrize(("size", "partitions"), [(1000, 1), (100_000, 4), (1 << 20, 10)])
 def test_small_files_share_partitions(tmp_path, size, partitions):
     for host in range(320):
@@ -41,6 +69,6 @@ def test_input_is_never_ignored_silently(tmp_path):
         reader(path=tmp_path)
     with pytest.raises(ValueError, match="unknown option pathglobfilter"):
         reader(path=tmp_path, pathGlobFilter="0.pcap")
-    (tmp_path / "walk.pcap1").touch()
-    with pytest.raises(ValueError, match="walk.pcap1"):
+    (tmp_path / "walk.pcap.xz").touch()
+    with pytest.raises(ValueError, match="walk.pcap.xz"):
         reader(path=tmp_path)

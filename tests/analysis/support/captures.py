@@ -11,7 +11,9 @@ import pyarrow as pa
 from roamcast.analysis.captures.airtime import DefaultRates
 from roamcast.analysis.captures.decode import SCHEMA, decode_frames
 from roamcast.analysis.captures.pcap import SPLIT_BYTES, read_packets, split_file
+from roamcast.analysis.captures.signal import SignalResult, write_signals
 from roamcast.analysis.io import run as runs
+from roamcast.analysis.io.warehouse import run_tables
 from roamcast.emulation.capture.radiotap import sent_header
 from roamcast.node import schema
 from tests.analysis.support.rundirs import Log
@@ -95,6 +97,14 @@ def pcap(
     return data
 
 
+def snapped(frames: list[bytes], snap_length: int, link: int = 127) -> bytes:
+    """Return a capture that keeps `snap_length` bytes of each frame."""
+    data = patched(pcap([], link), 16, struct.pack("<I", snap_length))
+    for k, frame in enumerate(frames):
+        data += struct.pack("<4I", SECOND + k, 0, len(frame[:snap_length]), len(frame)) + frame[:snap_length]
+    return data
+
+
 def block(kind: int, body: bytes, order: str = "<") -> bytes:
     body += bytes(-len(body) % 4)
     size = struct.pack(order + "I", 12 + len(body))
@@ -147,6 +157,13 @@ def decode_bytes(folder: Path, data: bytes, **options) -> pa.Table:
     """Save a capture as x.pcap, and return its table `frames`."""
     (folder / "x.pcap").write_bytes(data)
     return decode_file(folder / "x.pcap", **options)
+
+
+def read_signals(run: runs.Run, movement=None) -> tuple[pa.Table, SignalResult]:
+    """Write a run's table `signals`, and return it with its summary."""
+    tables = run_tables(run)
+    result = write_signals(run, movement, tables)
+    return tables.read("signals"), result
 
 
 def field_run(folder: Path, files: dict[str, bytes], **manifest) -> runs.Run:

@@ -33,6 +33,7 @@ CHURNING_HOSTS = range(0, 30, 2)  # the others never restart, so that a leak ins
 UPTIME, DOWNTIME = (60, 540), (10, 110)  # s, the bounds of uniform distributions
 
 FILE_HEAD, PACKET_HEAD, UP_TO_UDP = 24, 16, 42  # bytes of pcap's headers, and of Ethernet, IPv4 and UDP
+CHECKSUM_AT = PACKET_HEAD + UP_TO_UDP - 2
 _BEFORE_EPOCH = takewhile(lambda field: field[0] != "epoch", schema.header().fields)
 EPOCH_AT = PACKET_HEAD + UP_TO_UDP + struct.calcsize("!" + "".join(form for _, form, _ in _BEFORE_EPOCH))
 TIME = re.compile(r'(?:(?<="t":)|(?<="published":))([-+.\de]+)')
@@ -98,6 +99,7 @@ def lengthen(run: Path, records: int, frames: int) -> tuple[int, int]:
     tables["run"]["window"][1] += (rounds - 1) * length
     manifest["workload"] = {key: rounds * count for key, count in manifest["workload"].items()}
     (run / "scenario.toml").write_text(tomli_w.dumps(tables))
+    manifest.pop("files", None)  # their checksums change
     (run / "manifest.json").write_text(json.dumps(manifest))
     return rounds * lines, _repeat_captures(run, frames, length) if frames else 0
 
@@ -142,6 +144,11 @@ def _later(packet: bytes, turn: int, length: int) -> bytearray:
     data = bytearray(packet)
     struct.pack_into("<I", data, 0, struct.unpack_from("<I", data)[0] + turn * length)
     struct.pack_into("!I", data, EPOCH_AT, struct.unpack_from("!I", data, EPOCH_AT)[0] + turn)
+    # The checksum falls by as much as the sum of the 16-bit words rises (RFC 1624), and 0 would mean none.
+    rise = turn << 8 * ((EPOCH_AT - CHECKSUM_AT) % 2)
+    struct.pack_into(
+        "!H", data, CHECKSUM_AT, (struct.unpack_from("!H", data, CHECKSUM_AT)[0] - rise) % 0xFFFF or 0xFFFF
+    )
     return data
 
 

@@ -1,0 +1,41 @@
+"""The settings of the embedded Spark that follow the size of the captures to read.
+
+Small inputs spend their time on planning and compiling queries, and large ones on rows.
+"""
+
+from __future__ import annotations
+
+import math
+import os
+
+from roamcast.analysis.captures.pcap import SPLIT_BYTES
+
+# Up to this size of the input (bytes), interpreting the expressions is cheaper than generating code for them.
+MAX_INTERPRETED = 4 << 20
+# From this size (bytes) on, Java's optimizing compiler saves more than it costs.
+MIN_OPTIMIZED = 1 << 30
+# Java's heap may grow to this size (bytes) plus that of the input, but at most to half of the machine's memory.
+BASE_HEAP = 2 << 30
+
+_PLANNING = {
+    "spark.sql.extensions.test.loadFromCp": "false",  # registering MLlib's functions takes seconds
+    "spark.sql.constraintPropagation.enabled": "false",
+    "spark.sql.autoBroadcastJoinThreshold": "-1",  # each broadcast is a job, and has to fit into memory
+    "spark.sql.ui.explainMode": "simple",  # Spark describes each plan for its web interface, even without one
+    "spark.sql.maxPlanStringLength": "0",
+    "spark.python.sql.dataFrameDebugging.enabled": "false",
+}
+
+
+def for_captures(input_bytes: int) -> tuple[dict[str, str], list[str]]:
+    """Return Spark's settings and Java's options, which override those of `launch`."""
+    memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+    heap = max(BASE_HEAP, min(BASE_HEAP + input_bytes, memory // 2))
+    settings = _PLANNING | {"spark.driver.memory": f"{heap >> 20}m"}
+    if input_bytes <= MAX_INTERPRETED:
+        settings |= {"spark.sql.codegen.factoryMode": "NO_CODEGEN", "spark.sql.shuffle.partitions": "1"}
+        return settings, ["-XX:CompileThresholdScaling=5"]
+    partitions = max(os.cpu_count() or 1, math.ceil(input_bytes / SPLIT_BYTES))  # bounds the memory of a task
+    settings |= {"spark.sql.codegen.wholeStage": "true", "spark.sql.shuffle.partitions": str(partitions)}
+    settings["spark.sql.objectHashAggregate.sortBased.fallbackThreshold"] = "10000"  # groups; a link is one
+    return settings, ["-XX:TieredStopAtLevel=4"] if input_bytes >= MIN_OPTIMIZED else []

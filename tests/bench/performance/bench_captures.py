@@ -1,0 +1,69 @@
+"""The speed and memory of `roamcast capture frames` at three sizes, beside tshark.
+
+Run by name: python -m tests.bench.performance.bench_captures [--write]
+--write puts the table into docs/results/performance.md.
+"""
+
+from __future__ import annotations
+
+import argparse
+import shutil
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+from roamcast.analysis.driver import analyse_run
+from tests.bench import measured
+from tests.bench.performance import long_run
+from tests.bench.processes import measure
+
+PAGE = measured.ROOT / "docs" / "results" / "performance.md"
+COMMAND = "tests/bench/performance/bench_captures.py --write"
+SIZES = {"chain-5": [1], "park-30": [1, 6]}  # by scenario, the numbers of rounds
+HEADING = [
+    *("input", "frames", "CPU, s", "frames per CPU second", "Java, MB", "largest Python process, MB"),
+    *("tshark, frames per CPU second", "tshark, MB"),
+]
+
+
+def runs(folder: Path) -> Iterator[tuple[str, Path, int]]:
+    """Yield the label, the directory and the number of frames of each input."""
+    for name, sizes in SIZES.items():
+        one = long_run.one_round(measured.ROOT / "topologies" / f"{name}.toml", folder / name)
+        records, frames = long_run.lengthen(shutil.copytree(one, folder / f"{name}-counted"), 1, 1)
+        for rounds in sizes:
+            run = shutil.copytree(one, folder / f"{name}-{rounds}")
+            label = f"`{name}`" + f", {rounds} times" * (rounds > 1)
+            yield label, run, long_run.lengthen(run, rounds * records, rounds * frames)[1]
+
+
+def row(label: str, run: Path, frames: int) -> list[str]:
+    analyse_run(run)
+    ours = measure([sys.executable, "-P", "-m", "roamcast.cli", "capture", "frames", run, "--master", "local[1]"])
+    merged = run / "merged.pcap"  # so that tshark starts only once
+    subprocess.run(["mergecap", "-a", "-F", "pcap", "-w", merged, *run.glob("captures/*.pcap")], check=True)
+    tshark = measure(["tshark", "-n", "-q", "-z", "conv,ip", "-r", merged])
+    numbers = [
+        *(frames, ours.cpu["total"], frames / ours.cpu["total"]),
+        *(ours.memory["jvm"], max(ours.memory["python"], ours.memory["largest other"])),
+        *(frames / tshark.cpu["total"], tshark.memory["total"]),
+    ]
+    return [label, *(f"{number:,.0f}" for number in numbers)]
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--write", action="store_true")
+    args = parser.parse_args()
+    stamp = measured.stamp()
+    with tempfile.TemporaryDirectory() as folder:
+        text = f"{stamp}\n{measured.table(HEADING, [row(*run) for run in runs(Path(folder))])}"
+    print(text, end="")
+    if args.write:
+        measured.write(PAGE, COMMAND, text)
+
+
+if __name__ == "__main__":
+    main()
