@@ -30,7 +30,7 @@ from roamcast.util.stages import stage
 FILES = "captures"  # the run id of captures that are given without a run
 GetSession = Callable[
     [int], Any
-]  # returns the SparkSession for captures of a size (bytes); called only if there is work
+]  # returns the SparkSession for an input of a size (bytes); called only if there is work
 
 
 def frames(
@@ -121,7 +121,9 @@ def _read_runs(paths: Sequence[AnyPath]) -> list[CaptureSet]:
 
 
 def _size(sets: Sequence[CaptureSet]) -> int:
-    return sum(captures.size for captures in sets)
+    """Return the bytes in the captures, and in the records that they are compared with."""
+    logs = [log for captures in sets if captures.run for log in captures.run.logs]
+    return sum(captures.size for captures in sets) + sum(log.stat().st_size for log in logs)
 
 
 def _ingest_frames(spark: Any, sets: Sequence[CaptureSet]) -> None:

@@ -1,4 +1,4 @@
-"""The kernel per sender: sequence gaps, retransmissions and duplicates of one node's datagrams in all captures."""
+"""The kernel per sender: signals, gaps, retransmissions and duplicates of one node's datagrams in all captures."""
 
 from __future__ import annotations
 
@@ -21,6 +21,11 @@ SCHEMA = pa.schema(
         "run_id": pa.string(),
         "receiver": pa.string(),  # a capture's name or a node's id
         "sender": _INT,
+        "frames": _INT,
+        **dict.fromkeys(("signal_median", "signal_weak", "signal_min", "signal_max"), _INT),  # dBm
+        "first": _INT,  # ns
+        "last": _INT,
+        "promiscuous": pa.bool_(),  # the receiver is a sniffer, or has captured a unicast to another host
         "beacons": _INT,
         "beacons_missed": _INT,
         "ambiguous_gaps": _INT,  # in which the sequence number may have wrapped unnoticed
@@ -41,6 +46,7 @@ SCHEMA = pa.schema(
         "counter_conflicts": _INT,  # counters used for datagrams of different sizes
     }
 )
+_SIGNAL_QUANTILES = {"signal_min": 0.0, "signal_weak": 0.05, "signal_median": 0.5, "signal_max": 1.0}
 _DATAGRAM = ["epoch", "counter"]
 _TRANSMISSION = [*_DATAGRAM, "broadcast"]  # the rate fallback sends one datagram both ways
 _COUNT: tuple[list[str], str] = ([], "count_all")
@@ -68,7 +74,7 @@ def link_statistics(datagrams: pa.Table) -> pa.Table:
         },
         *beacon_gaps(beacons).to_pylist(),
     ]
-    for statistic in (_counter_gaps, _duplicates, _clock_lags, _retransmissions):
+    for statistic in (_receptions, _counter_gaps, _duplicates, _clock_lags, _retransmissions):
         rows += statistic(datagrams).to_pylist()
     return pa.Table.from_pylist([{"run_id": run_id, "sender": sender} | row for row in rows], SCHEMA)
 
@@ -140,6 +146,23 @@ def _correct_by_hellos(rows: pa.Table, series: np.ndarray, missed: np.ndarray, a
     missed[last] += sent[valid] - (estimated[last] - estimated[first])
     indices = np.arange(len(rows))
     ambiguous &= np.searchsorted(first, indices) == np.searchsorted(last, indices)  # outside every corrected range
+
+
+def _receptions(datagrams: pa.Table) -> pa.Table:
+    links = _aggregate(
+        datagrams.filter(pc.field("heard")),
+        ["receiver"],
+        frames=_COUNT,
+        first=("time", "min"),
+        last=("time", "max"),
+        promiscuous=("promiscuous", "any"),
+        signals=("signal", "list"),
+    )
+    signals = [values.values.drop_null().to_numpy() for values in links["signals"]]
+    for name, quantile in _SIGNAL_QUANTILES.items():
+        levels = [np.quantile(values, quantile, method="inverted_cdf") if len(values) else None for values in signals]
+        links = links.append_column(name, pa.array(levels, _INT))
+    return links.drop_columns("signals")
 
 
 def _counter_gaps(datagrams: pa.Table) -> pa.Table:

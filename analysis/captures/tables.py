@@ -28,6 +28,7 @@ from roamcast.analysis.spark.pcap_source import read_sets
 from roamcast.node import schema as wire_schema
 
 VIEWS = ("frames", "airtime")
+WIRELESS = ("radiotap", "802.11")  # values of the column `link`
 _SLOT = 10 * 10**9  # ns of a sniffer's capture per row of `profile`; less than checks.MIN_PAUSE
 _AIRTIME_COLUMNS = (
     *("capture", "time", "length", "link", "kind", "air", "estimated_airtime", "retry", "retries", "broadcast"),
@@ -51,7 +52,8 @@ def view(spark: SparkSession, name: str, directories: Mapping[str, PathLike]) ->
         raise AnalysisError(f"the view {name} needs captures, and no run has any; keep runs with run.capture = true")
     if name == "frames":
         return read_frames(spark, sets)
-    return airtime(transmissions(annotate(read_frames(spark, sets, _AIRTIME_INPUT, receptions=False))))
+    frames = annotate(read_frames(spark, sets, _AIRTIME_INPUT, receptions=False))
+    return airtime(_count_transmissions(frames, "messages"))  # these messages are small, and a join would read twice
 
 
 def read_frames(
@@ -99,7 +101,7 @@ def annotate(frames: DataFrame) -> DataFrame:
     return frames.selectExpr("*", f"if(capture RLIKE '^({HOST_NAME})$', bigint(capture), NULL) AS host").selectExpr(
         "*",
         f"NOT sender <=> host AND link != '{COOKED_OUT}' AS heard",
-        "link IN ('radiotap', '802.11') AS wireless",
+        f"link IN {WIRELESS} AS wireless",
         "retries IS NOT NULL OR retry IS NOT TRUE AS original",  # a transmit report stands for the first attempt
         "coalesce(retries, bigint(retry)) AS repeats",
         "xxhash64(messages) AS content",  # stands for the messages where frames are grouped
@@ -112,8 +114,13 @@ def transmissions(frames: DataFrame) -> DataFrame:
     A datagram counts as often as in the capture with most of its attempts. Foreign frames cannot be matched across
     captures, so the larger of two lower bounds counts: the fullest capture, and the hosts' own transmit reports.
     """
+    return _count_transmissions(frames, "content").join(frames.select("content", "messages").distinct(), "content")
+
+
+def _count_transmissions(frames: DataFrame, content: str) -> DataFrame:
+    """Return the rows of `transmissions`. The column `content` tells different datagrams with one counter apart."""
     # The rate fallback sends one datagram as a unicast and as a broadcast, with the same counter.
-    keys = ["run_id", "sender", "epoch", "counter", "copy", "bytes", "content", "foreign_kind"]
+    keys = ["run_id", "sender", "epoch", "counter", "copy", "bytes", content, "foreign_kind"]
     valid = frames.where("malformed IS NULL").selectExpr(
         "*",
         "sender IS NOT NULL AND broadcast AS copy",
@@ -130,7 +137,7 @@ def transmissions(frames: DataFrame) -> DataFrame:
     }
     sums["original_airtime"] = "sum(int(original) * estimated_airtime)"
     sums["reported_original_airtime"] = "sum(if(reported IS NULL, NULL, estimated_airtime))"
-    counted = _aggregate(
+    return _aggregate(
         _aggregate(
             valid, [*keys, "capture", "host"], **sums, wireless="any(wireless)", first="min(time)", last="max(time)"
         ),
@@ -143,7 +150,6 @@ def transmissions(frames: DataFrame) -> DataFrame:
         captured_by_sender="any(host = sender)",
         captured_by_host="any(host IS NOT NULL)",
     )
-    return counted.join(frames.select("content", "messages").distinct(), "content")
 
 
 def airtime(transmissions: DataFrame) -> DataFrame:
@@ -169,34 +175,25 @@ def airtime(transmissions: DataFrame) -> DataFrame:
     return totals.selectExpr("*", share).selectExpr("run_id", "type", family, "messages", "bytes", *times, "share")
 
 
-def links(frames: DataFrame) -> DataFrame:
-    """Return a row per receiver and sender: frames, signals (dBm), times (ns), retries, and `links.SCHEMA`."""
+def links(frames: DataFrame, has_wireless: bool = True) -> DataFrame:
+    """Return a row per receiver and sender: `links.SCHEMA` and the radio's retries, which need 802.11 frames."""
     datagrams = frames.where("sender IS NOT NULL").withColumnRenamed("capture", "receiver")
     keys = ["run_id", "receiver", "sender"]
     for_others = (
         "wireless AND NOT broadcast AND exists(messages, m -> size(m.to) > 0 AND NOT array_contains(m.to.node, host))"
     )
-    received = _aggregate(
-        datagrams.where("heard"),
-        keys,
-        frames="count(*)",
-        signal_median="bigint(percentile_disc(0.5) WITHIN GROUP (ORDER BY signal))",
-        signal_weak="bigint(percentile_disc(0.05) WITHIN GROUP (ORDER BY signal))",
-        signal_min="min(signal)",
-        signal_max="max(signal)",
-        first="min(time)",
-        last="max(time)",
-        promiscuous=f"any(host IS NULL OR {for_others})",
-    )
     by_sender = datagrams.selectExpr(
         *keys,
-        *("epoch", "counter", "broadcast", "offset", "time", "bytes", "heard", "wireless", "original"),
+        *("epoch", "counter", "broadcast", "offset", "time", "bytes", "heard", "wireless", "original", "signal"),
+        f"heard AND (host IS NULL OR {for_others}) AS promiscuous",
         f"get(filter(messages, {_NEW_BEACON}), 0).fields AS beacon",
         "flatten(messages.to) AS recipients",
     ).groupBy("run_id", "sender")
-    rows = _union(
-        received, _radio_retries(datagrams), by_sender.applyInArrow(link_statistics, from_arrow_schema(LINKS))
-    )
+    rows = by_sender.applyInArrow(link_statistics, from_arrow_schema(LINKS))
+    if has_wireless:
+        rows = _union(rows, _radio_retries(datagrams))
+    else:
+        rows = rows.selectExpr("*", "bigint(NULL) AS radio_retries")
     columns = {name: f"max({name})" for name in rows.columns if name not in keys}
     # Counter gaps are losses only in a capture that also has the unicasts to other hosts.
     promiscuous = "any(promiscuous) OVER (PARTITION BY run_id, receiver)"

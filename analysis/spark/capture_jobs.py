@@ -48,7 +48,9 @@ def summarize(spark: SparkSession, sets: Sequence[CaptureSet], max_events: int |
             events = events.selectExpr("*", rank).where(f"rank <= {max_events}").drop("rank")
         profile = _collect("profile", tables.profile(frames))
         queries = {
-            "links": tables.links(frames),
+            "links": tables.links(
+                frames, any(link in tables.WIRELESS for link in profile["link"].unique().to_pylist())
+            ),
             "airtime": tables.airtime(transmissions),
             "events": events,
             # Usually empty, and then not worth a scan.

@@ -12,11 +12,11 @@ however many captures hold it. It also spares the Python processes that Spark st
 
 from __future__ import annotations
 
-import math
 import weakref
 import zlib
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import pairwise
+from itertools import groupby, islice, starmap
+from operator import itemgetter
 
 import numpy as np
 import pyarrow as pa
@@ -39,8 +39,12 @@ except ImportError:
     raise
 
 _RUN_ID = pa.field("run_id", pa.string())
-# A shuffle key has the index of the capture set above a hash of this many bits.
-_HASH_BITS = 32
+# A task decodes the frames of about this many bytes of captures at once.
+BUCKET_BYTES = 4 << 20
+# A task divides this many batches at once. The more, the fewer rows are shuffled.
+_BATCHES_PER_BLOCK = 10
+# Frames cross the shuffle as serialized batches, because Java's conversion to rows and back costs as much as decoding.
+_SHUFFLED = pa.schema({"capture_set": pa.int32(), "bucket": pa.int32(), "frames": pa.binary()})
 _registered: weakref.WeakSet[SparkSession] = weakref.WeakSet()
 
 
@@ -101,61 +105,55 @@ def read_sets(
     by_set = [scan.split_captures(captures, receptions) for captures in sets]
     splits = [(number, split) for number, own in enumerate(by_set) for split in own]
     partitions = scan.partition([split.size for _, split in splits], parallelism(spark))
-    # A small run goes to few tasks, so that its stored frames make few files.
-    buckets = [math.ceil((1 + sum(split.size for split in own)) / scan.MIN_PARTITION_BYTES) for own in by_set]
+    buckets = [1 + sum(split.size for split in own) // BUCKET_BYTES for own in by_set]
     run_ids = [captures.run_id for captures in sets]
     secrets = [captures.secrets for captures in sets]
     needed = {*schema.names, "offset", "payload", "bytes"}
     undecoded = pa.schema([field for field in decode.UNDECODED if field.name in needed])
 
     def read(batches: Iterable[pa.RecordBatch]) -> Iterator[tuple[int, pa.RecordBatch]]:
+        """Yield the frames of the numbered partitions, each batch with the index of its capture set."""
         for part in (part for batch in batches for part in batch["id"].to_pylist()):
             for number, split in (splits[index] for index in partitions[part]):
                 yield from ((number, frames) for frames in scan.read_split(split, undecoded))
 
-    def decode_all(batches: Iterable[tuple[int, pa.RecordBatch]]) -> Iterator[pa.RecordBatch]:
+    def decode_batch(number: int, frames: pa.RecordBatch) -> pa.RecordBatch:
         with paused_gc():
-            for number, frames in batches:
-                frames = decode.decode_payloads(decode.complete_payloads(frames), schema, secrets[number], with_fields)
-                yield frames.add_column(0, _RUN_ID, pa.repeat(run_ids[number], len(frames)))
+            frames = decode.decode_payloads(decode.complete_payloads(frames), schema, secrets[number], with_fields)
+        return frames.add_column(0, _RUN_ID, pa.repeat(run_ids[number], len(frames)))
 
-    def read_with_keys(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
-        with paused_gc():
-            for number, frames in read(batches):
-                hashes = _hashes(frames)
-                frames = frames.append_column("key", pa.array(number << _HASH_BITS | hashes))
-                yield frames.append_column("bucket", pa.array(number << _HASH_BITS | hashes % buckets[number]))
+    def read_into_buckets(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
+        for number, numbered in groupby(read(batches), itemgetter(0)):
+            own = map(itemgetter(1), numbered)
+            while block := list(islice(own, _BATCHES_PER_BLOCK)):
+                for bucket, frames in _divide(pa.Table.from_batches(block), buckets[number]):
+                    yield pa.record_batch([[number], [bucket], [frames.serialize().to_pybytes()]], schema=_SHUFFLED)
+
+    def decode_bucket(rows: pa.Table) -> pa.Table:
+        parts = [pa.ipc.read_record_batch(data, undecoded) for data in rows["frames"].to_pylist()]
+        [frames] = pa.Table.from_batches(parts).combine_chunks().to_batches()
+        return pa.table(decode_batch(rows["capture_set"][0].as_py(), frames))
 
     tasks = spark.range(len(partitions), numPartitions=len(partitions))
     result = from_arrow_schema(schema.insert(0, _RUN_ID))
     if not any(len({split.capture for split in own if not split.dropped_senders}) > 1 for own in by_set):  # no copies
-        return tasks.mapInArrow(lambda batches: decode_all(read(batches)), result)
-    keyed = from_arrow_schema(pa.schema([*undecoded, ("key", pa.int64()), ("bucket", pa.int64())]))
-    rows = tasks.mapInArrow(read_with_keys, keyed)
+        return tasks.mapInArrow(lambda batches: starmap(decode_batch, read(batches)), result)
+    keys = "capture_set", "bucket"
+    rows = tasks.mapInArrow(read_into_buckets, from_arrow_schema(_SHUFFLED))
     if len(partitions) > 1:
-        rows = rows.repartition(len(partitions), "bucket")
-    return rows.sortWithinPartitions("key").mapInArrow(lambda batches: decode_all(_regroup(batches)), result)
+        rows = rows.repartition(len(partitions), *keys)
+    return rows.groupBy(*keys).applyInArrow(decode_bucket, result)
 
 
-def _hashes(frames: pa.RecordBatch) -> np.ndarray:
-    """Return a hash of each frame's datagram header, which all copies share. Other frames spread by their offsets."""
+def _divide(frames: pa.Table, buckets: int) -> Iterator[tuple[int, pa.RecordBatch]]:
+    """Divide frames by a hash of their datagram's header, which all copies share. Others spread by their offsets."""
     rows = zip(frames["payload"].to_pylist(), frames["offset"].to_pylist(), strict=True)
     hashes = [zlib.crc32(payload[:HEADER_BYTES] if payload else offset.to_bytes(8)) for payload, offset in rows]
-    return np.array(hashes, np.int64)
-
-
-def _regroup(batches: Iterable[pa.RecordBatch]) -> Iterator[tuple[int, pa.RecordBatch]]:
-    """Cut batches that are sorted by `key` so that each has whole keys of one capture set, and yield its index too."""
-    rest: list[pa.RecordBatch] = []  # the rows of the latest key, which the next batch may continue
-    for batch in batches:
-        [frames] = pa.Table.from_batches([*rest, batch]).combine_chunks().to_batches()
-        keys = frames["key"].to_numpy()
-        starts = sorted({0, *(np.flatnonzero(np.diff(keys >> _HASH_BITS)) + 1), np.searchsorted(keys, keys[-1])})
-        for start, end in pairwise(starts):
-            yield int(keys[start]) >> _HASH_BITS, frames[start:end]
-        rest = [frames[starts[-1] :]]
-    for frames in rest:
-        yield frames["key"][0].as_py() >> _HASH_BITS, frames
+    assigned = np.array(hashes) % buckets
+    order = np.argsort(assigned, kind="stable")
+    [batch] = frames.combine_chunks().to_batches()
+    for indices in np.split(order, np.flatnonzero(np.diff(assigned[order])) + 1):
+        yield int(assigned[indices[0]]), batch.take(indices)
 
 
 def _find(location: str) -> list[Capture]:

@@ -37,5 +37,5 @@ def for_captures(input_bytes: int) -> tuple[dict[str, str], list[str]]:
         return settings, ["-XX:CompileThresholdScaling=5"]
     partitions = max(os.cpu_count() or 1, math.ceil(input_bytes / SPLIT_BYTES))  # bounds the memory of a task
     settings |= {"spark.sql.codegen.wholeStage": "true", "spark.sql.shuffle.partitions": str(partitions)}
-    settings["spark.sql.objectHashAggregate.sortBased.fallbackThreshold"] = "10000"  # groups; a link is one
+    settings["spark.sql.inMemoryColumnarStorage.compressed"] = "false"
     return settings, ["-XX:TieredStopAtLevel=4"] if input_bytes >= MIN_OPTIMIZED else []

@@ -33,6 +33,7 @@ def test_spark_reads_a_folder(spark, tmp_path):
 @pytest.mark.expensive
 def test_the_shuffle_brings_the_copies_of_a_datagram_together_and_changes_no_row(spark, tmp_path, monkeypatch):
     monkeypatch.setattr(scan, "MIN_PARTITION_BYTES", 1000)
+    monkeypatch.setattr(pcap_source, "BUCKET_BYTES", 1000)
     monkeypatch.setattr(pcap_source, "parallelism", lambda spark: 3)
     for host in range(3):
         frames = [build.radiotap(5, build.hello(5, k), signal=-60 - host) for k in range(1, 40)]
@@ -46,13 +47,6 @@ def test_the_shuffle_brings_the_copies_of_a_datagram_together_and_changes_no_row
     expected = pa.Table.from_batches(batch for part in direct.partitions() for batch in direct.read(part))
     actual = rows.select(decode.SCHEMA.names).sort_by([("capture", "ascending"), ("offset", "ascending")])
     assert actual.to_pylist() == expected.to_pylist()
-
-
-def test_no_batch_divides_the_copies_of_a_datagram_or_mixes_runs():
-    second = 1 << 32
-    batches = [pa.record_batch({"key": keys}) for keys in ([1, 2], [2, 2], [2, 3, second, second + 1], [second + 1])]
-    actual = [(number, batch["key"].to_pylist()) for number, batch in pcap_source._regroup(batches)]
-    assert actual == [(0, [1]), (0, [2, 2, 2, 2, 3]), (1, [second]), (1, [second + 1] * 2)]
 
 
 @pytest.mark.parametrize(("size", "partitions"), [(1000, 1), (100_000, 4), (1 << 20, 10)])
