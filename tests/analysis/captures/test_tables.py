@@ -88,7 +88,7 @@ CASES = {
     "walk": [
         *(hello(n, k, NEIGHBORS[n], signal=-60 - k) for k in range(1, 6) for n in NEIGHBORS if (n, k) != (0, 3)),
         *(data(0, 6, 1), data(0, 7, 1), data(0, 7, 1, retry=True), ack(1, 0, 2)),
-        build.radiotap(1, b"Rc\x09\0" + bytes(30)),
+        build.radiotap(1, build.datagram(1, 1, beat(1), epoch=0)),
     ],
     "promiscuous": {
         "2": [hello(0), data(0, 2, 2), hello(0, 5)],
