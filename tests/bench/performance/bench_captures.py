@@ -7,21 +7,23 @@ Run by name: python -m tests.bench.performance.bench_captures [--write]
 from __future__ import annotations
 
 import argparse
+import os
 import shutil
 import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from roamcast.analysis.driver import analyse_run
 from tests.bench import measured
 from tests.bench.performance import long_run
-from tests.bench.processes import measure
+from tests.bench.processes import Usage, measure
 
 PAGE = measured.ROOT / "docs" / "results" / "performance.md"
 COMMAND = "tests/bench/performance/bench_captures.py --write"
-SIZES = {"chain-5": [1], "park-30": [1, 6]}  # by scenario, the numbers of rounds
+SIZES = {"park-30": [6, 1], "chain-5": [1]}  # by scenario, the numbers of rounds; the largest input starts first
 HEADING = [
     *("input", "frames", "CPU, s", "frames per CPU second", "Java, MB", "largest Python process, MB"),
     *("tshark, frames per CPU second", "tshark, MB"),
@@ -39,12 +41,18 @@ def runs(folder: Path) -> Iterator[tuple[str, Path, int]]:
             yield label, run, long_run.lengthen(run, rounds * records, rounds * frames)[1]
 
 
-def row(label: str, run: Path, frames: int) -> list[str]:
+def measure_roamcast(run: Path) -> Usage:
     analyse_run(run)
-    ours = measure([sys.executable, "-P", "-m", "roamcast.cli", "capture", "frames", run, "--master", "local[1]"])
-    merged = run / "merged.pcap"  # so that tshark starts only once
+    return measure([sys.executable, "-P", "-m", "roamcast.cli", "capture", "frames", run, "--master", "local[1]"])
+
+
+def measure_tshark(run: Path) -> Usage:
+    merged = run.parent / f"{run.name}.pcap"  # so that tshark starts only once
     subprocess.run(["mergecap", "-a", "-F", "pcap", "-w", merged, *run.glob("captures/*.pcap")], check=True)
-    tshark = measure(["tshark", "-n", "-q", "-z", "conv,ip", "-r", merged])
+    return measure(["tshark", "-n", "-q", "-z", "conv,ip", "-r", merged])
+
+
+def row(label: str, frames: int, ours: Usage, tshark: Usage) -> list[str]:
     numbers = [
         *(frames, ours.cpu["total"], frames / ours.cpu["total"]),
         *(ours.memory["jvm"], max(ours.memory["python"], ours.memory["largest other"])),
@@ -53,13 +61,23 @@ def row(label: str, run: Path, frames: int) -> list[str]:
     return [label, *(f"{number:,.0f}" for number in numbers)]
 
 
+def table(folder: Path) -> str:
+    with ThreadPoolExecutor(os.cpu_count()) as pool:
+        jobs = [
+            (label, frames, pool.submit(measure_roamcast, run), pool.submit(measure_tshark, run))
+            for label, run, frames in runs(folder)
+        ]
+    rows = [row(label, frames, ours.result(), tshark.result()) for label, frames, ours, tshark in reversed(jobs)]
+    return measured.table(HEADING, rows)
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--write", action="store_true")
     args = parser.parse_args()
     stamp = measured.stamp()
     with tempfile.TemporaryDirectory() as folder:
-        text = f"{stamp}\n{measured.table(HEADING, [row(*run) for run in runs(Path(folder))])}"
+        text = f"{stamp}\n{table(Path(folder))}"
     print(text, end="")
     if args.write:
         measured.write(PAGE, COMMAND, text)
