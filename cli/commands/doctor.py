@@ -57,7 +57,9 @@ def run(args: Arguments) -> int:
         from roamcast.emulation.middleware import registry
         from roamcast.emulation.worlds.mininet import installation
 
-        sections["access points in mininet"] = installation.missing_for_access_points()
+        blocked = any(problems for title, problems in sections.items() if title.startswith("mininet"))
+        of_world = ["the world mininet is not ready"] if blocked else []
+        sections["access points in mininet"] = [*of_world, *installation.missing_for_access_points()]
         sections["programs for MQTT and Zenoh"] = registry.missing_programs()
     sections["analysis"] = _check_analysis()
     _print_sections(sections)

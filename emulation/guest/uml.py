@@ -30,7 +30,7 @@ PINNED_SOURCE = (
 )
 TOOLS = {"gcc": "gcc", "make": "make", "flex": "flex", "bison": "bison", "bc": "bc", "xz": "xz-utils"}
 DISK_SPACE = 1_300_000_000  # bytes, during the build
-EFFORT = "about 10 minutes of processor time"
+EFFORT = "15 to 20 minutes of processor time"
 UNUSED = ("*/drivers/gpu/*.[ch]", "*/drivers/net/ethernet/*.[ch]", "*/boot/dts")  # large, and never compiled
 OBJECTS = 810  # files that the compiler produces, roughly
 # The kernel's only source of entropy becomes a constant, so that runs can be repeated.

@@ -8,6 +8,7 @@ from __future__ import annotations
 import contextlib
 import os
 import shutil
+from collections.abc import Sequence
 from pathlib import Path
 
 from roamcast.emulation import worlds
@@ -40,7 +41,7 @@ def choose(name: str, virtual_time: bool) -> GuestWorld | launcher.RealTimeWorld
         if name in NEED_RADIOS and os.geteuid() != 0 and cache.is_built():
             return GuestWorld(name, f"without root, world {name} runs in the guest")
         if name in NEED_RADIOS and (reason := radio.load_module()) not in (None, radio.NEEDS_ROOT):
-            return GuestWorld(name, f"{reason}, so world {name} needs a guest")
+            return GuestWorld(name, f"{reason}, so world {name} needs a guest", alternatives=radio.missing_modprobe())
     world = worlds.named(name)
     assert isinstance(world, launcher.RealTimeWorld)
     return world
@@ -49,11 +50,13 @@ def choose(name: str, virtual_time: bool) -> GuestWorld | launcher.RealTimeWorld
 class GuestWorld:
     """A `World` that runs the world `name` in a guest. `reason` explains why, in error messages.
 
-    A `paced` run is no faster than the wall clock, so that the user can interact with it.
+    A `paced` run is no faster than the wall clock, so that the user can interact with it. `alternatives` are fixes
+    that may make the guest unnecessary, and are listed until it is built.
     """
 
-    def __init__(self, name: str, reason: str, paced: bool = True) -> None:
+    def __init__(self, name: str, reason: str, paced: bool = True, alternatives: Sequence[str] = ()) -> None:
         self._name = name
+        self._alternatives = alternatives
         self._reason = reason
         self._paced = paced
 
@@ -63,7 +66,7 @@ class GuestWorld:
         try:
             cache.require_built()
         except GuestError as error:
-            problems += f"{self._reason}; {error}".splitlines()
+            problems += [*self._alternatives, *f"{self._reason}; {error}".splitlines()]
         return problems
 
     def check(self, scenario: Scenario) -> None:

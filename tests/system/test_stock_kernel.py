@@ -173,6 +173,7 @@ def test_the_vagrant_steps_for_packages_and_roamcast_leave_nothing_for_apt(disk)
         done = machine.attempt("cat >/tmp/step; cd; sh /tmp/step", steps["roamcast"])
         has_mininet_wifi = machine.attempt("test -d /opt/mininet-wifi").returncode == 0
         machine.run("cd; sudo roamcast --version")
-    assert "access points in mininet: ready\nanalysis: ready" in done.stdout
+    assert "analysis: ready" in done.stdout
+    assert ("access points in mininet: ready" in done.stdout) == has_mininet_wifi
     assert "apt install" not in done.stdout
     assert ("mininet (with sudo): ready" in done.stdout) == (done.returncode == 0) == has_mininet_wifi

@@ -173,6 +173,11 @@ def missing() -> list[str]:
     return kernel.missing_support(lambda: attach().close())
 
 
+def missing_modprobe() -> list[str]:
+    """Return a message, with its fix, if this machine has no program that loads modules."""
+    return programs.missing({"modprobe": "kmod"}, f"loading {MODULE}")
+
+
 def load_module() -> str | None:
     """Load mac80211_hwsim if necessary. Return None if it is available, otherwise the reason, such as NEEDS_ROOT."""
     if _is_loaded():
@@ -180,7 +185,7 @@ def load_module() -> str | None:
     is_root = os.geteuid() == 0
     name, *arguments = ("modprobe", MODULE, "radios=0") if is_root else ("modinfo", "-n", MODULE)
     if (program := programs.which(name)) is None:
-        return f"{MODULE} is not loaded (there is no {name}; install kmod)"
+        return f"{MODULE} is not loaded (there is no {name})"
     result = subprocess.run([program, *arguments], stdin=subprocess.DEVNULL, capture_output=True, text=True)
     if result.returncode:
         reason = (result.stderr.strip().splitlines() or ["no output"])[-1].removeprefix(f"{name}: ")

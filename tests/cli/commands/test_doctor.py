@@ -95,6 +95,15 @@ def test_one_apt_command_installs_everything_even_before_mininet_wifi_is_there(t
     assert len(set(command)) == len(command)
 
 
+def test_the_apt_command_includes_kmod_until_a_guest_makes_it_unnecessary(tmp_path, monkeypatch):
+    monkeypatch.setattr(radio, "_is_loaded", lambda: False)
+    [command] = [line for line in here("doctor", "hwsim", cwd=tmp_path).stdout.splitlines() if "apt install" in line]
+    assert "kmod" in command.split()
+    assert "kmod" not in here("doctor", "hwsim", "--virtual-time", cwd=tmp_path).stdout
+    cache.folder().mkdir(parents=True)
+    assert here("doctor", "hwsim", cwd=tmp_path).returncode == 0
+
+
 @pytest.fixture
 def installed(tmp_path, monkeypatch) -> Path:
     """Everything is in the fixed folder or in the system's. Returns wmediumd's path."""
@@ -121,6 +130,14 @@ def test_the_kernels_own_module_is_preferred_to_building_a_guest(tmp_path, unloa
     assert done.stdout.startswith("mininet (with sudo): ready\n")
     assert f"sudo {runs.ROOT}/roamcast run chain-5 --world mininet\n" in done.stdout
     assert "repeat the command with sudo" in here("run", "chain-5", "--world=mininet", cwd=tmp_path).stderr
+
+
+def test_access_points_are_ready_only_with_their_world(tmp_path, installed, unloaded_module):
+    for program in installation.ACCESS_POINT_PACKAGES:
+        install(tmp_path / "system" / program)
+    assert "access points in mininet: ready" in here("doctor", "mininet", cwd=tmp_path).stdout
+    installed.unlink()
+    assert "access points in mininet: not ready" in here("doctor", "mininet", cwd=tmp_path).stdout
 
 
 def test_a_program_that_sudo_would_not_find_counts_as_missing(tmp_path, installed, unloaded_module):

@@ -28,7 +28,7 @@ absent = pytest.mark.skipif(radio._is_loaded(), reason="mac80211_hwsim is loaded
 @pytest.mark.parametrize(
     ("modprobe", "fragment"),
     [
-        (None, "there is no modprobe; install kmod"),
+        (None, "needs modprobe; on Debian or Ubuntu: sudo apt install kmod"),
         (
             "#!/bin/sh\necho 'modprobe: FATAL: Module mac80211_hwsim not found.' >&2\nexit 1\n",
             f"this kernel ({os.uname().release}) has no mac80211_hwsim (FATAL: Module mac80211_hwsim not found.",
