@@ -1,6 +1,7 @@
 """Configuring interfaces through rtnetlink(7).
 
 IPv6 addresses skip duplicate address detection, which would delay them by a second. Autoconfiguration is disabled.
+Address resolution uses a radio's timers, as on a real host.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ import sys
 from collections.abc import Iterable, Iterator
 
 from roamcast.emulation import addresses
+from roamcast.node.host.network import neighbor_cache
 from roamcast.node.host.network.netlink import DUMP, HEADER, NLMSG_ERROR, REQUEST, attribute
 
 RTM_NEWLINK = 16
@@ -22,6 +24,7 @@ RTM_NEWADDR = 20
 RTM_DELADDR = 21
 RTM_GETADDR = 22
 RTM_NEWNEIGH = 28
+RTM_SETNEIGHTBL = 67
 ACKNOWLEDGE = 4
 CREATE = 0x400
 REPLACE = 0x100
@@ -41,6 +44,9 @@ IFA_F_NODAD = 2
 NDA_DST = 1
 NDA_LLADDR = 2
 NUD_PERMANENT = 0x80
+NDTA_NAME = 1
+NDTA_PARMS = 6
+NDTPA_IFINDEX = 1
 LINK_SCOPE = 253
 UNIVERSE = 0
 LOOPBACK = 1  # the index of `lo` in every namespace
@@ -59,6 +65,8 @@ def set_up(host: int, neighbors: bytes = b"", index: int = addresses.INDEX, ethe
         inet6 = attribute(socket.AF_INET6, attribute(IFLA_INET6_ADDR_GEN_MODE, bytes([MODE_NONE])))
         has_ipv6 = _request(route, _link(index, attribute(IFLA_AF_SPEC, inet6)), errno.EAFNOSUPPORT, errno.EOPNOTSUPP)
         _disable_router_solicitation()
+        for table in neighbor_cache.TABLES:
+            _request(route, _neighbor_timers(table, index), errno.ENOENT)  # a kernel may lack IPv6
         _request(route, _link(LOOPBACK, up=True))
         _request(route, _link(index, up=True))
         _request(
@@ -151,6 +159,14 @@ def _address(
     body = struct.pack("=BBBBI", family, prefix, 0, scope, index)
     body += attribute(IFA_LOCAL, address) + attribute(IFA_ADDRESS, address) + attributes
     return _message(RTM_NEWADDR, REQUEST | flags | CREATE | REPLACE, body)
+
+
+def _neighbor_timers(table: str, index: int) -> bytes:
+    parameters = attribute(NDTPA_IFINDEX, struct.pack("=I", index))
+    for timer in neighbor_cache.TIMERS:
+        parameters += attribute(timer.attribute, struct.pack("=Q", timer.for_radio))
+    body = bytes(4) + attribute(NDTA_NAME, table.encode() + b"\0") + attribute(NDTA_PARMS, parameters)
+    return _message(RTM_SETNEIGHTBL, REQUEST | ACKNOWLEDGE, body)
 
 
 def _message(kind: int, flags: int, body: bytes) -> bytes:

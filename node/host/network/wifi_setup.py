@@ -11,6 +11,7 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from roamcast.errors import RoamcastError
+from roamcast.node.host.network import neighbor_cache
 from roamcast.node.schema.ieee80211 import DSSS, OFDM
 
 MODES = {"ibss": "IBSS", "mesh": "mesh point"}  # as `iw phy` names them
@@ -265,6 +266,7 @@ def up(interface: Interface, network: Network, megahertz: int, base_rate: float 
         # Duplicate address detection delays the address, and one false reply would disable it permanently.
         Step(("ip", "address", "replace", eui64(interface.address), "dev", dev, "nodad"), "usable at once", True),
         *_accept_routers(dev, False),
+        *_neighbor_timers(dev, restore=False),
         Step(("ip", "link", "set", "dev", dev, "up"), "switch it on"),
         Step(("iw", "dev", dev, "set", "power_save", "off"), "disable power saving, which adds 100 ms per frame", True),
     ]
@@ -290,6 +292,19 @@ def _accept_routers(dev: str, accept: bool) -> list[Step]:
     return [Step(("sysctl", "-w", f"net/{name}={accept:d}"), purpose, True) for name in names]
 
 
+def _neighbor_timers(dev: str, *, restore: bool) -> list[Step]:
+    values = [
+        word
+        for timer in neighbor_cache.TIMERS
+        for word in (timer.name, str(timer.default if restore else timer.for_radio))
+    ]
+    purpose = "resolve addresses as on a wire" if restore else "repeat a lost address request soon"
+    return [
+        Step(("ip", "ntable", "change", "name", table, "dev", dev, *values), purpose, True)
+        for table in neighbor_cache.TABLES
+    ]
+
+
 def country_steps(network: Network) -> list[Step]:
     """Return the command that sets the regulatory domain. It must run before the channel is checked."""
     return [Step(("iw", "reg", "set", network.country), "set the regulatory domain")] if network.country else []
@@ -304,6 +319,7 @@ def down(interface: Interface) -> list[Step]:
         *steps,
         Step(("ip", "link", "set", "dev", dev, "down"), "switch it off"),
         *_accept_routers(dev, True),
+        *_neighbor_timers(dev, restore=True),
         Step(("ip", "address", "flush", "dev", dev), "remove its addresses"),
         Step(("iw", "dev", dev, "set", "type", "managed"), "managed mode, for access points"),
     ]

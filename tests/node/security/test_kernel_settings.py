@@ -4,40 +4,21 @@ import json
 import select
 import socket
 import struct
-import subprocess
 from contextlib import closing
 from pathlib import Path
 
 import pytest
 
-from roamcast.emulation.linux import kernel
 from roamcast.node import wire
-from roamcast.node.host.network import wifi_setup
 from roamcast.node.host.network.udp import UdpTransport
 from roamcast.node.host.settings import Settings
-from tests.node.security.real_chain import FORK
 from tests.node.support.field_hosts import PATIENCE, as_root, ip
+from tests.node.support.radio_namespace import in_namespace, radio_up
 
 pytestmark = [as_root, pytest.mark.extended]
 
 
-MAC = "b8:27:eb:01:02:03"
-OWN = "10.77.0.1"
 ETH_P_IPV6 = 0x86DD
-
-
-def in_namespace(work):
-    """Return the function's result from a new network namespace, whose interface `radio` is connected to `air`."""
-    if subprocess.run(["unshare", "--net", "true"], check=False, capture_output=True).returncode:
-        pytest.skip("this system has no network namespaces to give")
-    with FORK.Pool(1, _create_network) as pool:
-        return pool.apply_async(work).get(PATIENCE)
-
-
-def _create_network() -> None:
-    kernel.make_network()
-    ip("link", "add", "radio", "address", MAC, "type", "veth", "peer", "name", "air")
-    ip("link", "set", "air", "up")
 
 
 def with_checksum(data: bytes, at: int) -> bytes:
@@ -45,15 +26,8 @@ def with_checksum(data: bytes, at: int) -> bytes:
     return data[:at] + struct.pack("!H", -int.from_bytes(data, "big") % 0xFFFF) + data[at + 2 :]
 
 
-def _radio_up(*programs: str) -> None:
-    interface = wifi_setup.Interface("radio", 0, MAC, "managed", "", 0)
-    for step in wifi_setup.up(interface, wifi_setup.Network("ibss", "manet", 1, (f"{OWN}/24",)), 2412):
-        if step.command[0] in programs:
-            subprocess.run(step.command, check=not step.optional, capture_output=True)
-
-
 def _addresses_after_radio_up() -> list[dict]:
-    _radio_up("ip")
+    radio_up("ip")
     return [one for link in json.loads(ip("-j", "-6", "address", "show", "radio")) for one in link["addr_info"]]
 
 
@@ -77,7 +51,7 @@ def _changes_after_an_advertisement() -> set[str]:
         routes = ip("-6", "route", "show", "dev", "radio", "root", "::/1").splitlines()
         return {*routes, Path("/proc/sys/net/ipv6/neigh/radio/retrans_time_ms").read_text()}
 
-    _radio_up("ip", "sysctl")
+    radio_up("ip", "sysctl")
     before = state()
     prefix = struct.pack("!4B2I4xI12x", 3, 4, 64, 0xC0, 9000, 9000, 0x20010DB8)
     with closing(UdpTransport(Settings(1, "radio", family="ipv6"))) as radio:

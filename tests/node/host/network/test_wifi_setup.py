@@ -156,6 +156,8 @@ def test_the_plan_for_ad_hoc_mode():
         "sysctl -w net/ipv4/conf/wlan0/accept_redirects=0",
         "sysctl -w net/ipv6/conf/wlan0/accept_redirects=0",
         "sysctl -w net/ipv4/conf/all/accept_redirects=0",
+        "ip ntable change name arp_cache dev wlan0 retrans 30",
+        "ip ntable change name ndisc_cache dev wlan0 retrans 30",
         "ip link set dev wlan0 up",
         "iw dev wlan0 set power_save off",
         "iw dev wlan0 ibss join manet 2412 fixed-freq mcast-rate 6",
@@ -187,15 +189,17 @@ def test_the_mesh_plan_disables_layer_2_forwarding():
 @pytest.mark.parametrize(("type_", "leaves"), [("IBSS", "ibss"), ("mesh point", "mesh"), ("managed", None)])
 def test_the_plan_for_down(type_, leaves):
     commands = [" ".join(step.command) for step in wifi_setup.down(WLAN0._replace(type=type_))]
-    assert commands[-6:] == [
+    assert commands[-8:] == [
         "ip link set dev wlan0 down",
         "sysctl -w net/ipv6/conf/wlan0/accept_ra=1",
         "sysctl -w net/ipv4/conf/wlan0/accept_redirects=1",
         "sysctl -w net/ipv6/conf/wlan0/accept_redirects=1",
+        "ip ntable change name arp_cache dev wlan0 retrans 1000",
+        "ip ntable change name ndisc_cache dev wlan0 retrans 1000",
         "ip address flush dev wlan0",
         "iw dev wlan0 set type managed",
     ]
-    assert commands[:-6] == ([f"iw dev wlan0 {leaves} leave"] if leaves else [])
+    assert commands[:-8] == ([f"iw dev wlan0 {leaves} leave"] if leaves else [])
 
 
 def test_a_link_local_address_is_deterministic_and_in_range():
