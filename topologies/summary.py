@@ -12,6 +12,7 @@ from roamcast.topologies.lint.radio import half_range
 from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.schema.distributions import mean
 from roamcast.topologies.schema.radio import LogDistanceRadio
+from roamcast.topologies.schema.worlds import LOSS_STEP, MAX_LOSS_RATES
 
 MAX_UNIX_TIME = 1e11  # s; a later time is shown as a number, because dates end with the year 9999
 
@@ -20,6 +21,7 @@ def derived_values(scenario: Scenario) -> Iterator[str]:
     """Yield lines on the radio's range, unexpected host ids, overridden defaults and the stabilization time."""
     table = scenario.link_table()
     yield from link_file_summary(scenario)
+    yield from wmediumd_approximations(scenario)
     if table is not None and not table.complete:
         yield "a link follows the movement and the radio model until its first row in the link table"
     if isinstance(radio := scenario.radio, LogDistanceRadio) and table is not None and table.has_path_loss:
@@ -44,6 +46,19 @@ def link_file_summary(scenario: Scenario) -> Iterator[str]:
     """Yield a line on the content of radio.links, if that is a file."""
     if isinstance(file := scenario.radio.links, str) and (read := link_table.read(file)).link_table is not None:
         yield "; ".join((f"radio.links: {read.link_table.summary()}", *read.assumptions))
+
+
+def wmediumd_approximations(scenario: Scenario) -> Iterator[str]:
+    """Yield a line on the changes that Mininet-WiFi's medium needs in the link table, if it needs any."""
+    if scenario.run.world != "mininet" or (table := scenario.link_table()) is None:
+        return
+    changes = []
+    if not table.is_symmetric:
+        changes.append("both directions of a link get the quality of the weaker one")
+    if len(table.ratios) > MAX_LOSS_RATES:
+        changes.append(f"delivery ratios are rounded to multiples of {LOSS_STEP:g}")
+    if changes:
+        yield f'in "mininet", {", and ".join(changes)}; "hwsim" applies the links exactly'
 
 
 def traffic_file_summary(scenario: Scenario) -> Iterator[str]:

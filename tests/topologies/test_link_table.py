@@ -89,13 +89,28 @@ def test_dates_are_aligned_with_those_of_the_trace_and_follow_its_start(tmp_path
         (LINE, "time,a,b,c\n0,0,1,1", "links.csv:1: found no columns for sender, receiver and link quality"),
         ('radio.model = "unit_disk"', "src,dst,pathloss\n0,1,70", 'radio.model: found "unit_disk", which cannot'),
         ("radio.range = 99", HEADER + "0,a,b,1", "radio.range: found 99 with a link table, which has no positions"),
-        ('run.world = "mininet"', HEADER + "0,a,b,1\n0,b,a,1\n5,a,b,0", 'found a one-way loss in world "mininet"'),
     ],
 )
 def test_a_mistake_gives_one_error(tmp_path, text, table, message):
     result = here("check", write(tmp_path, LINKS + text, table), cwd=tmp_path)
     [line] = result.stderr.splitlines()
     assert (result.returncode, message in line) == (2, True), line
+
+
+@pytest.mark.parametrize(
+    ("rows", "notes"),
+    [
+        (["0,a,b,0.731", "0,b,a,0.731"], []),
+        (["0,a,b,1", "0,b,a,1", "5,a,b,0"], ["weaker"]),
+        ([f"{t},{link},{1 - t / 100}" for t in range(41) for link in ("a,b", "b,a")], ["rounded"]),
+    ],
+)
+def test_check_says_how_mininet_changes_a_table(tmp_path, rows, notes):
+    path = write(tmp_path, LINKS, HEADER + "\n".join(rows))
+    for world, expected in (("mininet", notes), ("sim", [])):
+        result = here("check", path, "--world", world, cwd=tmp_path)
+        assert result.returncode == 0
+        assert [word for word in ("weaker", "rounded") if word in result.stdout] == expected
 
 
 def test_a_sweep_knows_a_table_by_its_content(tmp_path_factory):

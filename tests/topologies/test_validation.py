@@ -175,10 +175,6 @@ ONE_PROBLEM = [
         'radio.base_rate: found 1e+08 in world "mininet", whose wmediumd has no rate above 54e6',
     ),
     (
-        {"run": 'duration = 60\nworld = "mininet"', "radio": "links = [{from = 0, to = 1, loss = 1}]"},
-        'radio.links: found a one-way loss in world "mininet", whose wmediumd updates both directions',
-    ),
-    (
         {
             "run": 'duration = 60\nworld = "mininet"',
             "tail": '[mininet]\ncli = true\n[[faults]]\nat = 5\naction = "cut"\nlink = [0, 1]\n',

@@ -11,7 +11,10 @@ from roamcast.topologies.schema.base import NotNegative, Positive, Section, Shar
 TOPOLOGY = "topology.py"  # the script's copy in a run directory
 MAX_SCRIPT_BYTES = 1 << 20
 MAX_STATIONS = 250  # their description must fit in one message
-MAX_LOSS_RATES = 40  # each takes one of wmediumd's signal levels
+# Each loss rate takes one of wmediumd's signal levels, of which this many lie between a perfect link and the noise.
+MAX_LOSS_RATES = 40
+# A table with more rates is rounded to multiples of this share. A field run's 20 beacons per value resolve no more.
+LOSS_STEP = 0.05
 OWN_LINKS = "with a Mininet-WiFi script or prompt, where wmediumd computes the links from positions"
 REDUCED_RANGE_RATE = 9e6  # bit/s; from this rate on, wmediumd's own model loses frames within radio.range
 

@@ -11,7 +11,6 @@ from roamcast.topologies.errors import Finding, show
 from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.schema.faults import Corruption, LinkFault
 from roamcast.topologies.schema.worlds import (
-    MAX_LOSS_RATES,
     MAX_SCRIPT_BYTES,
     MAX_STATIONS,
     OWN_LINKS,
@@ -44,16 +43,11 @@ def check_wmediumd_links(scenario: Scenario, table: LinkTable) -> Iterator[Findi
         return
     radio = scenario.radio
     key = "radio.links" if radio.links else "mobility.trace"
-    by_signal = 'in world "mininet", whose wmediumd loses frames by their signal alone'
     if scenario.mininet:
         yield key, f"a setting {OWN_LINKS}", "leave out one of the two"
-    elif not table.is_symmetric:
-        found = 'a one-way loss in world "mininet", whose wmediumd updates both directions of a link together'
-        yield key, found, f"give both the same loss, or {USE_HWSIM}"
     elif table.ratios and radio.model != "unit_disk":
+        by_signal = 'in world "mininet", whose wmediumd loses frames by their signal alone'
         yield key, f"losses on top of {show(radio.model)} {by_signal}", USE_HWSIM
-    elif len(table.ratios) > MAX_LOSS_RATES:
-        yield key, f"over {MAX_LOSS_RATES} different losses {by_signal}", f"round them, or {USE_HWSIM}"
 
 
 def _check_wmediumd_path_loss(scenario: Scenario) -> Iterator[Finding]:

@@ -21,6 +21,7 @@ from roamcast.emulation.worlds.mininet.wmediumd import MIN_SNR, NOISE, supported
 from roamcast.mobility import LinkTable
 from roamcast.node.schema.ieee80211 import DSSS, OFDM
 from roamcast.topologies.schema.radio import LINK_EXISTS, LogDistanceRadio, UnitDiskRadio
+from roamcast.topologies.schema.worlds import LOSS_STEP, MAX_LOSS_RATES
 
 SIGNALS = range(-120, 0)  # dBm: the rows of the error table
 NO_LINK = SIGNALS[0] - 1 - NOISE  # dB; wmediumd loses every frame below its table
@@ -53,7 +54,7 @@ def error_table(radio: UnitDiskRadio | LogDistanceRadio, links: LinkTable | None
 def _error_rates(radio: UnitDiskRadio | LogDistanceRadio, links: LinkTable | None, rate: float) -> list[float]:
     """Return the frame error rate at `rate` bit/s for each of SIGNALS."""
     if isinstance(radio, UnitDiskRadio):
-        losses = {signal: loss for loss, signal in _disk_signals(radio.loss, links).items()}
+        losses = dict(_disk_levels(radio.loss, links).values())
         return [round(losses.get(signal, 1.0), 6) for signal in SIGNALS]
     used = {**radio.unicast_rates(), radio.base_rate: radio.phy.min_sinr(radio.base_rate)}
     sinr = {supported_rate(known): sinr for known, sinr in used.items()}.get(rate / 1e6, radio.phy.min_sinr(rate))
@@ -62,10 +63,17 @@ def _error_rates(radio: UnitDiskRadio | LogDistanceRadio, links: LinkTable | Non
     return [round(1 - (1 - radio.loss) * fading.reception(signal - threshold), 6) for signal in SIGNALS]
 
 
-def _disk_signals(radio_loss: float, links: LinkTable | None) -> dict[float, int]:
-    """Return the signal (dBm) that stands for each loss rate on the unit disk, which has no signals of its own."""
-    losses = sorted({radio_loss, *(1.0 - ratio for ratio in (links.ratios if links else ()))})
-    return {loss: int(NOMINAL) - rank for rank, loss in enumerate(losses)}
+def _disk_levels(radio_loss: float, links: LinkTable | None) -> dict[float, tuple[int, float]]:
+    """Return, for each loss rate on the unit disk, the signal (dBm) that stands for it and the loss at that signal.
+
+    The unit disk has no signals of its own. If there are too many rates, the table's are rounded.
+    """
+    applied = {1.0 - ratio: 1.0 - ratio for ratio in (links.ratios if links else ())}
+    if len(applied) > MAX_LOSS_RATES:
+        applied = {loss: round(loss / LOSS_STEP) * LOSS_STEP for loss in applied}
+    applied[radio_loss] = radio_loss
+    signals = {loss: int(NOMINAL) - rank for rank, loss in enumerate(sorted(set(applied.values())))}
+    return {loss: (signals[rounded], rounded) for loss, rounded in applied.items()}
 
 
 class LinkSnrs:
@@ -75,7 +83,8 @@ class LinkSnrs:
         scenario = plan.scenario
         self._radio = scenario.radio
         self._propagation = propagation_of(scenario.radio, plan.movement, scenario.run.seed, scenario.radio_overrides)
-        self._by_loss = _disk_signals(scenario.radio.loss, plan.movement.link_table)
+        levels = _disk_levels(scenario.radio.loss, plan.movement.link_table)
+        self._by_loss = {loss: signal for loss, (signal, _) in levels.items()}
         self.neighborhood = Neighborhood(
             scheduler,
             plan.movement,

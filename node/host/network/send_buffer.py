@@ -1,6 +1,6 @@
 """Keeps datagrams to unresolved addresses from filling the socket's send buffer.
 
-The kernel charges such a datagram to the buffer for about 3 s, and a full buffer would block beacons too. Once the
+The kernel charges such a datagram to the buffer for up to 3 s, and a full buffer would block beacons too. Once the
 buffer is half full, unicasts therefore go only to resolved addresses.
 """
 

@@ -13,6 +13,7 @@ from roamcast.emulation.workload.plan import all_events
 from roamcast.node.config import NodeConfig
 from tests.support import walks
 from tests.support.field_logs import HASH, WANTED, node_records, record, with_records, write
+from tests.support.guest import require_mininet, roamcast
 
 POWER_CUT = [{"at": 30.0, "host": 2, "action": "crash"}, {"at": 45.0, "host": 2, "action": "start"}]
 
@@ -109,3 +110,17 @@ def test_a_relay_whose_log_is_missing_stays_in_the_bound_and_the_replay(tmp_path
     path = collect([logs], tmp_path / "walk", NodeConfig()).path
     assert analyse_run(path, report=True).numbers["bound"] == 1
     assert simulate(topologies.load(path / "scenario.toml"), tmp_path / "replay")["ratio"] == 1
+
+
+@pytest.mark.wifi
+def test_a_walk_on_fading_radios_replays_in_mininet(tmp_path):
+    require_mininet()
+    scenario = walks.scenario(tmp_path, {"hosts.count": 8, "radio": {"model": "log_distance", "range": 150}})
+    path = collect([walks.write_logs(scenario, tmp_path / "logs")], tmp_path / "walk", scenario=scenario).path
+    options = "--world=mininet", "--virtual-time", "--no-analysis", "--out=replay"
+    done = roamcast(tmp_path, "run", path / "scenario.toml", *options)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert "the weaker one, and delivery ratios are rounded" in done.stdout
+    walk, replay = analyse_run(path).numbers, analyse_run(tmp_path / "replay").numbers
+    assert replay["expected"] == walk["expected"]
+    assert replay["ratio"] == pytest.approx(walk["ratio"], abs=0.05)  # the weaker direction costs a little

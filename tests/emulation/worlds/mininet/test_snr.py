@@ -25,9 +25,12 @@ from tests.support.maps import HOUSE_GEOJSON
 
 MININET = {"run.world": "mininet"}
 FADING = {"radio": {"model": "log_distance"}}
+PAIRS = itertools.permutations(range(12), 2)
+MEASURED = [{"from": a, "to": b, "loss": 0.0075 * k} for k, (a, b) in enumerate(PAIRS)]  # all different
 RADIOS = {
     "disk": {"radio.loss": 0.2, "hosts.0.range": 40, "hosts.1.range": 900},
     "lossy link": {"radio.range": 900, "radio.links": [{"from": a, "to": 1 - a, "loss": 0.6} for a in (0, 1)]},
+    "measured links": {"radio.range": 900, "radio.links": MEASURED},
     "fading": FADING | {"radio.loss": 0.2, "hosts.0.tx_power": 5},
     "sensitive": FADING | {"radio.sensitivity": -101.4, "radio.tx_power": 0, "radio.nakagami_m": 1},
     "no fading": FADING | {"radio.fading": 0, "radio.sensitivity": -88.7, "radio.base_rate": 12e6},
@@ -61,21 +64,21 @@ def test_broadcasts_arrive_as_in_the_weaker_direction_of_the_simulated_link(name
             signal = snrs[a, b] + wmediumd.NOISE
             delivery = 1 - errors[signal] if snrs[a, b] >= wmediumd.MIN_SNR else 0
             assert signal < 0
-            assert delivery == pytest.approx(expected, abs=0.11)  # half a dB
+            tolerance = 0.0251 if radio.model == "unit_disk" else 0.11  # half of a rounding step, or of a dB
+            assert delivery == pytest.approx(expected, abs=tolerance)
             assert recorded.get((a, b), False) == recorded.get((b, a), False) == (expected >= 0.1)
     assert any(recorded.values())
 
 
 @pytest.mark.extended
-def test_only_two_shipped_scenarios_are_refused():
+def test_only_one_shipped_scenario_is_refused():
     refused = {}
     for path in [*runs.LIBRARY.glob("*.toml"), *runs.LIBRARY.glob("envelope/*.toml")]:
         try:
             runner.check(topologies.load(path, MININET))
         except topologies.ScenarioError as error:
             refused[path.stem] = str(error)
-    assert refused.keys() == {"one-way-links", "fixed-network"}
-    assert "both directions" in refused["one-way-links"]
+    assert refused.keys() == {"fixed-network"}
     assert "no rate above 54e6" in refused["fixed-network"]
 
 
