@@ -22,9 +22,9 @@ from roamcast.util.garbage_collection import paused_gc
 if TYPE_CHECKING:
     from roamcast.analysis.result import RunResult
 
-MAX_MARKS = 500  # The timeline marks this many repairs, and as many handoffs.
-MAX_DIAGRAMS = 100  # At most this many of all marks have a diagram.
-MAX_BYTES = 120_000  # The diagrams take at most this much of the page, apart from their shared labels.
+MAX_MARKS = 300  # The timeline marks this many repairs, and as many handoffs.
+MAX_DIAGRAMS = 70  # At most this many of all marks have a diagram.
+MAX_BYTES = 90_000  # The diagrams take at most this much of the page, apart from their shared labels.
 MAX_STEPS = 150  # A diagram shows this many notes and arrows.
 MAX_EVENTS = 6  # A diagram lists this many delayed or lost events.
 
