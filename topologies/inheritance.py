@@ -58,7 +58,7 @@ def merge(base: Tables, overlay: Mapping[str, Any], inner: bool = False) -> Tabl
 
     At the top level, unless `inner` is set, a [mobility] or [radio] with another model inherits only the keys that both
     models have, and the EXCLUSIVE_KEYS of a table replace each other. A new node.strategy inherits node.tree
-    only if the two work together.
+    only if the two work together, and a new middleware.system inherits no settings.
     """
     merged = copy.deepcopy(base)
     for key, value in overlay.items():
@@ -70,6 +70,8 @@ def merge(base: Tables, overlay: Mapping[str, Any], inner: bool = False) -> Tabl
             if not inner and key == "node" and "strategy" in value:
                 if merged[key].get("tree") not in config.suitable_trees(value["strategy"]):
                     merged[key].pop("tree", None)
+            if not inner and key == "middleware" and _changes_system(merged[key], value):
+                merged[key].pop("settings", None)
             exclusive = () if inner else EXCLUSIVE_KEYS.get(key, ())
             for name in exclusive if any(name in value for name in exclusive) else ():
                 merged[key].pop(name, None)
@@ -97,6 +99,10 @@ def _changes_model(key: str, base: Mapping[str, Any], overlay: Mapping[str, Any]
         return "trace" if "trace" in table else table.get("model", "static" if "positions" in table else None)
 
     return key in DEFAULT_MODELS and kind(overlay) is not None and kind(overlay) != (kind(base) or DEFAULT_MODELS[key])
+
+
+def _changes_system(base: Mapping[str, Any], overlay: Mapping[str, Any]) -> bool:
+    return "system" in base and "system" in overlay and base["system"] != overlay["system"]
 
 
 def _shared_keys(key: str, overlay: Mapping[str, Any]) -> list[str]:

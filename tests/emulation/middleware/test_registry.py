@@ -5,6 +5,7 @@ import sys
 import pytest
 
 import roamcast
+from roamcast import topologies
 from roamcast.emulation.linux import programs
 from roamcast.emulation.middleware import registry
 from roamcast.emulation.worlds.base import WorldError
@@ -29,6 +30,12 @@ def test_a_mistake_gets_one_error(changes, message):
     with pytest.raises(roamcast.ScenarioError, match=message) as error:
         roamcast.Scenario("park-12", MQTT | changes)
     assert "\n" not in str(error.value)
+
+
+@pytest.mark.parametrize(("system", "keepalive"), [("mqtt", 1), ("zenoh", None)])
+def test_only_the_same_system_inherits_settings(system, keepalive):
+    scenario = topologies.load("access-points-mqtt", {"middleware.system": system})
+    assert registry.selected(scenario).settings.model_dump().get("keepalive") == keepalive
 
 
 def test_a_missing_daemon_is_reported_before_the_run(tmp_path, monkeypatch):
