@@ -14,6 +14,8 @@ from roamcast.analysis.captures import store, tables
 from roamcast.analysis.captures.files import CaptureSet
 from roamcast.analysis.captures.summary import CaptureSummary, relevant_disagreements, select_run
 from roamcast.analysis.io.schema import arrow_schema
+from roamcast.analysis.spark.parquet import read_parquet
+from roamcast.analysis.spark.sizing import MAX_INTERPRETED
 from roamcast.util.stages import PROGRESS, stage
 
 _RECORDS = {"traffic": ("node", "datagrams_sent", "sent"), "delivered": ("node", "event")}
@@ -31,9 +33,12 @@ def summarize(spark: SparkSession, sets: Sequence[CaptureSet], max_events: int |
 
     `max_events` keeps only the earliest rows of each set's `events`, the one table that grows with a run's length.
     """
+    is_small = sum(captures.size for captures in sets) <= MAX_INTERPRETED
     with ExitStack() as stack:
 
         def persist(table: DataFrame) -> DataFrame:
+            if is_small:  # later plans get shorter, at the price that Spark cannot replace a lost executor's rows
+                return table.localCheckpoint(eager=False)
             stack.callback(table.unpersist)
             return table.persist(
                 StorageLevel.DISK_ONLY
@@ -100,8 +105,9 @@ def _compare(
     ]
     if not sets:
         return {}
-    records = (
-        tables.read_stored(spark, sets, kind, pa.schema(map(arrow_schema(kind).field, columns)))
+    own = list(map(store.own_tables, sets))
+    records = (  # few beside the frames, and not worth the loading of Java's reader
+        read_parquet(spark, own, kind, pa.schema(map(arrow_schema(kind).field, columns)), through_arrow=True)
         for kind, columns in _RECORDS.items()
     )
     rows = _collect("disagreements", tables.disagreements(transmissions, receptions, *records))

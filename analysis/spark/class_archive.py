@@ -10,10 +10,8 @@ from __future__ import annotations
 import os
 import sys
 from pathlib import Path
-from tempfile import TemporaryDirectory
 
-from roamcast.analysis.captures.files import Capture, CaptureSet
-from roamcast.analysis.spark import capture_jobs, launch, session
+from roamcast.analysis.spark import launch, session
 
 NICENESS = 10  # the user's first command runs at the same time
 
@@ -27,10 +25,6 @@ def write(file: Path) -> None:
         rows.collect()
         rows.createTempView("sample")
         spark.sql("SELECT id, avg(id) FROM sample GROUP BY id").toPandas()
-        with TemporaryDirectory() as folder:  # even empty captures make Spark plan and run most kinds of operators
-            (empty := Path(folder, "empty.pcap")).touch()
-            files = [Capture(host, empty) for host in "01"]
-            capture_jobs.summarize(spark, [CaptureSet("", files)], max_events=1)
     assert spark.sparkContext._gateway is not None
     jvm = spark.sparkContext._gateway.proc
     spark.stop()

@@ -25,13 +25,19 @@ def from_arrow(spark: SparkSession, table: pa.Table) -> DataFrame:
     return frame if len(table) else frame.limit(0)  # tells the optimizer that there is nothing to scan
 
 
-def read_parquet(spark: SparkSession, partitions: Iterable[RunTables], table: str, columns: pa.Schema) -> DataFrame:
-    """Return `run_id` and the `columns` of a table. The partitions may belong to different warehouses."""
+def read_parquet(
+    spark: SparkSession, partitions: Iterable[RunTables], table: str, columns: pa.Schema, through_arrow: bool = False
+) -> DataFrame:
+    """Return `run_id` and the `columns` of a table. The partitions may belong to different warehouses.
+
+    Python's workers read the files with `through_arrow`, or if any is in an object store. Otherwise Java does.
+    """
     schema = columns.insert(0, pa.field("run_id", pa.string()))
     sources = [(tables.run_id, source) for tables in partitions for source in tables.sources(table)]
     if not sources:
         return from_arrow(spark, schema.empty_table())
-    if not any(isinstance(source.path if isinstance(source, Slice) else source, RemotePath) for _, source in sources):
+    paths = (source.path if isinstance(source, Slice) else source for _, source in sources)
+    if not through_arrow and not any(isinstance(path, RemotePath) for path in paths):
         return _read_local(spark, sources, schema)
 
     def read(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:  # PySpark ships no S3 connector
