@@ -43,8 +43,8 @@ def by_length(name: str, result: Result) -> list[tuple[float, float]]:
 
 def slope(name: str, result: Result) -> float:
     """Return the least-squares growth of `by_length` per broker on the cycle."""
-    points = by_length(name, result)
-    return float(np.polyfit(*np.array(points).T, 1)[0]) if len(points) > 1 else math.nan
+    points = np.array(by_length(name, result))
+    return float(np.polyfit(points[:, 0], points[:, 1], 1)[0]) if len(points) > 1 else math.nan
 
 
 def summed(runs: Runs, name: str, given: Params, lengths: range | None = None) -> Sample:
