@@ -22,7 +22,8 @@ IGNORED_KEYS = (
     "run.fidelity.",
     "run.ignore_warnings",
 )  # prefixes
-LEADING_KEYS = ("run.world", "node.strategy")  # other keys tend to follow these, so they make the best labels
+# Other keys tend to follow these, so they make the best labels.
+LEADING_KEYS = ("run.world", "middleware.system", "node.strategy")
 HASH_KEYS = ("sha256.", "parts.")  # The keys with these prefixes hold the hashes of input files and plug-ins.
 MAX_LABEL = 48  # characters
 MAX_REPEATS = 3  # diagnostics with one code
