@@ -11,8 +11,9 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from roamcast.node import wire
+from roamcast.node.durable.fetcher import Request
 from roamcast.node.durable.log_server import MAX_BATCH_BYTES
-from roamcast.node.durable.stream import Request, Stream
+from roamcast.node.durable.stream import Stream
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import LocalNode
 from roamcast.node.link.channel_load import ChannelLoad

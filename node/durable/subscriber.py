@@ -15,7 +15,8 @@ from roamcast.node.durable.cursor import Cursor, LogPosition
 from roamcast.node.durable.gap import Gap
 from roamcast.node.durable.lag import Lag
 from roamcast.node.durable.scheduler import FetchScheduler
-from roamcast.node.durable.stream import Arrival, Stream
+from roamcast.node.durable.sink import Arrival
+from roamcast.node.durable.stream import Stream
 from roamcast.node.filters import Filter, Index
 from roamcast.node.interfaces import LocalNode
 from roamcast.node.location.locator import Locator
@@ -64,7 +65,7 @@ class _Value(NamedTuple):
 
 
 class Subscriber:
-    """Implements `stream.Sink`. Nothing is delivered before the first `grant`, so that all filters are in place.
+    """Implements `sink.Sink`. Nothing is delivered before the first `grant`, so that all filters are in place.
 
     Attributes:
         filters: The filters for a request, or the wildcard if there are too many.
@@ -93,7 +94,8 @@ class Subscriber:
         """Continue a publisher's stream from a cursor, by default with a request."""
         if cursor.publisher in self._streams:
             self._close_stream(self._streams[cursor.publisher])
-        if evicted := self._streams.put(cursor.publisher, Stream(self._env, self, cursor, must_fetch)):
+        stream = Stream(self._env, self, self._ctx.scheduler.add, cursor, must_fetch)
+        if evicted := self._streams.put(cursor.publisher, stream):
             self._ctx.node.limiter.limit_reached("durable_publishers", capacity.DURABLE_PUBLISHERS)
             self._close_stream(evicted[1])
 
@@ -179,13 +181,13 @@ class Subscriber:
         if is_due and not stream.cursor.is_handled(LogPosition(event.epoch, event.sequence)):
             stream.event_received(arrival)
             return True
-        return options_of(event).key is None or not self._update_value(arrival, is_in_order=False)
+        return options_of(event).key is None or not self._remember_if_newer(arrival, is_in_order=False)
 
     def _start_for(self, event: wire.Event) -> float:
         return min(cast("set[float]", self._index.match(event.attributes)), default=math.inf)
 
-    def _update_value(self, arrival: Arrival, is_in_order: bool) -> bool:
-        """Return False if the program has this retained value or a newer one."""
+    def _remember_if_newer(self, arrival: Arrival, is_in_order: bool) -> bool:
+        """Store a retained value's version, and return whether it is the newest. Any other event counts as new."""
         event = arrival.event
         if (key := options_of(event).key) is None:
             return True
@@ -213,9 +215,6 @@ class Subscriber:
         seconds = self._ctx.uptime() - self.first_start() + margin * self._time_scale
         return int(min(seconds * 1000, MAX_AGE))
 
-    def fetch(self, stream: Stream, delay: float) -> None:
-        self._ctx.scheduler.add(stream, delay)
-
     def verify(self, event: wire.Event) -> bool:
         return self._ctx.signatures is None or self._ctx.signatures.verify(event, event.source)
 
@@ -231,7 +230,7 @@ class Subscriber:
         options = options_of(event)
         if options.lifetime and age > options.lifetime:
             self.report(cursor, _gap_of(event, "expired"))
-        elif self._update_value(arrival, is_in_order=not is_late):
+        elif self._remember_if_newer(arrival, is_in_order=not is_late):
             recovered = arrival.recovered or is_late
             self._env.record(
                 "delivered",
