@@ -13,7 +13,7 @@ from typing import Protocol
 
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.storage import Storage
-from roamcast.node.types import Address, NodeId
+from roamcast.node.types import Address, NodeId, SendFailure
 
 
 class Timer(Protocol):
@@ -67,8 +67,10 @@ class Environment(Runtime):
         """Send a datagram to one host in range or, with `tree = "fixed"`, to an address as from `source`."""
         raise NotImplementedError
 
-    def unicast_with_feedback(self, destination: NodeId, datagram: bytes, on_failure: Callable[[bool], None]) -> None:
-        """Like `unicast`. Later, call `on_failure` with True if the radio gave up, or False if its queue was full."""
+    def unicast_with_feedback(
+        self, destination: NodeId, datagram: bytes, on_failure: Callable[[SendFailure], None]
+    ) -> None:
+        """Like `unicast`. Later, call `on_failure` if the radio has given up or its queue was full."""
         raise NotImplementedError
 
     def source(self) -> bytes:
@@ -99,7 +101,9 @@ class EnvironmentWrapper(Environment):
     def unicast(self, destination: NodeId | Address, datagram: bytes) -> None:
         self._env.unicast(destination, datagram)
 
-    def unicast_with_feedback(self, destination: NodeId, datagram: bytes, on_failure: Callable[[bool], None]) -> None:
+    def unicast_with_feedback(
+        self, destination: NodeId, datagram: bytes, on_failure: Callable[[SendFailure], None]
+    ) -> None:
         self._env.unicast_with_feedback(destination, datagram, on_failure)
 
     def source(self) -> bytes:

@@ -19,7 +19,7 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Runtime
 from roamcast.node.filters import Filter
 from roamcast.node.mypyc import mypyc_attr
-from roamcast.node.types import EventId, LinkId, NodeId, Peer, Route
+from roamcast.node.types import EventId, LinkId, NodeId, Peer, Route, SendFailure
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
 from roamcast.node.wire.events import AnyEvent
@@ -90,7 +90,7 @@ class Radio(Broadcaster):
         raise NotImplementedError
 
     def try_unicast_with_feedback(
-        self, destination: NodeId, message: wire.Message, on_failure: Callable[[bool], None]
+        self, destination: NodeId, message: wire.Message, on_failure: Callable[[SendFailure], None]
     ) -> bool:
         """Send as `Environment.unicast_with_feedback` does. Return False, and send nothing, if the radio cannot."""
         return False
@@ -166,7 +166,9 @@ class PacedSourceRouting(SourceRouting, Protocol):
     def extend(self, route: Route, message: wire.Message) -> None:
         """Pass on a short message that has come along the start of `route`, which goes on from this node."""
 
-    def send_paced(self, route: Route, message: wire.Message, on_failure: Callable[[bool], None] | None = None) -> bool:
+    def send_paced(
+        self, route: Route, message: wire.Message, on_failure: Callable[[SendFailure], None] | None = None
+    ) -> bool:
         """Queue a message like `send`. With `on_failure`, the first hop may be any node in range."""
 
 

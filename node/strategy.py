@@ -9,7 +9,7 @@ from roamcast.node.mesh.base import MeshStrategy
 from roamcast.node.mesh.event import Event
 from roamcast.node.mesh.subscribers import Subscribers
 from roamcast.node.routing.services import BaseStrategy, SubscriptionStrategy
-from roamcast.node.types import EventId
+from roamcast.node.types import EventId, SendFailure
 from roamcast.node.util.containers import BoundedDict
 
 __all__ = [
@@ -19,6 +19,7 @@ __all__ = [
     "EventId",
     "Filter",
     "MeshStrategy",
+    "SendFailure",
     "Subscribers",
     "SubscriptionStrategy",
     "Timer",

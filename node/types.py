@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from enum import Enum
 from functools import lru_cache
 from typing import NamedTuple, final
 
@@ -14,6 +15,18 @@ Address = bytes  # on a routed network: the IPv4 address and UDP port (schema/se
 # nodes may disagree about two events exactly this far apart, and programs publish at round intervals.
 AGE_ERROR = 1.13
 DEVICE_PREFIX = "@"  # starts the client name of a roaming device in routing tables
+
+
+class SendFailure(Enum):
+    """The reason why a unicast has failed, which `on_failure` receives.
+
+    Attributes:
+        NO_ACK: The recipient did not acknowledge the message, or was never heard. The link is probably broken.
+        QUEUE_FULL: A queue was full, or the message waited in it for a second. The link may still work.
+    """
+
+    NO_ACK = "no_ack"
+    QUEUE_FULL = "queue_full"
 
 
 class Peer(NamedTuple):

@@ -378,7 +378,7 @@ GENERATORS = {
     ],
     "strategy-classes": lambda: _api(
         "roamcast.node.strategy",
-        *("BaseStrategy", "MeshStrategy", "SubscriptionStrategy", "Event", "Subscribers", "BoundedDict"),
+        *("BaseStrategy", "MeshStrategy", "SubscriptionStrategy", "Event", "SendFailure", "Subscribers", "BoundedDict"),
     ),
     "prophet-messages": lambda: _excerpt(PROPHET, "class Destination", "    def on_start"),
     "prophet-contacts": lambda: _excerpt(PROPHET, "    def on_start", "    def rib"),

@@ -24,7 +24,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, NamedTuple
 
-from roamcast.node.strategy import BoundedDict, Event, Filter, MeshStrategy
+from roamcast.node.strategy import BoundedDict, Event, Filter, MeshStrategy, SendFailure
 
 DESTINATION = "to"  # The attribute in which flows name their destination.
 NET_DIAMETER = 35  # Hops of the longest route.
@@ -270,11 +270,11 @@ class Aodv(MeshStrategy):
         self.keep_active(reply.originator)
         self.send(reverse.next_hop, reply, retransmit=False, on_failure=partial(self.reply_failed, reverse.next_hop))
 
-    def reply_failed(self, neighbor: int, has_left: bool) -> None:
+    def reply_failed(self, neighbor: int, failure: SendFailure) -> None:
         """Ignore the requests of a neighbor that does not hear this node, so that others get through (6.8)."""
-        if has_left:
+        if failure is SendFailure.NO_ACK:
             self.blacklist.put(neighbor, self.now() + BLACKLIST_TIMEOUT)
-            self.send_failed(neighbor, has_left)
+            self.send_failed(neighbor, failure)
 
     def reply_received(self, sender: int, reply: RouteReply) -> None:
         self.update_neighbor(sender)
@@ -285,9 +285,9 @@ class Aodv(MeshStrategy):
             self.send_reply(reply._replace(hop_count=hop_count))  # ends at the originator, which has no route to itself
 
     # ---- route errors (6.11)
-    def send_failed(self, neighbor: int, has_left: bool) -> None:
+    def send_failed(self, neighbor: int, failure: SendFailure) -> None:
         """Handle case (i). The event is lost, also if only the queue was too long."""
-        if has_left and (broken := self.routes_over(neighbor, self.routes)):
+        if failure is SendFailure.NO_ACK and (broken := self.routes_over(neighbor, self.routes)):
             self.count("link_breaks")
             for route in broken.values():
                 route.mark_broken()

@@ -144,7 +144,7 @@ class DurableRouter(Component):
             self._budget.charge(fetch_airtime(self._budget.load, request))
             if route := self._routes.get(publisher):
                 # The first hop has just answered, although after a restart it may not count as a neighbor yet.
-                self._source_router.send_paced(route, request, lambda has_left: None)  # the subscriber retries
+                self._source_router.send_paced(route, request, lambda failure: None)  # the subscriber retries
             if self._found and not self._budget.has_credit():
                 self._budget.request(self._send_found)
                 return

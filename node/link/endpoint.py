@@ -18,7 +18,7 @@ from roamcast.node.link.time_scale import ScaledEnvironment, scaled_config
 from roamcast.node.link.traffic import Traffic
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.schema.encryption import SALT_BYTES
-from roamcast.node.types import Epoch, NodeId, Peer
+from roamcast.node.types import Epoch, NodeId, Peer, SendFailure
 from roamcast.node.wire.messages import Addressed
 
 COUNTER_LIMIT: Final = "datagram_counter"  # name of the limit in `limit_reached`
@@ -155,7 +155,7 @@ class Endpoint(KeyedNode):
             self._env.unicast(destination, datagram)
 
     def try_unicast_with_feedback(
-        self, destination: NodeId, message: wire.Message, on_failure: Callable[[bool], None]
+        self, destination: NodeId, message: wire.Message, on_failure: Callable[[SendFailure], None]
     ) -> bool:
         if self._env.reports_failures and (datagram := self._encode((message,), destination)):
             self._env.unicast_with_feedback(destination, datagram, on_failure)

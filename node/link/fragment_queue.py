@@ -10,10 +10,11 @@ from typing import Final
 from roamcast.node import wire
 from roamcast.node.link.fair_queue import NO_EVENT, FairQueue
 from roamcast.node.link.fragments import FRAGMENT_BYTES, MAX_INTERLEAVED
+from roamcast.node.types import SendFailure
 
 COST: Final = FRAGMENT_BYTES  # bytes charged for any fragment: each takes a round trip, however short it is
 
-OnFailure = Callable[[bool], None]  # takes True if the recipient seems to have left, and False for a full queue
+OnFailure = Callable[[SendFailure], None]
 
 
 class Transfer:

@@ -10,7 +10,7 @@ from roamcast.node.interfaces import Neighborhood, Radio, SourceRouteListener
 from roamcast.node.link.fragment_queue import OnFailure
 from roamcast.node.link.fragments import Fragmenter
 from roamcast.node.link.source_route import SourceRouter
-from roamcast.node.types import NodeId, Peer
+from roamcast.node.types import NodeId, Peer, SendFailure
 
 FRAGMENT_BYTES = schema.bound("BROADCAST_FRAGMENT", "data")
 MAX_REASSEMBLIES = 32  # in a flood, many neighbors send their copies at the same time
@@ -79,7 +79,7 @@ class OneHopTransport:
         if self._neighbors.heard_at(node) == -math.inf:  # a real host would not know the address
             self._endpoint.dropped("not_relayed")
             if on_failure is not None:
-                self._endpoint.env.call_later(0.0, partial(on_failure, True))
+                self._endpoint.env.call_later(0.0, partial(on_failure, SendFailure.NO_ACK))
             return False
         if not retransmit and on_failure is not None and wire.fits(message):
             if self._endpoint.try_unicast_with_feedback(node, message, on_failure):

@@ -19,7 +19,7 @@ from roamcast.node.link.fair_queue import flow_of_message
 from roamcast.node.link.fragment_queue import FragmentQueue, OnFailure, Transfer
 from roamcast.node.link.fragments import Fragmenter
 from roamcast.node.link.relay import ACK_TIMEOUTS, Relay
-from roamcast.node.types import NodeId, Peer, Route, route_index
+from roamcast.node.types import NodeId, Peer, Route, SendFailure, route_index
 
 POLL_INTERVAL = 0.002  # s between checks whether the next fragment may be sent
 # Airtimes of a fragment from one to the next, in a message that is routed hop by hop. The next hop needs the pause to
@@ -112,7 +112,7 @@ class SourceRouter(Component):
             self._endpoint.dropped("not_relayed")
             waiting = self._waiting[neighbor].length_of(flow) if neighbor in self._waiting else 0
             if not self._drop_from_longest(waiting + len(fragments)):
-                self._hand_back(Transfer(fragments, 0.0, on_failure), has_left=False)
+                self._hand_back(Transfer(fragments, 0.0, on_failure), SendFailure.QUEUE_FULL)
                 return False
         if not self._waiting:
             self._endpoint.env.call_later(0.0, self._send_fragments)
@@ -130,7 +130,7 @@ class SourceRouter(Component):
                     length, longest = candidate_length, (queue, transfer)
         if longest is not None:
             longest[0].cancel(longest[1])
-            self._hand_back(longest[1], has_left=False)
+            self._hand_back(longest[1], SendFailure.QUEUE_FULL)
         return longest is not None
 
     def _send_fragments(self) -> None:
@@ -138,7 +138,7 @@ class SourceRouter(Component):
         for neighbor, queue in list(self._waiting.items()):
             for transfer in queue.overdue(now - MAX_WAIT):
                 queue.cancel(transfer)
-                self._hand_back(transfer, has_left=False)
+                self._hand_back(transfer, SendFailure.QUEUE_FULL)
             if not queue:
                 del self._waiting[neighbor]
             elif now >= queue.resume_at and not self._relay.has_in_flight(neighbor):
@@ -166,11 +166,11 @@ class SourceRouter(Component):
             return
         for failed in (transfer, *queue.reroutable()):
             queue.cancel(failed)
-            self._hand_back(failed, has_left=True)
+            self._hand_back(failed, SendFailure.NO_ACK)
 
-    def _hand_back(self, transfer: Transfer, has_left: bool) -> None:
+    def _hand_back(self, transfer: Transfer, failure: SendFailure) -> None:
         if transfer.on_failure is not None:
-            self._endpoint.env.call_later(0.0, partial(transfer.on_failure, has_left))
+            self._endpoint.env.call_later(0.0, partial(transfer.on_failure, failure))
 
     def _forward(self, index: int, message: wire.Routed) -> None:
         if isinstance(message.message, _RECOVERY):

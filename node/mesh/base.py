@@ -11,6 +11,7 @@ from roamcast.node.mesh.forwarding import MeshForwarding
 from roamcast.node.mesh.subscribers import Subscribers
 from roamcast.node.routing.services import BaseStrategy
 from roamcast.node.routing.strategy import Context
+from roamcast.node.types import SendFailure
 from roamcast.node.wire.events import untagged
 from roamcast.node.wire.options import options_of
 
@@ -64,7 +65,7 @@ class MeshStrategy(BaseStrategy, MeshForwarding):
         event: Event,
         header: Any = None,
         retransmit: bool = True,
-        on_failure: Callable[[bool], None] | None = None,
+        on_failure: Callable[[SendFailure], None] | None = None,
     ) -> None:
         """Send an event to one node, like `send`. Raises ValueError unless `header` has the declared class."""
         envelope = self._event_envelope(event, header)

@@ -13,7 +13,7 @@ from roamcast.node.environment import Timer
 from roamcast.node.routing import message_codec
 from roamcast.node.routing.strategy import Context, Strategy
 from roamcast.node.routing.subscription import SubscriptionForwarding
-from roamcast.node.types import NodeId, Peer
+from roamcast.node.types import NodeId, Peer, SendFailure
 from roamcast.node.util.timers import PeriodicTimer
 
 MAX_NAME_BYTES = schema.bound("STRATEGY_CONTROL", "kind")
@@ -133,16 +133,19 @@ class BaseStrategy(Strategy):
             self._broadcast_envelope(envelope, True)
 
     def send(
-        self, neighbor: int, message: Any, retransmit: bool = True, on_failure: Callable[[bool], None] | None = None
+        self,
+        neighbor: int,
+        message: Any,
+        retransmit: bool = True,
+        on_failure: Callable[[SendFailure], None] | None = None,
     ) -> None:
         """Send a message to any node that this one has heard. Raises ValueError if it does not match its declaration.
 
         With `retransmit`, the message waits in a queue and is tried five times or more until it is acknowledged.
         Otherwise it leaves at once, and only the radio retries it. Either way, it can be lost.
 
-        `on_failure` is called later with True if the node did not acknowledge or was never heard, and with False if a
-        queue was full or the message waited for a second. Without `retransmit`, the radio reports that in `sim`, as
-        in ns-2 and ns-3. Other worlds have no such report, so there `on_failure` implies `retransmit`.
+        If it fails, `on_failure` is called later with a `SendFailure`. Without `retransmit`, the radio reports that in
+        `sim`, as in ns-2 and ns-3. Other worlds have no such report, so there `on_failure` implies `retransmit`.
         """
         if envelope := self.__wrap(message):
             self.__transport.send(neighbor, envelope, retransmit, on_failure)

@@ -23,6 +23,7 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Environment
 from roamcast.node.roaming.device import Device
 from roamcast.node.storage.memory import Disk, MemoryStorage
+from roamcast.node.types import SendFailure
 from roamcast.topologies.schema.radio import LogDistanceRadio, UnitDiskRadio
 
 
@@ -56,11 +57,13 @@ class SimEnvironment(Environment):
         elif self._underlay is not None:
             self._underlay.send(self.host, destination, datagram)
 
-    def unicast_with_feedback(self, destination: int, datagram: bytes, on_failure: Callable[[bool], None]) -> None:
+    def unicast_with_feedback(
+        self, destination: int, datagram: bytes, on_failure: Callable[[SendFailure], None]
+    ) -> None:
         frame = Frame(self.host, destination, datagram)
-        frame.on_give_up = partial(self.call_later, 0.0, partial(on_failure, True))
+        frame.on_give_up = partial(self.call_later, 0.0, partial(on_failure, SendFailure.NO_ACK))
         if not self._medium.queue(frame):
-            self.call_later(0.0, partial(on_failure, False))
+            self.call_later(0.0, partial(on_failure, SendFailure.QUEUE_FULL))
 
     def source(self) -> bytes:
         return self._source

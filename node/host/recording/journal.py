@@ -49,7 +49,7 @@ from roamcast.node.schema import secret
 from roamcast.node.schema.config import selected_plugins
 from roamcast.node.schema.plugins import source_digest
 from roamcast.node.storage import Committed, Storage
-from roamcast.node.types import Epoch, EventId, NodeId
+from roamcast.node.types import Epoch, EventId, NodeId, SendFailure
 from roamcast.node.wire.events import id_of
 from roamcast.node.wire.options import NO_OPTIONS, EventOptions
 
@@ -75,13 +75,15 @@ class _NumberedTimers(EnvironmentWrapper):
 
         return self._env.call_later(delay, fire)
 
-    def unicast_with_feedback(self, destination: NodeId, datagram: bytes, on_failure: Callable[[bool], None]) -> None:
+    def unicast_with_feedback(
+        self, destination: NodeId, datagram: bytes, on_failure: Callable[[SendFailure], None]
+    ) -> None:
         first = self._timers
         self._timers += 2
 
-        def fail(gave_up: bool) -> None:
-            self._fired(first + gave_up)
-            on_failure(gave_up)
+        def fail(failure: SendFailure) -> None:
+            self._fired(first + 1 if failure is SendFailure.NO_ACK else first)
+            on_failure(failure)
 
         self._env.unicast_with_feedback(destination, datagram, fail)
 

@@ -28,7 +28,7 @@ from roamcast.node.local_clients import RequestError
 from roamcast.node.location.geometry import Position
 from roamcast.node.schema.config import defaults, selected_plugins
 from roamcast.node.schema.plugins import PARTS, source_digest
-from roamcast.node.types import Address, NodeId
+from roamcast.node.types import Address, NodeId, SendFailure
 from roamcast.node.wire.events import id_of
 from roamcast.node.wire.options import EventOptions
 
@@ -120,9 +120,11 @@ class ReplayEnvironment(Environment):
     def unicast(self, destination: NodeId | Address, datagram: bytes) -> None:
         pass
 
-    def unicast_with_feedback(self, destination: NodeId, datagram: bytes, on_failure: Callable[[bool], None]) -> None:
-        for gave_up in (False, True):
-            self.call_later(0.0, partial(on_failure, gave_up))
+    def unicast_with_feedback(
+        self, destination: NodeId, datagram: bytes, on_failure: Callable[[SendFailure], None]
+    ) -> None:
+        for failure in (SendFailure.QUEUE_FULL, SendFailure.NO_ACK):  # as the journal numbers their timers
+            self.call_later(0.0, partial(on_failure, failure))
 
     def source(self) -> bytes:
         return self.address

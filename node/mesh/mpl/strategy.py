@@ -18,7 +18,7 @@ from roamcast.node.mesh.mpl.summary_comparison import Summary, SummaryComparison
 from roamcast.node.mesh.mpl.transmitter import Transmitter
 from roamcast.node.mesh.two_hop import TwoHopNeighbors
 from roamcast.node.routing.strategy import Context
-from roamcast.node.types import AGE_ERROR, NodeId, Peer
+from roamcast.node.types import AGE_ERROR, NodeId, Peer, SendFailure
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.wire.events import AnyEvent
 
@@ -128,7 +128,7 @@ class Mpl(MeshForwarding):
         return self._event_envelope(event, Header(is_repair, (), is_fallback))
 
     def _unicast(
-        self, neighbor: NodeId, event: Event, header: Header, on_failure: Callable[[bool], None] | None = None
+        self, neighbor: NodeId, event: Event, header: Header, on_failure: Callable[[SendFailure], None] | None = None
     ) -> float:
         """Send an event to a neighbor, and return the airtime (s) that counts as recovery."""
         envelope = self._event_envelope(event, header)

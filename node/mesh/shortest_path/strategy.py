@@ -30,7 +30,7 @@ from roamcast.node.mesh.shortest_path.links import LINK_COST, LinkCosts
 from roamcast.node.mesh.shortest_path.next_hops import select_branches
 from roamcast.node.mesh.subscribers import Subscribers
 from roamcast.node.routing.strategy import Context
-from roamcast.node.types import EventId, NodeId, Peer
+from roamcast.node.types import EventId, NodeId, Peer, SendFailure
 from roamcast.node.util.containers import BoundedDict
 
 MAX_FAILURES: Final = 3  # Unacknowledged unicasts of an event at one node, at most.
@@ -212,9 +212,9 @@ class ShortestPath(Mpl):
                 self._relayed.append(_Relayed(self._env.now(), neighbor, event.id, onward))
         return airtime
 
-    def _unicast_failed(self, neighbor: NodeId, transfer: _Transfer, has_left: bool) -> None:
+    def _unicast_failed(self, neighbor: NodeId, transfer: _Transfer, failure: SendFailure) -> None:
         self._take_relayed(lambda one: one.neighbor == neighbor and one.event_id == transfer.event.id)
-        if has_left:
+        if failure is SendFailure.NO_ACK:
             self._link_costs.failed(neighbor)
             self._forward(transfer._replace(failures=transfer.failures + 1))
         else:

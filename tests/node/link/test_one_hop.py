@@ -7,6 +7,7 @@ from roamcast.node.link.fragments import MAX_FRAGMENTS
 from roamcast.node.link.one_hop import OneHopTransport
 from roamcast.node.link.relay import Relay
 from roamcast.node.link.source_route import SourceRouter
+from roamcast.node.types import SendFailure
 from tests.node.support.lossy_air import Air, Host, event, event_of_size
 
 SHORT = wire.StrategyEvent(b"", 0, event(0))
@@ -168,7 +169,7 @@ def test_one_timeout_hands_back_all_reroutable_messages_for_a_node_that_has_left
     for _ in range(3):
         sender.transport.unicast(2, SHORT, True, failures.append)
     air.run(2.06)
-    assert failures == [True] * 3
+    assert failures == [SendFailure.NO_ACK] * 3
     assert sum(type(first) is wire.Relay for _, _, (first, *_) in sender.sent) == 1
 
 
@@ -181,7 +182,7 @@ def test_a_reroutable_message_that_waits_for_a_second_is_handed_back():
     air.run(2.2)
     assert sender.router.has_backlog()
     air.run(5)
-    assert set(failures) == {False}
+    assert set(failures) == {SendFailure.QUEUE_FULL}
     assert len(failures) == 20 - len(receiver.inbox)
 
 
@@ -193,4 +194,4 @@ def test_a_reroutable_message_that_a_full_queue_drops_is_handed_back(kind, monke
     for message in (of_kind("picture", 3000), of_kind(kind, 10)):
         sender.transport.unicast(2, message, True, failures.append)
     air.run(3)
-    assert (failures, len(receiver.inbox)) == ([False], 1)
+    assert (failures, len(receiver.inbox)) == ([SendFailure.QUEUE_FULL], 1)

@@ -5,6 +5,7 @@ import pytest
 from roamcast.node import plugins
 from roamcast.node.config import NodeConfig
 from roamcast.node.schema.plugins import PluginError
+from roamcast.node.strategy import SendFailure
 from tests.node.support.baseline_world import BaselineWorld
 from tests.node.support.plugins import loaded
 from tests.support import runs
@@ -97,16 +98,16 @@ def test_a_unicast_fails_after_all_tries_or_if_the_host_was_never_heard(tmp_path
     failures = []
     first.send(1, ping(), on_failure=failures.append)
     world.run(0.01)
-    assert (failures, second.log) == ([True], [])
+    assert (failures, second.log) == ([SendFailure.NO_ACK], [])
     second.broadcast(ping())
     world.run(0.01)
-    for outage, expected in ((0.15, [True]), (1, [True, True])):
+    for outage, count in ((0.15, 1), (1, 2)):
         world.unlink(0, 1)
         first.send(1, ping(), on_failure=failures.append)
         world.run(outage)
         world.link(0, 1)
         world.run(1)
-        assert (failures, second.log) == (expected, [(0, 0)])
+        assert (failures, second.log) == ([SendFailure.NO_ACK] * count, [(0, 0)])
 
 
 def test_a_plugin_may_replace_a_baseline_of_its_name(tmp_path):
