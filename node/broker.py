@@ -23,7 +23,7 @@ from roamcast.node.durable.participant import DurableParticipant, Message
 from roamcast.node.durable.router import DurableRouter
 from roamcast.node.durable.subscriber import OnUpdate
 from roamcast.node.environment import Environment
-from roamcast.node.exchange.link_handover import LinkHandover, hands_over_links
+from roamcast.node.exchange.drain_links import LinkDrain, drains_links
 from roamcast.node.exchange.make_before_break import MakeBeforeBreak
 from roamcast.node.exchange.spare_search import SpareSearch
 from roamcast.node.faults import Injection, Injector
@@ -49,7 +49,7 @@ from roamcast.node.overlay.maodv.tree import Maodv
 from roamcast.node.overlay.tree import Tree, TreeClass
 from roamcast.node.planned_stop import PlannedStop
 from roamcast.node.recovery.overhearing import Overhearing
-from roamcast.node.roaming.session_handover import SessionHandover
+from roamcast.node.roaming.drain_sessions import SessionDrain
 from roamcast.node.roaming.sessions import Sessions
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.settings_check import SettingsCheck
@@ -121,7 +121,7 @@ class Broker:
             source_router=self.source_router,
             delivery=self,
             create_tree=self._create_tree,
-            link_handover=hands_over_links(config),
+            drain_links=drains_links(config),
             seen=SeenEvents(env.now, config.signatures, endpoint.limiter),
             neighbors=self.neighbors,
             transport=OneHopTransport(endpoint, self.neighbors, self.source_router, self),
@@ -138,8 +138,8 @@ class Broker:
         self.optimizer = self._create_optimizer()
         self.spare_search: SpareSearch | None = None
         self.make_before_break: MakeBeforeBreak | None = None
-        self._link_handover: LinkHandover | None = None
-        if config.make_before_break == "on" or hands_over_links(config):
+        self._link_drain: LinkDrain | None = None
+        if config.make_before_break == "on" or drains_links(config):
             self._create_spare_search()
 
         # Clients
@@ -171,7 +171,7 @@ class Broker:
         )
         self.database.on_open.append(self._restore_carried)
 
-        self._session_handover = SessionHandover(
+        self._session_drain = SessionDrain(
             endpoint, self.neighbors, self.links, self.source_router, core.tree_links, self.sessions, self.signatures
         )
 
@@ -228,11 +228,11 @@ class Broker:
         self.spare_search = search
         if self.config.make_before_break == "on":
             self.make_before_break = MakeBeforeBreak(self.endpoint, self.source_router, tree, self.qualities, search)
-        if hands_over_links(self.config):
-            self._link_handover = LinkHandover(self.endpoint, self.links, self.relay, tree, search, exchange)
+        if drains_links(self.config):
+            self._link_drain = LinkDrain(self.endpoint, self.links, self.relay, tree, search, exchange)
 
     def _add_components(self) -> None:
-        self.core.add(self.spare_search, self._link_handover, self._session_handover)
+        self.core.add(self.spare_search, self._link_drain, self._session_drain)
         self.core.add(self.settings_check, self.sessions, self._durable_router, self.optimizer, self.make_before_break)
 
     def _register_handlers(self) -> None:
@@ -293,7 +293,7 @@ class Broker:
         self.clients.advertising.refresh()
         self.routing.refresh(self._subscriptions())
 
-    def hand_over(self, done: Callable[[], object]) -> None:
+    def drain(self, done: Callable[[], object]) -> None:
         """Prepare a planned stop (planned_stop.py). Call this once, after the clients' last request.
 
         `done` is called within `planned_stop.DEADLINE` seconds, possibly at once, and may call `stop`.
@@ -304,8 +304,8 @@ class Broker:
                 self.neighbors,
                 self.links,
                 self.routing,
-                self._session_handover,
-                self._link_handover,
+                self._session_drain,
+                self._link_drain,
                 self.durable,
                 done,
             ).start()

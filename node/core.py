@@ -67,7 +67,7 @@ class RoutingCore:
         table, seen: Replace the subscription table and the duplicate filter.
         strategy, reconciler: Replace the classes that the settings select, for variants of an algorithm.
         exchanges: Support planned exchanges even if no setting needs them, because the caller requests its own.
-        link_handover: Support the exchanges of a planned stop. Unless `order` applies, they keep FIFO order.
+        drain_links: Support the exchanges of a planned stop. Unless `order` applies, they keep FIFO order.
 
     The other arguments are passed to the strategy; see `routing.strategy.Context`.
     """
@@ -85,7 +85,7 @@ class RoutingCore:
         strategy: StrategyFactory | None = None,
         reconciler: ReconcilerFactory | None = None,
         exchanges: bool = False,
-        link_handover: bool = False,
+        drain_links: bool = False,
         record_events: bool = True,
         neighbors: Neighborhood | None = None,
         transport: OneHopTransport | None = None,
@@ -111,7 +111,7 @@ class RoutingCore:
 
         uses_order = exchanges or "exchanges" in self.features
         order = "fifo" if config.order == "none" and not uses_order else config.order
-        interceptor = Interceptor(channels) if uses_order or link_handover else None
+        interceptor = Interceptor(channels) if uses_order or drain_links else None
         if budget is None:  # ideal links share no channel
             monitor = CongestionMonitor(config.data_rate, routed=True)
             budget = RecoveryBudget(endpoint, ChannelLoad(endpoint, Neighborhood(), monitor))

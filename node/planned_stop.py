@@ -1,7 +1,7 @@
-"""A planned stop: the broker hands over its duties, and goes on forwarding meanwhile. Times are real seconds.
+"""A planned stop: the broker drains its sessions and links, and goes on forwarding meanwhile. Times are real seconds.
 
-1. The attached devices move to other brokers, while the tree is still unchanged (roaming/session_handover.py).
-2. The tree links are exchanged until the broker is a leaf (exchange/link_handover.py).
+1. The attached devices move to other brokers, while the tree is still unchanged (roaming/drain_sessions.py).
+2. The tree links are exchanged until the broker is a leaf (exchange/drain_links.py).
 3. A neighbor adopts the remaining sessions.
 4. The broker waits until its neighbors have acknowledged all messages, and durable subscribers have fetched its last
    events.
@@ -13,10 +13,10 @@ from collections.abc import Callable
 
 from roamcast.node.durable.participant import DurableParticipant
 from roamcast.node.environment import Runtime
-from roamcast.node.exchange.link_handover import LinkHandover
+from roamcast.node.exchange.drain_links import LinkDrain
 from roamcast.node.interfaces import Neighborhood
 from roamcast.node.link.reliable.channels import ChannelManager
-from roamcast.node.roaming.session_handover import SessionHandover
+from roamcast.node.roaming.drain_sessions import SessionDrain
 from roamcast.node.routing.strategy import Strategy
 
 DEADLINE = 5.0  # Seconds after which the broker stops in any case: half of its systemd unit's timeout.
@@ -36,8 +36,8 @@ class PlannedStop:
         neighbors: Neighborhood,
         channels: ChannelManager,
         routing: Strategy,
-        sessions: SessionHandover,
-        links: LinkHandover | None,
+        sessions: SessionDrain,
+        links: LinkDrain | None,
         durable: DurableParticipant,
         done: Callable[[], object],
     ) -> None:

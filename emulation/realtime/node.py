@@ -110,11 +110,11 @@ class Node:
         self.thaw()
         self._input(self._start)
 
-    def hand_over(self) -> None:
-        """Disconnect the programs, and stop the node after its handover."""
+    def drain(self) -> None:
+        """Disconnect the programs, and stop the node once it has drained."""
         self._env.callbacks.resume()
         self._control.callbacks.close()
-        self._input(partial(self._broker.hand_over, self.stop))
+        self._input(partial(self._broker.drain, self.stop))
 
     def stop(self) -> None:
         """Stop the node at once."""

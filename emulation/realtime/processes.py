@@ -124,7 +124,7 @@ class Host:
     def pids(self) -> list[int]:
         return [pid for pid in (self.node, self.stopping, self.command) if pid is not None]
 
-    def end_handover(self) -> None:
+    def end_drain(self) -> None:
         """Have a stopping node exit at once."""
         if self.worker is not None and self.stopping is not None:
             self.worker.send({"host": self.number, "signal": signal.SIGINT})
@@ -223,7 +223,7 @@ class Hosts:
             return
         if host.stopping is not None:
             host.deferred = [self.start]
-            host.end_handover()
+            host.end_drain()
         elif not host.up:
             host.up = True
             host.since = self._now()
@@ -250,9 +250,9 @@ class Hosts:
         host.stop_time = self._now()
 
     def leave(self, number: int) -> None:
-        """Shut down a host that leaves the movement, and so has nobody in range for a handover."""
+        """Shut down a host that leaves the movement, and so has nobody in range to take its links."""
         self.stop(number)
-        self.all[number].end_handover()
+        self.all[number].end_drain()
 
     def crash(self, number: int) -> None:
         """Kill a host's programs and switch its radio off."""
@@ -354,8 +354,8 @@ class Hosts:
         now = self._now()
         max_stall = self._plan.scenario.run.fidelity.stall
         for host in self.all:
-            handover = 0.0 if host.worker is None else planned_stop.DEADLINE
-            if host.stopping is not None and now - host.stop_time > handover + max_stall:
+            drain_time = 0.0 if host.worker is None else planned_stop.DEADLINE
+            if host.stopping is not None and now - host.stop_time > drain_time + max_stall:
                 self.disturbances.append(
                     f"host {host.number}'s node was asked to stop at {host.stop_time:.1f} s and still ran at the end"
                 )

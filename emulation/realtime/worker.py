@@ -4,7 +4,7 @@ A process per node would spend most of its time on waking up and on cache misses
 
     {"host", "start"}       start the node in this epoch
     {"host", "signal"}      treat the node as SIGTERM, SIGKILL, SIGSTOP or SIGCONT would treat a process;
-                            SIGINT acts as a second signal, which ends the handover
+                            SIGINT acts as a second signal, which ends the draining
     {"host", "interface"}   the host's interface may have changed
     {"end"}                 the run is over
 
@@ -41,7 +41,7 @@ SKIP_INTERVAL = 1.0  # s
 GC_THRESHOLDS = 5000, 4, 20  # a full collection stops all nodes, so it waits for about 600,000 new objects
 
 _SIGNAL_ACTIONS = {
-    signal.SIGTERM: Node.hand_over,
+    signal.SIGTERM: Node.drain,
     signal.SIGINT: Node.stop,
     signal.SIGKILL: Node.crash,
     signal.SIGSTOP: Node.freeze,

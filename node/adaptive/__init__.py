@@ -3,7 +3,7 @@
 Our addition; docs/concepts/adaptive.md describes it.
 
     strategy      forwards events by the tree, by `shortest_path` or by both
-    handover      runs `shortest_path`, and sends again the events that the tree may not have delivered
+    replay        runs `shortest_path`, and sends again the events that the tree may not have delivered
     mode          selects the mode, and exchanges reports with the neighbors
     conditions    the measurements behind that choice
     damping       delays the return of a node that keeps leaving the tree

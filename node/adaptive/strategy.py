@@ -14,8 +14,8 @@ from collections.abc import Collection, Iterable, Sequence
 
 from roamcast.node import wire
 from roamcast.node.adaptive.conditions import ConditionEstimator
-from roamcast.node.adaptive.handover import MeshWithHandover
 from roamcast.node.adaptive.mode import REPORT_LIFETIME, Mode, ModeSelector
+from roamcast.node.adaptive.replay import MeshWithReplay
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Filter
 from roamcast.node.mesh.forwarding import LATE_AFTER
@@ -58,7 +58,7 @@ class AdaptiveForwarding(SubscriptionForwarding):
         assert ctx.neighbors is not None, "the strategy needs a radio"
         self._estimator = ConditionEstimator(self._env, ctx.neighbors, ctx.is_busy)
         self.modes = ModeSelector(ctx.endpoint, self._estimator, ctx.budget.load, self._mode_changed)
-        self._mesh: MeshWithHandover | None = None
+        self._mesh: MeshWithReplay | None = None
         self._mesh_timer: Timer | None = None
         self.hop_handlers[wire.Mode] = self.modes.report_received
         for kind in MESH_MESSAGES:
@@ -138,11 +138,11 @@ class AdaptiveForwarding(SubscriptionForwarding):
         self._announce_filters(self._started_at if previous is Mode.TREE else self._env.now())
         self.flush()
 
-    def _start_mesh(self) -> MeshWithHandover:
+    def _start_mesh(self) -> MeshWithReplay:
         if self._mesh_timer is not None:
             self._mesh_timer.cancel()
         if self._mesh is None:
-            self._mesh = MeshWithHandover(self._ctx, self._started_at, self._mesh_event_received)
+            self._mesh = MeshWithReplay(self._ctx, self._started_at, self._mesh_event_received)
         return self._mesh
 
     def _stop_mesh_later(self) -> None:

@@ -287,7 +287,7 @@ class RoamingClient:
         After a recent publication, this first waits 3 to 5 s if other nodes have durable subscribers, which may fetch.
         """
         with suppress(ClientError):  # already closed
-            self._call(lambda: self._device.hand_over(self._cancel_scope.cancel))
+            self._call(lambda: self._device.drain(self._cancel_scope.cancel))
         self._thread.join()
 
     def __enter__(self) -> Self:

@@ -8,7 +8,7 @@ Source: jaeger-self-managing-thesis, section 4.4.2 (advanced coordinated reconfi
     interceptor        passes the routing's outgoing messages to the participant
     spare_search       finds a radio link that can replace the link to the parent
     make_before_break  requests exchanges for fading radio links
-    link_handover      requests exchanges until a stopping broker is a leaf
+    drain_links        requests exchanges until a stopping broker is a leaf
 """
 
 from __future__ import annotations

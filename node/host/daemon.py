@@ -178,9 +178,9 @@ async def serve(
                 started()
                 await anext(signals)
                 programs.cancel_scope.cancel()  # programs leave before the node does
-            with trio.CancelScope() as handover:
+            with trio.CancelScope() as draining:
                 env.tick()
-                broker.hand_over(handover.cancel)
+                broker.drain(draining.cancel)
                 await anext(signals)  # a second signal stops the node at once
             shut_down(env, broker, control)
 

@@ -172,7 +172,7 @@ class Device:
         self.endpoint.traffic.start()
         self.env.call_later(self.config.hello_interval * self.env.random.uniform(0.25, 0.5), self._poll)
 
-    def hand_over(self, done: Callable[[], object]) -> None:
+    def drain(self, done: Callable[[], object]) -> None:
         """Call `done` once durable subscribers have fetched from the log: at once, or within `STOP_DEADLINE`."""
         deadline = self.env.now() + STOP_DEADLINE / self.config.time_scale
 

@@ -273,7 +273,7 @@ class Handoffs:
                 self._env.call_later(delay * self._config.handoff_wait, flood)
 
     def _redirect(self, handoff: Handoff, origin: NodeId, adopter: NodeId) -> None:
-        """Fetch from the broker that has adopted the session of `origin` (session_handover.py)."""
+        """Fetch from the broker that has adopted the session of `origin` (drain_sessions.py)."""
         others = handoff.brokers_except(origin)
         if adopter in handoff.transfers or len(others) >= MAX_PREVIOUS:
             return

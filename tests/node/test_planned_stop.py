@@ -7,7 +7,7 @@ from tests.node.support.adaptive_world import destabilize
 from tests.node.support.stop_world import StopWorld, grid, ring
 
 
-def check_handover(world, stops=1):
+def check_drain(world, stops=1):
     assert world.received == world.expected  # once each, and in order
     assert [(stop["links"], stop["timed_out"]) for stop in world.records["planned_stop"]] == [(0, False)] * stops
     assert len(world.records["node_stopped"]) == stops
@@ -19,7 +19,7 @@ def check_handover(world, stops=1):
 def test_stopping_an_inner_broker_of_a_grid_loses_no_event(side, seed):
     world = StopWorld(grid(side), seed)
     world.stop_under_traffic(world.random.choice(world.inner_hosts()))
-    check_handover(world)
+    check_drain(world)
     assert world.records["exchange_started"]
 
 
@@ -30,7 +30,7 @@ def test_stopping_the_leader_loses_no_event(positions):
     leader = world.trees()[1].leader
     assert leader in world.inner_hosts()
     world.stop_under_traffic(leader)
-    check_handover(world)
+    check_drain(world)
 
 
 @pytest.mark.extended
@@ -47,7 +47,7 @@ def test_a_cycle_that_is_longer_than_the_gap_between_heights_waits_for_the_next_
 def test_a_parent_and_its_child_can_stop_together():
     world = StopWorld(grid(5))
     world.stop_under_traffic(12, world.trees()[12].parent)
-    check_handover(world, stops=2)
+    check_drain(world, stops=2)
 
 
 @pytest.mark.extended
@@ -89,7 +89,7 @@ def test_a_broker_whose_child_never_answers_stops_at_the_deadline():
     assert [stop["timed_out"] for stop in world.records["planned_stop"]] == [True]
 
 
-def test_a_start_cuts_the_handover_short():
+def test_a_start_cuts_the_drain_short():
     world = StopWorld(grid(2))
     host = world.inner_hosts()[0]
     world.sim.stop(host)

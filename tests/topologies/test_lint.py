@@ -21,7 +21,7 @@ FAR = {"mobility.positions": [[0, 0], [100, 0], [900, 0]]}
 SPARSE = {"hosts.count": 3, "mobility": {"model": "random_waypoint", "area": [30_000, 30_000]}}
 CUT = {"faults": [{"at": 9, "link": [0, 2], "action": "cut"}]}
 LEASED = {"node.strategy": "leased", "node.hop_delay_max": 0.05}
-HANDOVER = {"node.make_before_break": "on"}
+MAKE_BEFORE_BREAK = {"node.make_before_break": "on"}
 MININET = {"run.world": "mininet"}
 WARNINGS = [
     ("unused-key", "node.gossip_interval", {"node.gossip_interval": 2}, {"node.recovery": "push"}),
@@ -48,8 +48,13 @@ WARNINGS = [
     ("node-setting", "node.time_scale", {"node.time_scale": 200}, {"node.tree": "none", "node.strategy": "flood"}),
     ("node-setting", "node.time_scale", {"radio.data_rate": 5000}, {"radio.data_rate": 1e6}),
     ("node-setting", "node.hop_delay_max", LEASED | {"radio.delay": 0.05}, {"radio.delay": 0.01}),
-    ("node-setting", "node.make_before_break", HANDOVER, LOG),
-    ("node-setting", "node.weak_signal", HANDOVER | LOG | {"node.weak_signal": -90}, {"node.weak_signal": -85}),
+    ("node-setting", "node.make_before_break", MAKE_BEFORE_BREAK, LOG),
+    (
+        "node-setting",
+        "node.weak_signal",
+        MAKE_BEFORE_BREAK | LOG | {"node.weak_signal": -90},
+        {"node.weak_signal": -85},
+    ),
     ("node-setting", "node.optimize", {"node.optimize": "mst"}, LOG),
     ("node-setting", "node.carry_lifetime", {"node.carry": "epidemic", "node.carry_lifetime": 2}, {"run.deadline": 2}),
     ("ineffective-fault", "faults[0]", CUT, {"hosts.0.range": 200}),

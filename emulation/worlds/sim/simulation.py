@@ -109,7 +109,7 @@ class Simulation:
         self._powerless: set[int] = set()  # the hosts with an empty battery
         self._decode = wire.DecodeCache()
         self.brokers: list[Broker | Device | None] = [None] * len(movement.names)
-        self.stopping: dict[int, Broker | Device] = {}  # the nodes that are handing over, by host
+        self.stopping: dict[int, Broker | Device] = {}  # the nodes that are draining, by host
         self._environments: list[SimEnvironment | None] = [None] * len(movement.names)
         self.sources = [host.to_bytes(4, "big") for host in range(len(movement.names))]  # in place of addresses
         self.disks = [Disk() for _ in movement.names]
@@ -138,7 +138,7 @@ class Simulation:
             self.sources = self.underlay.addresses
 
     def start(self, host: int) -> None:
-        """Start a host's node with the next boot epoch, if it can start. A handover is cut short."""
+        """Start a host's node with the next boot epoch, if it can start. A planned stop is cut short."""
         if self.brokers[host] is not None or host in self._powerless:
             return
         self._finish_stop(host)
@@ -155,12 +155,12 @@ class Simulation:
             callback(host, broker)
 
     def stop(self, host: int) -> None:
-        """Shut a node down cleanly, after its handover. Its radio turns off after sending the queued frames."""
+        """Shut a node down cleanly, once it has drained. Its radio turns off after sending the queued frames."""
         broker = self.brokers[host]
         if broker is not None:
             self.brokers[host] = None
             self.stopping[host] = broker
-            broker.hand_over(lambda: self._finish_stop(host))
+            broker.drain(lambda: self._finish_stop(host))
 
     def _finish_stop(self, host: int) -> None:
         broker = self.stopping.pop(host, None)

@@ -165,9 +165,9 @@ class JournaledBroker(Broker):
         self._input("start")
         super().start()
 
-    def hand_over(self, done: Callable[[], object]) -> None:
+    def drain(self, done: Callable[[], object]) -> None:
         self._input("hand_over")
-        super().hand_over(done)
+        super().drain(done)
 
     def stop(self) -> None:
         self._input("stop")

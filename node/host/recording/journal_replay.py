@@ -245,7 +245,7 @@ class _Incarnation:
             case "start" | "stop" | "flush":
                 return {"start": broker.start, "stop": broker.stop, "flush": broker.flush_records}[kind]
             case "hand_over":
-                return lambda: broker.hand_over(lambda: None)  # the stop is an input of its own
+                return lambda: broker.drain(lambda: None)  # the stop is an input of its own
             case "sync":
                 return lambda: broker.when_committed(lambda error: None)
             case "timer":

@@ -23,11 +23,11 @@ REPORTS = [("", [NOTE]), ("overhearing = true", [WARNING]), ("overhearing = fals
         ({"overhearing": False}, {"overhearing"}),
         ({"order": "fifo"}, {"overhearing"}),
         ({"recovery": "push"}, {"overhearing", "location_tables"}),
-        ({"advertisements": "on"}, {"location_tables", "link_handover"}),
+        ({"advertisements": "on"}, {"location_tables", "drain_links"}),
         ({"reconcile": "informed"}, {"location_tables"}),
         ({"reconcile": "path"}, {"location_tables", "announcement_delay"}),
         ({"make_before_break": "on"}, {"location_tables", "announcement_delay"}),
-        ({"strategy": "hierarchical"}, {"overhearing", "location_tables", "announcement_delay", "link_handover"}),
+        ({"strategy": "hierarchical"}, {"overhearing", "location_tables", "announcement_delay", "drain_links"}),
     ],
 )
 def test_choices_switch_mechanisms_off(chosen, inactive):

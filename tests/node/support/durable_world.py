@@ -119,7 +119,7 @@ class DurableWorld(RadioWorld):
     def end(self, host):
         """Stop a node as SIGTERM or `close` do, and return the seconds that this took."""
         began = self.time
-        self.brokers[host].hand_over(lambda: self.stop(host))
+        self.brokers[host].drain(lambda: self.stop(host))
         while host in self.brokers:
             self.run(0.05)
         return self.time - began

@@ -1,4 +1,4 @@
-"""The handover of a stopping broker's roaming sessions. Our addition to the handoff of handoff.py.
+"""Drains a stopping broker of its roaming sessions. Our addition to the handoff of handoff.py.
 
 MOVE_ON asks the attached devices to move, which is an ordinary handoff. The sessions of absent devices, and of those
 that hear no other broker, go to a neighbor in SESSION messages. That neighbor buffers from then on, and answers the
@@ -25,7 +25,7 @@ from roamcast.node.types import LinkId, NodeId
 from roamcast.node.wire.events import unwrap_event
 
 
-class SessionHandover(Component):
+class SessionDrain(Component):
     """Both roles: the stopping broker, and the neighbor that adopts its sessions."""
 
     def __init__(

@@ -26,7 +26,7 @@ SPECULATIVE_DELAY = 3.0
 RETRY_INTERVAL = 1.0
 
 
-class MeshWithHandover(ShortestPath):
+class MeshWithReplay(ShortestPath):
     """`shortest_path` in a node that has used the tree so far. The arguments are those of `Mpl`."""
 
     def __init__(self, ctx: Context, started_at: float, deliver: Deliver) -> None:

@@ -31,12 +31,12 @@ TURN_TIME = 0.6  # Seconds that a child has to answer or to start its exchange, 
 BUSY_PAUSE = 0.05  # Seconds from the answer of a busy child to the next request.
 
 
-def hands_over_links(config: NodeConfig) -> bool:
+def drains_links(config: NodeConfig) -> bool:
     """Return whether the settings allow the exchanges of a planned stop."""
-    return config.is_active("link_handover") and config.retransmission and not config.is_active("location_tables")
+    return config.is_active("drain_links") and config.retransmission and not config.is_active("location_tables")
 
 
-class LinkHandover(Component):
+class LinkDrain(Component):
     """Both roles: the stopping broker, and its child."""
 
     def __init__(
@@ -68,7 +68,7 @@ class LinkHandover(Component):
         self._search.offers_spares = False
 
     def advance(self) -> bool:
-        """Ask the next child if its turn has come. Return whether no link is left that could be handed over."""
+        """Ask the next child if its turn has come. Return whether no link is left that could be replaced."""
         if self._exchanger.busy:
             return False
         children = [link for link in self._tree.children() if self._failures[link] < MAX_FAILURES]
