@@ -2,6 +2,10 @@
 
 One node sees too few link breaks for a quick and steady estimate. So each update first averages the estimate with those
 of the neighbors, and then adds the node's own sample: diffusion adaptation (Lopes and Sayed, IEEE TSP 2008).
+
+The estimator has no states, only averages. A sample is a *level*: a multiple of the limit at which the tree ceases to
+suit. The averages that decide are capped, so the time until they have decayed does not depend on how bad a disturbance
+was.
 """
 
 from __future__ import annotations
@@ -13,27 +17,39 @@ from typing import Final, NamedTuple
 from roamcast.node.environment import Runtime
 from roamcast.node.interfaces import Neighborhood
 
-# The values that count as 1 in `Conditions`.
-BREAK_RATE_LIMIT: Final = 0.016  # Breaks per link and second; hosts at about 4 m/s with a range of 150 m.
-LOSS_LIMIT: Final = 0.08  # Share of the beacons that are lost. From there on, the tree takes about twice the airtime.
+# This rate of breaks per link and second is level 1. Links then last about a minute, as among hosts at about 4 m/s with
+# a range of 150 m, where the tree ceases to keep up.
+BREAK_RATE_LIMIT: Final = 0.016
+# This share of lost beacons is level 1. From there on, the tree takes about twice the airtime.
+LOSS_LIMIT: Final = 0.08
 
-# A break counts twice if the tree takes this share of the time around a node. The weight grows with the square of the
-# load: a break stalls more events, and there is less room to send them again.
+# A break counts twice if the tree takes this share of the time around a node, so that even walkers leave the tree at
+# about twice this load. The weight grows with the square of the load: a break stalls more events, and there is less
+# room to send them again.
 COSTLY_LOAD: Final = 0.1
 # A weighted level counts up to this value, so that a surge of a few seconds cannot decide for minutes.
 MAX_WEIGHTED_LEVEL: Final = 2.5
-MAX_LEVEL: Final = 1.3  # Highest level of an average, which bounds the time until an estimate has decayed.
-REPORT_LEVEL = 0.5  # Level below which a node on the tree does not report its estimate.
-TIME_CONSTANT: Final = 12.0  # Seconds over which the samples are averaged, or the node's uptime if that is shorter.
+# An average counts up to this level. The margin above 1 is small, so that an estimate soon decays after a disturbance.
+MAX_LEVEL: Final = 1.3
+# A node on the tree reports its estimate only from this level on, so that a calm network sends no MODE.
+REPORT_LEVEL = 0.5
+# Samples are averaged over this many seconds, or over the node's uptime if that is shorter. A longer time would give a
+# steadier estimate, but keep fast hosts on the tree for longer.
+TIME_CONSTANT: Final = 12.0
 # The lasting instability is averaged over this many seconds, which span the lulls among fast hosts.
 LASTING_TIME: Final = 30.0
-MAX_SILENCE: Final = 2.3  # Beacon intervals of silence from which a neighbor's losses do not count: its break will.
-BUSY_MEMORY: Final = 8.0  # Seconds for which the beacon history shows the collisions of a busy moment.
-MIN_DEGREE = 6  # Neighbors up to which a neighborhood is padded with stable links, or a single break would decide.
+# The losses of a neighbor do not count once it has been silent for this many beacon intervals. It has then missed two
+# beacons in a row, so it has probably left, and will count as a break.
+MAX_SILENCE: Final = 2.3
+# Losses do not count for this many seconds after a busy moment. The history of 16 beacons shows its collisions for that
+# long, at the default interval.
+BUSY_MEMORY: Final = 8.0
+# A neighborhood is padded with stable links up to this many neighbors. Otherwise a single break would decide.
+MIN_DEGREE = 6
 
 
 class Conditions(NamedTuple):
-    """Each value is a *level*: a multiple of its limit."""
+    """The measures as levels, which are multiples of their limits."""
 
     breaks: float  # the rate at which radio links break
     losses: float  # the share of the neighbors' beacons that are lost
@@ -96,9 +112,8 @@ class ConditionEstimator:
         loss = sum([1 - 1 / math.sqrt(self._neighbors.etx(neighbor)) for neighbor in present]) / max(len(present), 1)
         if self._is_busy():
             self._busy_at = self._env.now()
-        if (
-            self._env.now() - self._busy_at < BUSY_MEMORY
-        ):  # collisions hide the quality of the links, so the estimate stays
+        # Collisions hide the quality of the links, so the estimate of the losses stays as it is.
+        if self._env.now() - self._busy_at < BUSY_MEMORY:
             loss = self.estimate.losses * LOSS_LIMIT
         self._breaks = 0
         return Conditions(break_rate / BREAK_RATE_LIMIT, loss / LOSS_LIMIT)

@@ -9,7 +9,8 @@ from typing import Final
 HALF_LIFE: Final = 600.0
 # A first departure suppresses the tree for this many seconds, which outlast a reboot or a short partition.
 MIN_SUPPRESSION: Final = 60.0
-# The suppression grows by this factor with each earlier departure that has not decayed.
+# The suppression grows by this factor with each earlier departure that has not decayed. It thus lasts one minute, about
+# three, and then the maximum.
 GROWTH: Final = 3.0
 # The suppression lasts at most this many seconds, so that a network that has calmed down is soon back on the tree.
 MAX_SUPPRESSION: Final = 480.0

@@ -6,6 +6,16 @@ the nearest one as in RIP (RFC 2453), with a small infinity.
 
 An unstable node stays so until its lasting instability is low, and its flap damping (damping.py) has run out.
 The others wait for it, so a region returns to the tree as a whole. Load can make a node leave, but never return.
+
+A node starts in TREE, and has these transitions:
+
+    TREE         -> DUAL       a neighbor is in BROADCAST
+    TREE or DUAL -> BROADCAST  an unstable node is fewer than INFINITY hops away
+    BROADCAST    -> DUAL       no such node is left, and HOLD_TIME has passed
+    DUAL         -> TREE       no neighbor is in BROADCAST
+
+A node never goes from BROADCAST straight to TREE: it stays in DUAL for at least OVERLAP_TIME. No node stays in TREE
+once it has the report of a neighbor in BROADCAST, so nodes in DUAL line each border between the two protocols.
 """
 
 from __future__ import annotations
@@ -24,26 +34,31 @@ from roamcast.node.link.discovery.neighbors import MAX_NEIGHBORS
 from roamcast.node.types import NodeId, Peer
 from roamcast.node.util.containers import BoundedDict
 
-# An unstable node does not matter from this many hops on.
+# An unstable node does not matter from this many hops on. A higher value would give fewer borders between regions, but
+# take more stable nodes off the tree, and lengthen the counting to infinity.
 INFINITY: Final = 5
-# A node becomes unstable at level 1, and stable again below this lasting level. Walkers stay at about half of that.
+# A node becomes unstable at level 1, and stable again below this lasting level. Walkers stay at about half of that. The
+# value was found by experiment: a higher one lets fast hosts return in a lull, and a lower one keeps walkers away.
 RELEASE_LEVEL: Final = 0.6
 # Among walkers, a few links that break together reach level 1 for a moment. Once the lasting instability has had time
-# to build up, a moment's breaks must therefore reach this level.
+# to build up, a moment's breaks must therefore reach this level. A higher one would react later to a real change.
 SPIKE_LEVEL: Final = 1.25
-# A node that has only followed its neighbors becomes unstable at this lasting level, since it would soon leave again.
+# A node that has only followed its neighbors becomes unstable at this lasting level, halfway between RELEASE_LEVEL and
+# 1. If it returned to the tree, it would soon leave again.
 FOLLOWER_LEVEL: Final = 0.8
 # The tree takes about this multiple of the airtime of `shortest_path`, because its paths are longer.
 TREE_COST: Final = 2.0
 # A node that follows its neighbors leaves the tree for at least this many seconds, because each change costs a replay.
 HOLD_TIME: Final = 30.0
-# A neighbor's report expires after this many seconds, unless beacons are rarer.
+# A neighbor's report expires after this many seconds, which outlast several lost beacons. If beacons are rarer, it
+# lasts for three of their intervals.
 REPORT_LIFETIME: Final = 5.0
 # Two updates of the mode are at least this many seconds apart, so that early beacons add no samples.
 UPDATE_INTERVAL: Final = 0.8
-# A node goes on broadcasting for this many seconds while its tree forms.
+# A node goes on broadcasting for this many seconds while its tree forms. The value was found by experiment: a shorter
+# overlap leaves events to an unfinished tree, and a longer one sends more of them twice.
 OVERLAP_TIME: Final = 3.0
-# The message MODE gives levels in this unit.
+# The message MODE gives levels in this unit, so that one byte covers the levels up to 2.55.
 LEVEL_UNIT: Final = 0.01
 
 
@@ -136,7 +151,7 @@ class ModeSelector:
         return estimator.lasting_instability >= FOLLOWER_LEVEL
 
     def _broadcasting_neighbors(self) -> dict[NodeId, int]:
-        """Return their distances."""
+        """Return each broadcasting neighbor's distance to an unstable node."""
         return {node: report.distance for node, report in self._reports.items() if report.mode == Mode.BROADCAST}
 
     def _select(self) -> None:
@@ -146,7 +161,8 @@ class ModeSelector:
         if self.mode is Mode.BROADCAST:
             if self.distance == INFINITY and now >= self._held_until:
                 self._held_until = now + OVERLAP_TIME
-                self._estimator.lasting_instability = 0.0  # or the load of the return itself could undo the return
+                # Start afresh. Otherwise the load that the return itself causes could make the node leave again.
+                self._estimator.lasting_instability = 0.0
                 self._change(Mode.DUAL, "stable")
         elif self.distance < INFINITY and now >= self._held_until:
             self._held_until = now + HOLD_TIME

@@ -4,6 +4,10 @@ No node knows which subscribers still lack an event, so a publisher that leaves 
 latest first and within the recovery budget. The last few seconds may have been stalled by any broken link. They are
 replayed backwards at their original pace, because the whole region replays at once, beside its filters' floods.
 Older events are missing only in another partition, so their replay is speculative.
+
+The replay has two phases, and the older events wait until all recent ones are sent. It covers only the events that this
+node had published before it left the tree. Each is sent at most once, and not at all if it has expired or a flood has
+brought it meanwhile.
 """
 
 from __future__ import annotations
@@ -22,7 +26,7 @@ from roamcast.node.wire.events import AnyEvent, id_of, untagged
 REPLAY_DELAY = 0.1
 # The speculative part starts after this many seconds, in which most announcements and routes arrive.
 SPECULATIVE_DELAY = 3.0
-# Without room for speculation, the replay goes on after this many seconds.
+# Without room for speculation, the replay tries again after this many seconds, in which that budget refills by half.
 RETRY_INTERVAL = 1.0
 
 
@@ -79,7 +83,8 @@ class MeshWithReplay(ShortestPath):
             if event := self._unflooded(self._older.pop()):
                 airtime = self._publish(event, is_late=True)
                 self._budget.charge(airtime)
-                self._budget.charge_speculative(airtime * (len(self._neighbors.two_way) + 1))  # they all replay now
+                # All neighbors replay at the same time, so the event counts once for each.
+                self._budget.charge_speculative(airtime * (len(self._neighbors.two_way) + 1))
         if self._older:
             self._env.call_later(RETRY_INTERVAL, self._replay_older)
 

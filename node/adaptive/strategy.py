@@ -5,6 +5,9 @@ no change of mode can deliver an event twice, and each protocol can resend the e
 
 A node in dual mode joins two regions, like a multicast border router (RFC 2715, section 3): it subscribes to all events
 of both, floods those from its tree, and passes the others to its tree.
+
+mode.py has the states. The tree is suspended exactly in BROADCAST. `shortest_path` runs in DUAL and BROADCAST, and for
+REPORT_LIFETIME after the return to TREE or after a routed event has arrived there.
 """
 
 from __future__ import annotations
@@ -29,11 +32,14 @@ from roamcast.node.types import LinkId, NodeId, Peer, Route
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.wire.events import AnyEvent
 
-BROADCAST_HOP = ""  # holds the wildcard in dual mode; no client can have this name
-# The latest sequence number is remembered for this many publishers.
+# Outside the mode TREE, this hop holds the wildcard in the routing table. No client can have an empty name.
+BROADCAST_HOP = ""
+# The latest sequence number is remembered for this many publishers, which bounds the memory.
 MAX_SOURCES = 1024
-# A longer jump back in the sequence numbers is a restart or a forgery.
+# An event counts as overtaken if it is at most this many sequence numbers behind. A longer jump back is a restart or a
+# forgery.
 MAX_GAP = 64
+# These messages belong to `shortest_path`, and are ignored while that does not run.
 MESH_MESSAGES = (
     wire.StrategyEvent,
     wire.BroadcastFragment,

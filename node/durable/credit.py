@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
-WINDOW = 512 << 10  # Bytes that a node may send ahead of the program.
-UPDATE_COST = 1024  # Bytes that an event, a gap notice or a cursor counts beside any payload.
+# A node may send this many bytes ahead of the program. Half of the window, which is granted at a time, holds the
+# largest payload. Any further backlog stays in the publishers' logs, and takes no memory here.
+WINDOW = 512 << 10
+# An event, a gap notice or a cursor counts as this many bytes beside any payload, so that the window also limits the
+# number of small updates.
+UPDATE_COST = 1024
 
 
 class CreditWindow:
-    """The program's side of one connection."""
+    """Counts the updates that a program has taken from one connection, and returns them as credit."""
 
     def __init__(self) -> None:
         self._unreturned = WINDOW  # bytes

@@ -1,4 +1,9 @@
-"""A subscriber's progress in one publisher's log."""
+"""A subscriber's progress in one publisher's log.
+
+A cursor has no position until the publisher's log is first located. Within an epoch, the position then only moves
+forward, except by `rewind`. Handled numbers beyond the position mean that there is a hole, and unhandled ones before it
+lie in a gap. Each epoch's ranges are sorted, and neither overlap nor touch.
+"""
 
 from __future__ import annotations
 
@@ -8,9 +13,14 @@ from typing import NamedTuple
 from roamcast.node.types import Epoch, NodeId
 from roamcast.node.util import compact_json
 
+# Sequence numbers and epochs have 32 bits on the wire.
 MAX_SEQUENCE = 2**32 - 1
-MAX_EPOCHS = 16  # Incarnations of the publisher whose events are recognized as duplicates.
-MAX_RANGES = 512  # Ranges per epoch. Only the events that were delivered beyond a hole need more than two.
+# A cursor recognizes duplicates from this many incarnations of the publisher. The limit bounds the cursor's text, which
+# goes to the program with every event.
+MAX_EPOCHS = 16
+# A cursor keeps this many ranges per epoch, for the same reason. Only events that were delivered beyond a hole need
+# more than two.
+MAX_RANGES = 512
 
 
 class LogPosition(NamedTuple):

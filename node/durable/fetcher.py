@@ -9,9 +9,10 @@ A fetcher is in one of three states. scheduler.py decides when a request is sent
 A request leads from any state to WAITING, and a reply to IDLE. The stream starts no further fetch while WAITING, so the
 requests to an absent publisher come to an end.
 
-A reply counts only if the subscriptions and the position's epoch are still those of its request. It moves the position
-back only if the position lies beyond the log's end, which takes a forgery. At most one large event is partly received:
-the one just after the position. Its bytes are charged to the subscriber's `room`.
+A reply counts only if the subscriptions and the position's epoch are still those of its request. Within an epoch, it
+moves the position back only if the position lies beyond the log's end, which takes a forgery. At most one large event
+is partly received, and its bytes are charged to the subscriber's `room`. A request drops them if the position has moved
+on.
 """
 
 from __future__ import annotations

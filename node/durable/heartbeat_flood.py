@@ -1,4 +1,9 @@
-"""Floods heartbeats inside the beacons. A neighbor's copy is a passive acknowledgement (RFC 4728, section 8.3.2)."""
+"""Floods heartbeats inside the beacons. A neighbor's copy is a passive acknowledgement (RFC 4728, section 8.3.2).
+
+A broker keeps only the latest heartbeat of each source. That heartbeat is sent with the next beacon that has room, and
+repeated until it is acknowledged, has been sent MAX_TRANSMISSIONS times, or has waited for HEARTBEAT_INTERVAL. It is
+sent at least once even if the neighbors' copies came first, unless it expires or is replaced before.
+"""
 
 from __future__ import annotations
 
@@ -10,11 +15,19 @@ from roamcast.node.interfaces import LocalNode, Neighborhood
 from roamcast.node.types import NodeId
 from roamcast.node.util.containers import BoundedDict, SeenSet
 
-BEACON_AIRTIME = 0.002  # Seconds of heartbeats in one beacon, after which the others wait.
-MAX_SEEN = 8192  # Heartbeats that are recognized as duplicates.
-MAX_TRANSMISSIONS = 3  # Transmissions of one heartbeat by one broker.
-RETRY_BEACONS = 4  # Beacon intervals in which the neighbors pass a heartbeat on.
-REDUNDANCY = 3  # Neighbors whose copies make a repetition needless, even if there are more neighbors.
+# The heartbeats in one beacon take about this many seconds of airtime, and the others wait. Longer frames rarely get
+# past a hidden terminal.
+BEACON_AIRTIME = 0.002
+# This many heartbeats are recognized as duplicates: eight for each publisher that a node can keep.
+MAX_SEEN = 8192
+# A broker sends one heartbeat at most this many times. Each repetition makes a loss less likely, but costs airtime in
+# vain if a neighbor's copy was merely missed.
+MAX_TRANSMISSIONS = 3
+# A repetition waits for this many times `hello_interval`, in which the neighbors pass a heartbeat on.
+RETRY_BEACONS = 4
+# The copies of this many neighbors make a repetition needless, even if there are more neighbors. In a dense network,
+# some copy would nearly always be missed.
+REDUNDANCY = 3
 
 
 @dataclass
@@ -27,7 +40,7 @@ class _Waiting:
 
 
 class HeartbeatFlood:
-    """Keeps only the latest heartbeat of each source."""
+    """The heartbeats that this broker has yet to send or to repeat."""
 
     def __init__(self, node: LocalNode, neighbors: Neighborhood) -> None:
         self._node = node

@@ -1,4 +1,9 @@
-"""Answers LOG_REQUEST from the publisher's log."""
+"""Answers LOG_REQUEST from the publisher's log.
+
+The server keeps no state for a transfer, so a request can be lost or repeated at any time. A reply holds only committed
+events, in the log's order. Its entries cover every matching event between the request's position and the reply's,
+either with the event or with a gap.
+"""
 
 from __future__ import annotations
 
@@ -14,14 +19,20 @@ from roamcast.node.types import Peer
 from roamcast.node.wire.events import MAX_AGE, decode_event
 from roamcast.node.wire.options import options_of
 
-SCAN_BYTES = 32 << 10  # Bytes of the log that one request may examine.
-MAX_BATCH_BYTES = 16 << 10  # Bytes of the events in one reply, at most.
+# One request examines about this many bytes of the log, which is twice the largest batch. The limit keeps a request
+# whose filters match nothing from holding up the node.
+SCAN_BYTES = 32 << 10
+# One reply has at most about this many bytes of events. A larger one would save round trips, but is lost with any of
+# its fragments, and holds up fresh events for longer.
+MAX_BATCH_BYTES = 16 << 10
+# One reply has at most this many entries, as its schema allows.
 MAX_ENTRIES = schema.bound("LOG_REPLY", "entries")
-ENTRY_BYTES = 16  # Bytes of an encoded entry beside its data, roughly.
+# An encoded entry takes about this many bytes beside its data, for its kind, id and age.
+ENTRY_BYTES = 16
 
 
 class LogServer:
-    """Keeps no state between two requests, apart from the slots."""
+    """Builds the replies, and gives each requesting set of filters a slot."""
 
     def __init__(
         self, local: Peer, database: Database, log: PublicationLog, slots: SilenceTable, signer: Signatures | None

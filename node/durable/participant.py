@@ -1,4 +1,10 @@
-"""The log and the durable subscribers of one broker or device, and its heartbeats (DDSI-RTPS 2.5, 8.4.2.2)."""
+"""The log and the durable subscribers of one broker or device, and its heartbeats (DDSI-RTPS 2.5, 8.4.2.2).
+
+A node is *silent* until it has an *audience*: a durable subscriber of its own, or a heartbeat of a node with one within
+ABSENCE. With an audience, it sends heartbeats if it has published or has subscribers. A network without durable
+subscriptions thus sends nothing. Events are logged in either state, and a request waits for the commit of all events
+before it.
+"""
 
 from __future__ import annotations
 
@@ -28,13 +34,22 @@ from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.ratelimit import Rate, TokenBucket
 from roamcast.node.wire.options import is_best_effort
 
-HEARTBEAT_INTERVAL = 15.0  # Seconds between two heartbeats, at most.
-ABSENCE = 2.5 * HEARTBEAT_INTERVAL  # Seconds without a heartbeat after which a node counts as absent.
-TRIGGER_DELAY = 0.5  # Seconds for which a triggered heartbeat waits for further causes.
-MAX_ANNOUNCED_BYTES = 256  # Bytes of the filters in a heartbeat. Other subscribers register by their requests.
+# Two heartbeats are at most this many seconds apart. Each one is a flood, so a shorter interval costs airtime, while a
+# longer one delays the discovery of a lost final event.
+HEARTBEAT_INTERVAL = 15.0
+# A node counts as absent after this many seconds without a heartbeat, which allow for the loss of one.
+ABSENCE = 2.5 * HEARTBEAT_INTERVAL
+# A triggered heartbeat waits up to this many seconds, so that causes that come together share one flood.
+TRIGGER_DELAY = 0.5
+# A heartbeat announces filters of up to this many bytes, since it must share a beacon with others. A subscriber with
+# longer filters registers by its requests.
+MAX_ANNOUNCED_BYTES = 256
 # A stopping node waits for requests until it has had none for this many seconds, which allows for two retries.
 LINGER = 3.0
+# Heartbeats are triggered at most at this rate, per second. It allows for the few causes at a start, and in the long
+# run adds at most half to the periodic floods.
 TRIGGERS = Rate(burst=3, per_second=1 / 30)
+# The error for a publisher ends with this advice.
 STORAGE_ADVICE = "free some space on the node's disk if it is full"
 
 Message = wire.Heartbeat | wire.LogRequest | wire.LogReply
@@ -93,7 +108,8 @@ class DurableParticipant:
 
     # ---- publishers
     def _log_event(self, event: wire.Event) -> wire.Event:
-        if is_best_effort(event):  # the next event's silences cover its number
+        # A best-effort event gets no row. The silences of the next event cover its number.
+        if is_best_effort(event):
             return event
         if self._database.error is not None:
             raise StorageUnavailableError(f"cannot store the event ({self._database.error}); {STORAGE_ADVICE}")
@@ -180,7 +196,8 @@ class DurableParticipant:
         return [self._subscriber_heartbeat._replace(filters=(), route=())]
 
     def greeting_received(self, heartbeat: wire.Heartbeat) -> None:
-        if not self._has_remote_audience():  # otherwise the greeting may be older than a heartbeat that has arrived
+        # With an audience, the greeting may be older than a heartbeat that has already arrived.
+        if not self._has_remote_audience():
             self._heartbeat_received(heartbeat)
 
     def announce_now(self) -> None:
@@ -229,7 +246,8 @@ class DurableParticipant:
         self._notify_streams(heartbeat)
 
     def _register(self, filters: tuple[Filter, ...]) -> None:
-        if filters not in self._slots and not self._slots.is_full():  # only a request evicts another subscriber
+        # Only a request may evict the slot of another subscriber.
+        if filters not in self._slots and not self._slots.is_full():
             self._slots.register(filters, *self.log.last_match(filters))
         self._slots.announced(filters)
 

@@ -18,6 +18,7 @@ class Kind(IntEnum):
     LOG_LOST = 5
 
 
+# These kinds of entry stand for a span of missing events.
 GAPS = Kind.OVERFLOW, Kind.EXPIRED, Kind.LOG_LOST
 
 

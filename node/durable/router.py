@@ -3,6 +3,11 @@
 Heartbeats are flooded inside the beacons. A request follows the strategy's path to the publisher if there is one, and
 records that path for the reply. Otherwise the request takes a source route from the heartbeats or from a route
 discovery, as in DSR (RFC 4728, section 3.1). The route to a device ends at the device's broker.
+
+A request of this broker or its devices is sent at once if it has a route. Otherwise it is *unrouted* until any message
+brings a route, and then *found* until the recovery budget gives it a turn. At most one request per publisher waits, and
+a newer one replaces it. The router never repeats a request, because the subscriber does. A broker passes each search on
+at most once.
 """
 
 from __future__ import annotations
@@ -21,21 +26,33 @@ from roamcast.node.link.recovery_budget import RecoveryBudget
 from roamcast.node.types import LinkId, NodeId, Peer, Route, is_valid_route_record
 from roamcast.node.util.containers import BoundedDict, SeenSet
 
+# A recorded route has at most this many nodes, as the schema allows.
 MAX_ROUTE = schema.bound("HEARTBEAT", "route")
+# One search names at most this many publishers, as its schema allows.
 MAX_TARGETS = schema.bound("PUBLISHER_SEARCH", "publishers")
-MAX_SEEN = 1024  # Searches that are recognized as duplicates.
-SEARCH_INTERVAL = 1.0  # Seconds between two route discoveries of one broker, at least.
-SEARCH_DELAY = 0.1  # Seconds for which a route discovery waits for further requests.
-# This share of the retries discovers a route although the strategy has a path, because that path may end at a relay.
+# This many searches are recognized as duplicates. A search ends within moments, so the limit only bounds the memory.
+MAX_SEEN = 1024
+# Two route discoveries of one broker are at least this many seconds apart, like a request and its first retry. Each one
+# is a flood.
+SEARCH_INTERVAL = 1.0
+# A route discovery waits this many seconds for further requests, so that one flood serves all streams of a restarted
+# subscriber.
+SEARCH_DELAY = 0.1
+# This share of the retries discovers a route although the strategy has a path, because that path may end at a relay. A
+# higher share would get around such a path sooner, but cause more floods.
 SEARCH_SHARE = 0.25
-SEARCH_JITTER = 0.01  # Seconds for which a broker delays a search that came over a perfect link, at most.
-MAX_ETX = 4.0  # Transmissions per datagram beyond which a link delays a search no further.
+# A broker delays a search that came over a perfect link by up to this many seconds, so that the receivers of one
+# broadcast do not collide (RFC 5148). The delay grows with the square of the link's ETX.
+SEARCH_JITTER = 0.01
+# A link's ETX counts up to this many transmissions per datagram, which bounds that delay at 0.16 s per hop.
+MAX_ETX = 4.0
 
 
 class DurableRouter(Component):
-    """`receive` takes the messages for this broker. `device_link` returns an attached device's channel, or None.
+    """Finds routes, and relays heartbeats, requests and replies.
 
-    For `next_hop`, see `Strategy.neighbor_towards`.
+    `receive` takes the messages for this broker. `device_link` returns an attached device's channel, or None. For
+    `next_hop`, see `Strategy.neighbor_towards`.
     """
 
     def __init__(
@@ -113,7 +130,7 @@ class DurableRouter(Component):
         return True
 
     def _forward(self, destination: NodeId, message: Message) -> bool:
-        """Return False if no route is known."""
+        """Deliver a message here or send it along a source route. Return False if no route is known."""
         if self._deliver(destination, message):
             return True
         route = self._routes.get(destination)
@@ -123,7 +140,7 @@ class DurableRouter(Component):
         return True
 
     def _deliver(self, destination: NodeId, message: Message) -> bool:
-        """Return False unless the destination is this broker or one of its devices."""
+        """Deliver a message to this broker or one of its devices. Return False if the destination is neither."""
         if destination == self._local:
             self._receive(message)
             return True
@@ -185,7 +202,8 @@ class DurableRouter(Component):
         self._env.call_later(max(self._searched_at + SEARCH_INTERVAL - self._env.now(), SEARCH_DELAY), self._search)
 
     def _search(self) -> None:
-        if not self._neighbors.two_way:  # as after a restart; the first neighbor starts the search
+        # A restarted broker has no neighbor yet. The first one that comes up starts the search.
+        if not self._neighbors.two_way:
             return
         publishers = tuple(publisher for publisher in self._targets if publisher in self._unrouted)
         self._targets.clear()
@@ -195,7 +213,8 @@ class DurableRouter(Component):
 
     def _broadcast(self, search: wire.PublisherSearch) -> None:
         airtime = self._budget.load.count_broadcast(wire.encoded_size(search))
-        self._budget.charge_speculative(airtime * (len(self._neighbors.two_way) + 1))  # every neighbor repeats it
+        # Every neighbor repeats the search, so it counts once for each.
+        self._budget.charge_speculative(airtime * (len(self._neighbors.two_way) + 1))
         self._endpoint.broadcast(search)
 
     def _on_search(self, sender: Peer, search: wire.PublisherSearch) -> None:

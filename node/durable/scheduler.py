@@ -2,6 +2,10 @@
 
 Each request waits for the recovery budget, and pays for its reply in advance. That budget knows only the channel around
 the subscriber. For the rest of the path, a growing round trip is the sign to send less, as in LEDBAT (RFC 6817).
+
+A stream has at most one *transfer*. A *probe* sends a single request, and becomes an ordinary transfer if it gets a
+reply or the stream asks for a fetch. An ordinary transfer repeats its requests until the stream is no longer behind, or
+PATIENCE has run out. Only the last two requests of a transfer can be answered, and the first reply closes both.
 """
 
 from __future__ import annotations
@@ -19,17 +23,29 @@ from roamcast.node.interfaces import LocalNode
 from roamcast.node.link.channel_load import ChannelLoad
 from roamcast.node.link.recovery_budget import RecoveryBudget
 
-# A batch may hold at least this many bytes, so that an event of one datagram needs one request.
+# A batch may hold at least this many bytes, so that an event of one datagram needs one request. Batches also start at
+# this size, and grow by it.
 MIN_BATCH_BYTES = 1200
-TARGET_ROUND_TRIP = 0.1  # Seconds that a batch should take.
-MIN_PAUSE = 0.01  # Seconds between a reply and the next request, at least.
-MAX_PAUSE = 2.0  # Seconds between a reply and the next request, at most.
-TURN_TIME = 0.3  # Seconds for which an unanswered request holds up the other streams.
-RETRY_DELAYS = (1.0, 2.0, 4.0, 8.0)  # Seconds after each unanswered request; the last delay repeats.
-PATIENCE = 16.0  # Seconds after a publisher's last sign of life for which requests continue.
+# A batch should take at most this many seconds, since fresh events may queue behind it. The batches grow while they are
+# faster, and halve otherwise.
+TARGET_ROUND_TRIP = 0.1
+# The next request follows a reply after at least this many seconds, so that a backlog never keeps the node or the
+# channel busy without a break.
+MIN_PAUSE = 0.01
+# The pause is as long as the last round trip, up to this many seconds, so that one very late reply cannot stall all
+# streams.
+MAX_PAUSE = 2.0
+# An unanswered request holds up the other streams for this many seconds, which is three times the target round trip.
+TURN_TIME = 0.3
+# An unanswered request is repeated after these numbers of seconds, and the last one repeats. The delay doubles because
+# congestion may be the cause.
+RETRY_DELAYS = (1.0, 2.0, 4.0, 8.0)
+# Requests continue for this many seconds after the publisher has last shown that the stream is behind. That is just
+# over the interval between heartbeats, so the requests to a present publisher do not stop.
+PATIENCE = 16.0
 # A probe is charged this many times, since all pairs probe at the start, when the routes are still poor.
 PROBE_WEIGHT = 4
-# A request and an empty reply have about this many bytes each.
+# A request and an empty reply are priced at this many bytes each, which is about their encoded size.
 MESSAGE_BYTES = 80
 
 
@@ -53,8 +69,8 @@ class _Transfer:
 class FetchScheduler:
     """Sends one request at a time. Requests without a route wait together, so that one route discovery serves them all.
 
-    `send` returns False for such a request.
-    `subscriber_count` returns the number of nodes with durable subscribers.
+    `send` returns False for a request that waits for a route. `subscriber_count` returns the number of nodes with
+    durable subscribers.
     """
 
     def __init__(
@@ -81,7 +97,9 @@ class FetchScheduler:
             self._transfers[stream].is_probe = False
         else:
             if any(transfer.has_backlog for transfer in self._transfers.values()):
-                delay = 0.0  # the backlog has probably collided with a broadcast, and would also with its repair
+                # The backlog has probably collided with a broadcast, and would also collide with its repair. Do not
+                # wait for that repair.
+                delay = 0.0
             self._transfers[stream] = _Transfer(now + delay, now + PATIENCE)
             self._schedule()
 
@@ -116,7 +134,9 @@ class FetchScheduler:
         request = transfer.requests[reply.request]
         round_trip = now - request.sent_at
         if request.message.position is None and round_trip > request.timeout:
-            return  # the subscription may have been older on arrival than the request said
+            # On the request's arrival, the subscription may have been older than the request said. The reply could then
+            # skip events.
+            return
         transfer.requests.clear()
         load = self._budget.load
         prepaid = load.unicast_airtime(request.message.max_bytes)

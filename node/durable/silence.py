@@ -2,6 +2,10 @@
 
 Each set of filters has a *slot*. Its *silence* is the number of the latest events that did not match. A silence may be
 understated, which only costs the subscriber a request.
+
+A silence is never overstated, because the subscriber would then skip a matching event. Slots are numbered
+consecutively, and no number is used twice within an epoch, so a subscriber whose slot was evicted cannot read another's
+silence as its own.
 """
 
 from __future__ import annotations
@@ -17,12 +21,19 @@ from roamcast.node import schema, wire
 from roamcast.node.filters import Filter, Index
 from roamcast.node.schema import canonical
 
+# A publisher has at most this many slots, because a heartbeat has one byte for each.
 MAX_SLOTS = schema.bound("HEARTBEAT", "silences")
-MAX_FILTER_BYTES = 64 << 10  # Bytes of the encoded filters of all slots.
+# The encoded filters of all slots take at most this many bytes. That bounds the memory, and lets every slot have
+# filters of the size that a heartbeat can announce.
+MAX_FILTER_BYTES = 64 << 10
+# The silences in one event take at most this many bytes, as the schema allows. Those of the oldest slots are left out.
 MAX_FIELD_BYTES = schema.bound("EVENT", "silences")
-CLOCK_DRIFT = 1e-4  # Share by which this clock may run faster than a subscriber's.
+# This clock may run faster than a subscriber's by this share. It is 100 ppm, the order of an ordinary crystal's
+# tolerance.
+CLOCK_DRIFT = 1e-4
 
-FOREVER = 2**32 - 1  # Seconds of a silence that covers the whole log.
+# A silence of this many seconds, the highest number of 32 bits, covers the whole log.
+FOREVER = 2**32 - 1
 
 
 class Silence(NamedTuple):
@@ -31,7 +42,7 @@ class Silence(NamedTuple):
     slot: int
     events: int
     filters: int | None = None  # see `hash_filters`
-    seconds: int = 0  # real ones, at least
+    seconds: int = 0  # real s since the previous match, at least
 
 
 @dataclass(slots=True)

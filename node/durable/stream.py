@@ -2,8 +2,8 @@
 
 A stream is *behind* while it holds an event (reorder_buffer.py), has delivered events beyond a hole, has not reached
 the latest heartbeat, or must read the log for another reason (fetcher.py). Otherwise it is up to date, as far as it
-knows. While the subscriber takes no updates, the stream is paused: it starts no fetch, releases no held event, and the
-time does not count as waiting.
+knows. While the subscriber takes no updates, the stream is paused: it starts no fetch, delivers only the replies that
+it has already asked for, and does not count the time as waiting.
 
 Every event up to the cursor's position is delivered, matches no subscription of its time, or lies in a reported gap.
 An event is delivered at most once, and either in its publisher's order or marked as late. After MAX_WAIT without

@@ -1,4 +1,10 @@
-"""A durable subscriber at its node: its filters, its credit, and a stream for each publisher."""
+"""A durable subscriber at its node: its filters, its credit, and a stream for each publisher.
+
+A subscriber is *ready* while it has credit and at least one subscription. It starts without credit, so that all filters
+are in place before the first delivery. While it is not ready, its streams are paused, and the backlog stays in the
+publishers' logs. Every update carries the cursor that follows it. The credit can become negative, because a batch is
+delivered as a whole.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +34,9 @@ from roamcast.node.util.containers import BoundedDict
 from roamcast.node.wire.events import MAX_AGE, id_text
 from roamcast.node.wire.options import VERSION, options_of
 
-MAX_VALUES = 8192  # Retained keys whose latest delivery is remembered.
+# The latest delivery is remembered for this many retained keys, which bounds the memory. For a forgotten key, an older
+# value can follow a newer one.
+MAX_VALUES = 8192
 
 
 class Update(NamedTuple):
@@ -65,7 +73,7 @@ class _Value(NamedTuple):
 
 
 class Subscriber:
-    """Implements `sink.Sink`. Nothing is delivered before the first `grant`, so that all filters are in place.
+    """Matches the events of its streams against the subscriptions, and passes them to the program as a `sink.Sink`.
 
     Attributes:
         filters: The filters for a request, or the wildcard if there are too many.
@@ -158,7 +166,8 @@ class Subscriber:
     def _resume(self) -> None:
         for publisher, stream in list(self._streams.items()):
             if self.is_ready():
-                self._streams.move_to_end(publisher)  # round robin, if the credit does not suffice for all
+                # The streams take turns, in case the credit does not suffice for all.
+                self._streams.move_to_end(publisher)
                 stream.resume()
 
     # ---- input from the network
@@ -219,7 +228,7 @@ class Subscriber:
         return self._ctx.signatures is None or self._ctx.signatures.verify(event, event.source)
 
     def deliver(self, cursor: Cursor, arrival: Arrival, is_late: bool, is_due: bool) -> None:
-        """Pass a matching event to the program. Unless `is_due`, the event's age must show that it is."""
+        """Pass a matching event to the program. Unless `is_due`, skip one that seems older than its subscription."""
         event = arrival.event
         start = self._start_for(event)
         if start == math.inf or (start > arrival.published_at and not is_due):

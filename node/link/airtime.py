@@ -22,11 +22,16 @@ def _contention(phy: Phy) -> float:
     return phy.difs + phy.cw_min / 2 * phy.slot
 
 
-# A frame waits this many seconds for DIFS and the mean first back-off. A radio with the rates of 802.11b waits longer.
+# A frame waits this many seconds for DIFS and the mean first back-off, with the timing of 802.11a.
 CONTENTION: Final = _contention(STANDARDS["802.11a"])
+# A radio with the rates of 802.11b has longer slots, and waits this many seconds.
 DSSS_CONTENTION: Final = _contention(STANDARDS["802.11b"])
-BYSTANDER_COST = 100e-6  # s of CPU time to receive and discard a broadcast
-MAX_BROADCAST_PENALTY = 1.5  # the ratio of the two rates up to which broadcasts count as fast
+# A host takes about this many seconds of CPU time to receive and discard a broadcast, whereas its radio would filter
+# out a unicast.
+BYSTANDER_COST = 100e-6
+# Broadcasts count as fast if the data rate is at most this multiple of the base rate. The value was found by
+# experiment: beyond it, the longer frames cost more than the avoided retries save.
+MAX_BROADCAST_PENALTY = 1.5
 
 
 def _frame_time(size: int, rate: float) -> float:

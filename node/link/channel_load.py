@@ -3,6 +3,10 @@
 A UDP socket does not hear the unicasts of others. So each node measures its own transmissions and reports them with
 its beacons, as vehicles share their channel busy ratio (ETSI TS 102 636-4-2). The mechanisms of recovery count their
 own messages. All other traffic is *fresh*, including the beacons. Times are in seconds, and sizes in bytes.
+
+The state consists of this node's moving averages and one report per neighbor. A node reports only its own load, never
+the sum around it, so reports cannot feed back into each other. When its load falls below one unit, it sends one last
+report of zero.
 """
 
 from __future__ import annotations
@@ -19,19 +23,21 @@ from roamcast.node.link.discovery.neighbors import MAX_NEIGHBORS
 from roamcast.node.types import NodeId, Peer
 from roamcast.node.util.containers import BoundedDict
 
-# A neighborhood that takes this share of the time, with back-offs and acknowledgements, has no room for more.
+# A neighborhood that takes this share of the time, with back-offs and acknowledgements, has no room for more. It is
+# below 1 because collisions and the hosts that are too far to report take time too.
 SATURATION: Final = 0.75
 # A saturation is recorded each time that it has lasted this many seconds, which a short burst does not.
 SATURATION_PERIOD: Final = 5.0
-# LOAD gives shares of the time in this unit, and a node with less load sends no report.
+# LOAD gives shares of the time in this unit, so that one byte reaches 64 %. A node with less load sends no report.
 UNIT: Final = 0.0025
 # A node averages its load over about this many seconds, which span a few beacons.
 TIME_CONSTANT: Final = 2.0
 # A report expires after this many seconds. It must outlast several beacons, since a jam loses them.
 REPORT_LIFETIME: Final = 8.0
-# A neighbor that spends this share of the time on recovery counts as one whole sender.
+# A neighbor that spends this share of the time on recovery counts as one whole sender. One that spends less counts in
+# proportion, so that an occasional repair does not halve the share of a node with a backlog.
 SENDER_LOAD: Final = 0.01
-# A neighbor that is silent for this many of its beacon intervals has lost a beacon.
+# A neighbor has lost a beacon if it is silent for this many of its beacon intervals: one, and a margin for the jitter.
 MAX_SILENCE: Final = 1.2
 
 
@@ -152,7 +158,7 @@ class ChannelLoad(Component):
         self._reports.put(sender.node, _Report(Load(message.fresh * UNIT, message.recovery * UNIT), self._env.now()))
 
     def _record_saturation(self, load: Load) -> None:
-        """Only fresh traffic can saturate a channel, since recovery is meant to fill the room that is left."""
+        """Record a lasting saturation. Only fresh traffic counts, since recovery is meant to fill the room left."""
         now = self._env.now()
         self._saturated_since = min(self._saturated_since, now) if load.fresh >= SATURATION else math.inf
         if (seconds := now - self._saturated_since) >= SATURATION_PERIOD:

@@ -2,6 +2,10 @@
 
 A UDP socket reveals neither the radio's queue nor its retries. Both lengthen the round trip of an acknowledged
 datagram, so the round trip is the measure of congestion, as in TCP Vegas and LEDBAT (RFC 6817).
+
+By the datagrams that a node sends and hears, the channel is *busy*, *quiet*, or in between. A quiet radio channel
+explains no silence, so a broken link is detected without any grace. Every estimate decays without samples and every
+grace is bounded, so congestion can delay the detection of a break, but never prevent it.
 """
 
 from __future__ import annotations
@@ -11,18 +15,32 @@ from typing import Final
 
 from roamcast.node.schema.ieee80211 import OVERHEAD_BYTES
 
-MAX_SAMPLE: Final = 0.5  # s; a longer round trip is a paused process or a forgery
-DECAY_TIME: Final = 4.0  # s; time constant of the estimate's decay without samples
+# A round trip counts up to this many seconds. A longer one is due to a paused process or a forgery.
+MAX_SAMPLE: Final = 0.5
+# Without samples, an estimate falls to 1/e in this many seconds. It thus bridges a pause in the traffic, but past
+# congestion does not lengthen the timeouts for long.
+DECAY_TIME: Final = 4.0
+# Congestion explains a silence of this many round trips. The value is empirical: a lower one closes working links under
+# load, and a higher one delays the repair of real breaks.
 GRACE_ROUND_TRIPS: Final = 70
-BUSY_GRACE = 0.7  # s
-MAX_GRACE = 3.0  # s
-# From this share of the time, a neighborhood's load begins to explain silence. Twice the share explains it fully.
+# A busy channel explains a silence of at least this many seconds, which covers one lost beacon at the default interval.
+# Hidden terminals can mask a sender even while round trips are short.
+BUSY_GRACE = 0.7
+# Congestion explains at most this many seconds of silence, which bounds the delay of a repair.
+MAX_GRACE = 3.0
+# From this share of the time, a neighborhood's load begins to explain silence, and twice the share explains it fully. A
+# lower value would close fewer working links under load, but delay more repairs.
 MASKING_LOAD = 0.2
+# A link with more than this many transmissions per datagram loses over 40 % in each direction. Unless the channel is
+# busy, such a link gets no grace, because it is better replaced.
 WEAK_ETX = 3.0
-IDLE_ROUND_TRIP = 0.005  # s for which the protocols' timers are chosen
-MAX_SLOWDOWN = 4.0  # factor
+# The timers of the handshakes are chosen for a round trip of this many seconds, and stretch with a longer one.
+IDLE_ROUND_TRIP = 0.005
+# Those timers stretch by at most this factor, so that a repair still ends in bounded time. At this factor, the round
+# trip has reached TARGET_ROUND_TRIP, and the channel counts as congested.
+MAX_SLOWDOWN = 4.0
 
-# A radio tries a unicast this many times.
+# A radio tries a unicast this many times: once, and again up to the default retry limit of 802.11.
 RADIO_TRIES: Final = 8
 # A long round trip stands for at most this multiple of the nominal airtime: all tries, at rates that fall as they fail.
 MAX_UNICAST_FACTOR: Final = 3 * RADIO_TRIES
@@ -30,26 +48,48 @@ MAX_UNICAST_FACTOR: Final = 3 * RADIO_TRIES
 ROUND_TRIP_SLACK: Final = 0.001
 # This share of a further delay is the airtime of retries. The rest are back-offs, and the frames of other hosts.
 ON_AIR_SHARE: Final = 0.5
-# Two slow hosts need at most this many seconds to handle a datagram and its acknowledgement.
+# Two slow hosts need at most this many seconds to handle a datagram and its acknowledgement. Any further delay is
+# blamed on the channel.
 MAX_HOST_DELAY: Final = 0.01
 # The shortest round trip is forgotten after this many seconds, because the neighbors change.
 HOST_DELAY_MEMORY: Final = 60.0
 # This many seconds of unicasts are assumed to have had no retries, so that a single timeout has little weight.
 PRIOR_TIME: Final = 0.005
 
+# The congestion window is at least this many bytes, which admit a second full segment while the first is in flight.
 MIN_WINDOW_BYTES: Final = 1800
+# A window starts at this many bytes, about three full datagrams, like that of TCP (RFC 5681, section 3.1).
 INITIAL_WINDOW_BYTES: Final = 3600
+# A window grows to at most this many bytes, which are about the 64 full segments that one ACK can cover.
 MAX_WINDOW_BYTES: Final = 65536
-WINDOW_INCREASE: Final = 500  # bytes per window that is acknowledged
-TARGET_ROUND_TRIP: Final = 0.02  # s
+# A window grows by this many bytes each time that it has been acknowledged in full. That is under half a segment, which
+# probes for room more gently than TCP does.
+WINDOW_INCREASE: Final = 500
+# A round trip of more than this many seconds halves the window. That is the airtime of two full frames at 1 Mbit/s, so
+# a longer one means that frames are queueing.
+TARGET_ROUND_TRIP: Final = 0.02
 
-PACING_ROUND_TRIP: Final = 0.005  # s at which a node pauses for as long as it has sent
+# At a round trip of this many seconds, a node pauses for as long as it has sent. The pause grows in proportion, so that
+# an idle, fast channel has almost none.
+PACING_ROUND_TRIP: Final = 0.005
+# A pause is at most this multiple of the airtime before it, so that a node can always send for a fifth of the time.
 MAX_PAUSE_RATIO: Final = 4.0
-MIN_PAUSE: Final = 0.001  # s; a host's timers are no finer
+# A pause of less than this many seconds is skipped, because a host's timers are no finer.
+MIN_PAUSE: Final = 0.001
 
-LOAD_INTERVAL: Final = 0.5  # s
-QUIET_TIME: Final = 4.0  # s
-BUSY_LOAD, IDLE_LOAD, QUIET_LOAD = 0.1, 0.05, 0.012  # shares of the time
+# The load is measured over at least this many seconds, which span one round of beacons at the default interval.
+LOAD_INTERVAL: Final = 0.5
+# The channel counts as quiet this many seconds after its last load. Until then, the beacons that the load has destroyed
+# are still among the latest eight.
+QUIET_TIME: Final = 4.0
+# The channel becomes busy when the counted datagrams take this share of the time. The share is low because the count
+# lacks the unicasts of others and the radio's retries.
+BUSY_LOAD = 0.1
+# The channel ceases to be busy at this share of the time. Half the threshold keeps the state from flapping.
+IDLE_LOAD = 0.05
+# Up to this share of the time, traffic is too light to explain lost beacons. The value is empirical: a higher one takes
+# more collisions for breaks, and a lower one delays more repairs.
+QUIET_LOAD = 0.012
 
 
 def clamp(value: float, low: float, high: float) -> float:

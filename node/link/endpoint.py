@@ -1,4 +1,8 @@
-"""The datagram endpoint of a broker or device: identity, packet counter, encoding, authentication and statistics."""
+"""The datagram endpoint of a broker or device: identity, packet counter, encoding, authentication and statistics.
+
+An endpoint sends and receives only while it is *running*. Each datagram that it encodes takes the next packet counter.
+Counters never wrap: at MAX_DATAGRAMS, the incarnation falls silent.
+"""
 
 from __future__ import annotations
 
@@ -21,11 +25,16 @@ from roamcast.node.schema.encryption import SALT_BYTES
 from roamcast.node.types import Epoch, NodeId, Peer, SendFailure
 from roamcast.node.wire.messages import Addressed
 
-COUNTER_LIMIT: Final = "datagram_counter"  # name of the limit in `limit_reached`
-MAX_DATAGRAMS: Final = 2**32 - 1  # per incarnation: the packet counter lasts 500 days at 100 datagrams per second
+# The record `limit_reached` has this name when the packet counter is used up.
+COUNTER_LIMIT: Final = "datagram_counter"
+# One incarnation can send this many datagrams, since the packet counter has 32 bits. That lasts 500 days at 100
+# datagrams per second.
+MAX_DATAGRAMS: Final = 2**32 - 1
+# These messages are acknowledged, or are the acknowledgements. Only their loss causes a timeout, so only they get a
+# copy at the base rate (fallback.py).
 ACKNOWLEDGED: Final = frozenset(
     {wire.Data, wire.ChannelFragment, wire.ChannelEventFragment, wire.Burst, wire.Ack, wire.Relay, wire.RelayAck}
-)  # and their ACKs
+)
 
 Decode = Callable[[bytes, bool], wire.Datagram]
 AcceptSender = Callable[[Peer, int, bytes], bool]  # (sender, packet counter, source address)
@@ -109,7 +118,7 @@ class Endpoint(KeyedNode):
                 return None
             decoded = wire.Datagram(sender, counter, admitted)
         if not accept(sender, counter, source):
-            if type(messages[-1]) is not Addressed:  # else a second copy is normal
+            if type(messages[-1]) is not Addressed:  # the rate fallback sends such a datagram twice
                 self.dropped("own" if sender.node == self.local.node else "stale")
             return None
         self.traffic.received.count(messages, len(datagram))

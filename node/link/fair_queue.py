@@ -16,9 +16,12 @@ from roamcast.node.config import NodeConfig
 
 T = TypeVar("T")
 
-QUANTUM: Final = wire.MAX_BODY  # bytes that a flow may send in one turn
-FLOWS_PER_PUBLISHER: Final = 64  # names are hashed, so that ever new names cannot take ever more turns
-NO_EVENT: Final = -1  # the flow of all other messages
+# A flow may send this many bytes in one turn, which fill one datagram.
+QUANTUM: Final = wire.MAX_BODY
+# A publisher's names are hashed to this many flows, so that ever new names cannot take ever more turns.
+FLOWS_PER_PUBLISHER: Final = 64
+# All messages without an event share this flow. It is negative, so no event can have it.
+NO_EVENT: Final = -1
 
 
 def flow_of(event: wire.Event | wire.TaggedEvent) -> int:

@@ -2,6 +2,10 @@
 
 Lundgren, Nordström and Tschudin, WoWMoM 2002. A UDP socket cannot choose a frame's rate, but broadcasts use the base
 rate. After a timeout, the endpoint therefore also broadcasts its datagrams for that neighbor, marked with ADDRESSED.
+
+Towards each neighbor, a node sends *plain* unicasts, is in a *fallback period* after its own timeout, or was *asked* by
+a marked datagram and copies its replies briefly. Both exceptions end by themselves. A copy never replaces the unicast,
+and is left out if the neighborhood's airtime for copies is used up.
 """
 
 from __future__ import annotations
@@ -17,9 +21,18 @@ from roamcast.node.types import NodeId
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.ratelimit import Rate, TokenBucket
 
-MIN_DURATION, MAX_DURATION = 0.1, 6.4  # s; quadruples each time that unicasts fail again soon afterwards
-AIRTIME: Final = Rate(burst=0.03, per_second=0.03)  # s of copies in a neighborhood, as congestion causes timeouts too
-GRAY_ZONE_BEACONS: Final = 3  # the latest ones, which must all have arrived; otherwise the link is just weak
+# A first fallback period lasts this many seconds, which cover a retransmission and its reply. The period quadruples
+# each time that unicasts fail again soon afterwards.
+MIN_DURATION = 0.1
+# After three such steps, a period stays at this many seconds. Plain unicasts are then tried again, since the neighbor
+# may have come closer.
+MAX_DURATION = 6.4
+# The copies in a neighborhood may take this many seconds of airtime, at once and per second. The share is small because
+# congestion causes timeouts too, and copies would worsen it.
+AIRTIME: Final = Rate(burst=0.03, per_second=0.03)
+# A timeout suggests a gray zone only if this many latest beacons have all arrived. Otherwise the link is just weak.
+GRAY_ZONE_BEACONS: Final = 3
+# Periods are remembered for this many nodes, as many as the neighbor table holds.
 MAX_PEERS: Final = 256
 
 

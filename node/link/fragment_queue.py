@@ -12,7 +12,8 @@ from roamcast.node.link.fair_queue import NO_EVENT, FairQueue
 from roamcast.node.link.fragments import FRAGMENT_BYTES, MAX_INTERLEAVED
 from roamcast.node.types import SendFailure
 
-COST: Final = FRAGMENT_BYTES  # bytes charged for any fragment: each takes a round trip, however short it is
+# Every fragment is charged this many bytes, as if it were full. Each takes a round trip, however short it is.
+COST: Final = FRAGMENT_BYTES
 
 OnFailure = Callable[[SendFailure], None]
 

@@ -1,4 +1,8 @@
-"""Fragmentation and reassembly outside the channels. As in IP, one lost fragment loses the message."""
+"""Fragmentation and reassembly outside the channels. As in IP, one lost fragment loses the message.
+
+A message is *incomplete* from its first fragment until its last one, which may come in any order. It is then decoded
+and forgotten. An incomplete message is discarded after REASSEMBLY_TIMEOUT, or earlier if newer ones need its room.
+"""
 
 from __future__ import annotations
 
@@ -9,12 +13,21 @@ from collections.abc import Callable, Iterator
 from roamcast.node import schema, wire
 from roamcast.node.types import NodeId, Peer
 
-FRAGMENT_BYTES = schema.bound("ROUTED_FRAGMENT", "data")  # Bytes of data that fit a datagram over one hop.
-MIN_FRAGMENT_BYTES = 750  # Bytes of data that fit a datagram together with the longest route.
-MAX_FRAGMENTS = math.ceil(wire.MAX_MESSAGE / MIN_FRAGMENT_BYTES)  # of one message
-MAX_REASSEMBLIES = 16  # messages of the greatest length
-MAX_INTERLEAVED = 4  # messages whose fragments one sender mixes
-REASSEMBLY_TIMEOUT = 10.0  # s without a further fragment
+# A fragment has up to this many bytes of data, which fit a datagram over one hop.
+FRAGMENT_BYTES = schema.bound("ROUTED_FRAGMENT", "data")
+# A fragment has room for at least this many bytes of data, even in a datagram with the longest route.
+MIN_FRAGMENT_BYTES = 750
+# The longest message needs this many fragments on the longest route. A higher count is malformed.
+MAX_FRAGMENTS = math.ceil(wire.MAX_MESSAGE / MIN_FRAGMENT_BYTES)
+# The incomplete messages may have the fragments of this many of the longest messages, which bounds the memory at about
+# 7 MB.
+MAX_REASSEMBLIES = 16
+# A sender mixes the fragments of at most this many messages. More would let more flows take turns, but each needs room
+# at the receiver.
+MAX_INTERLEAVED = 4
+# An incomplete message is discarded after this many seconds without a further fragment. That outlasts the relay's tries
+# for a fragment on a congested channel.
+REASSEMBLY_TIMEOUT = 10.0
 
 
 class Fragmenter:

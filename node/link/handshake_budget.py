@@ -11,12 +11,19 @@ from roamcast.node.link.airtime import broadcast_cost
 from roamcast.node.types import NodeId
 from roamcast.node.util.ratelimit import Rate, TokenBucket
 
-UNICAST_AIRTIME = Rate(burst=0.03, per_second=0.03)  # s
-BROADCAST_SHARE = 0.02  # of the airtime
-HANDSHAKE_FRAMES = 3  # verify both ends
-FRAME_BYTES = 64  # typical, with the repeated beacon
-COUNTING_PERIOD = 5.0  # s
-MAX_COUNTED = 256  # nodes
+# Handshakes by unicast may take this many seconds of airtime around a node, at once and per second.
+UNICAST_AIRTIME = Rate(burst=0.03, per_second=0.03)
+# The replies on beacons may take this share of the airtime. Together, handshakes thus get 5 %, like the beacons.
+BROADCAST_SHARE = 0.02
+# A handshake takes this many frames to verify both ends.
+HANDSHAKE_FRAMES = 3
+# A frame of a handshake typically has this many bytes, including the repeated beacon.
+FRAME_BYTES = 64
+# The nodes in range are counted over this many seconds, which exceed the longest interval of a beacon backoff.
+COUNTING_PERIOD = 5.0
+# At most this many nodes are counted, as many as the neighbor table holds. Their ids are not verified yet, so the set
+# needs a bound.
+MAX_COUNTED = 256
 
 
 class HandshakeBudget:

@@ -12,15 +12,24 @@ from roamcast.node.link.fragments import Fragmenter
 from roamcast.node.link.source_route import SourceRouter
 from roamcast.node.types import NodeId, Peer, SendFailure
 
+# A broadcast fragment has up to this many bytes of data, as its schema allows.
 FRAGMENT_BYTES = schema.bound("BROADCAST_FRAGMENT", "data")
-MAX_REASSEMBLIES = 32  # in a flood, many neighbors send their copies at the same time
-BURST_FRAGMENTS = 16  # sent back to back; a whole event could overflow the radio's queue
-BURST_INTERVAL = 0.2  # s, enough for a burst at 1 Mbit/s
-MAX_WAITING_FRAGMENTS = 4096  # of all events together
+# There is room for the incomplete broadcasts of this many senders. That is twice as much as for unicasts, because in a
+# flood many neighbors send their copies at the same time.
+MAX_REASSEMBLIES = 32
+# This many fragments are sent back to back. A whole event could overflow the radio's queue.
+BURST_FRAGMENTS = 16
+# The next burst follows after this many seconds, which suffice for a burst at 1 Mbit/s.
+BURST_INTERVAL = 0.2
+# At most this many fragments of all events wait for their burst, which bounds the memory at about 4.5 MB.
+MAX_WAITING_FRAGMENTS = 4096
 
 
 class OneHopTransport:
-    """A message goes in a datagram of its own or over a source route, so its receiver needs handlers for both."""
+    """Broadcasts and unicasts the messages of strategies.
+
+    A message goes in a datagram of its own or over a source route, so its receiver needs handlers for both.
+    """
 
     def __init__(
         self, endpoint: Radio, neighbors: Neighborhood, router: SourceRouter, listener: SourceRouteListener

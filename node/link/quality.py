@@ -16,14 +16,29 @@ from roamcast.node.link.reliable.channels import ChannelManager
 from roamcast.node.types import LinkId, NodeId
 from roamcast.node.util.containers import BoundedDict
 
-SIGNAL_HORIZON: Final = 3.0  # s of extrapolation
-LOSS_HORIZON: Final = 0.5  # short for loss, where a few collisions look like a trend
-SIGNAL_TIME_CONSTANT, LOSS_TIME_CONSTANT = 2.0, 4.0  # s in which a sample's weight falls to 1/e
-STRONG_MARGIN: Final = 10.0  # dB above `weak_signal` from which a signal is perfect
-WEAK_LOSS: Final = 0.45  # share of beacons missed
-WEAK_RETRIES: Final = 0.5  # share of transmissions that are retries
-PRIOR_SUCCESSES: Final = 4.0  # so that a single retry on an idle link has little weight
-VALID_SIGNALS: Final = range(-127, 31)  # dBm that a radio can report
+# The signal is extrapolated by this many seconds, which leave time to replace the link before it breaks.
+SIGNAL_HORIZON: Final = 3.0
+# Loss is extrapolated by only this many seconds, because a few collisions look like a trend.
+LOSS_HORIZON: Final = 0.5
+# The weight of a signal sample falls to 1/e in this many seconds. A longer time would smooth more fading, but notice
+# movement later.
+SIGNAL_TIME_CONSTANT = 2.0
+# The weight of a loss sample falls to 1/e in this many seconds. Each sample is only 0 or 1, so loss needs a longer
+# average than the signal.
+LOSS_TIME_CONSTANT = 4.0
+# A signal counts as perfect from this many decibels above `weak_signal`, which is ten times the power. The margin only
+# scales the signal against the other measures.
+STRONG_MARGIN: Final = 10.0
+# A link is weak if it misses this share of the beacons. The value was found by experiment: a lower one replaces links
+# that only suffer collisions, and a higher one warns too late.
+WEAK_LOSS: Final = 0.45
+# A link is weak if this share of its transmissions are retries, so that a segment needs two tries on average.
+WEAK_RETRIES: Final = 0.5
+# This many successful transmissions are assumed beforehand, so that a single retry on an idle link has little weight.
+PRIOR_SUCCESSES: Final = 4.0
+# A radio can report these signal strengths, in dBm. Any other value is dropped.
+VALID_SIGNALS: Final = range(-127, 31)
+# Trends are kept for this many nodes and links, as many as the neighbor table holds.
 MAX_PEERS: Final = 256
 
 

@@ -3,6 +3,10 @@
 A node may spend a *share* of the time on recovery. The share is an equal part of the room that fresh traffic leaves
 around the node (channel_load.py), and never falls to zero. A mechanism waits for its turn, sends, and is charged for
 the airtime that it has caused. Times are in seconds.
+
+The budget either has *credit*, or is in *debt* after a charge that exceeded its savings. A turn starts only with
+credit, and turns are given in the order of asking. No charge is refused, so a long message only delays the next turn.
+Every debt is paid off, because the share is never zero.
 """
 
 from __future__ import annotations
@@ -18,19 +22,23 @@ from roamcast.node.util.ratelimit import Rate, TokenBucket
 
 # Many senders get this share of the time together. Beyond it, hidden terminals lose more to collisions than they gain.
 CAPACITY: Final = 0.5
-# Up to this number of senders hear each other, so they can fill the channel.
+# Up to this number of senders can fill the channel, because a node and one neighbor hear each other. A third may be
+# hidden from one of them.
 COORDINATED_SENDERS: Final = 2
 # Recovery has at least this room, as a part of an idle channel's, so that it makes progress under any load.
 MIN_ROOM: Final = 0.1
-# Beyond an equal part for every neighbor, a share is at most this multiple of the node's recent use.
+# Beyond an equal part for every neighbor, a share is at most this multiple of the node's recent use. As in TCP's slow
+# start, a higher factor drains a backlog sooner, but overshoots further before the neighbors' reports arrive.
 GROWTH: Final = 4.0
 # An unused share is saved for this many seconds, which is shorter than the time between two reports.
 BURST_TIME: Final = 0.5
-# Speculative recovery, which mostly turns out to be needless, may take this share of the time on an idle channel.
+# Speculative recovery may take this share of the time on an idle channel. The share is small because such recovery
+# mostly turns out to be needless, or has a cheaper substitute.
 SPECULATIVE_SHARE: Final = 1 / 12
 # That share is saved for this many seconds, so that it pays for a few floods even on a slow radio.
 SPECULATIVE_BURST_TIME: Final = 2.0
-# Overheard messages stop this node's own floods for at most about this many seconds.
+# Overheard messages stop this node's own floods for at most about this many seconds, so that a past surge does not
+# block them for long.
 MAX_OVERHEARD_DEBT: Final = 10.0
 # The share is computed again after this many seconds, about twice per beacon.
 UPDATE_INTERVAL: Final = 0.25

@@ -3,6 +3,10 @@
 Repairs cannot use the reliable channels: they cross hops that are not tree links, and must not wait behind events.
 Each message carries its own route. The relay retries at short intervals and suppresses duplicates, but may reorder.
 On a busy channel it waits longer, and it does not give up quickly on a neighbor that it still hears.
+
+A message is *in flight* from its first try until it is acknowledged or has *failed*. `failed` is called at most once,
+and never from within `send`. A failure does not prove a loss, since only the acknowledgements may be missing. The
+receiver acknowledges every copy, and passes only the first to its handler, within DUPLICATE_WINDOW.
 """
 
 from __future__ import annotations
@@ -20,15 +24,27 @@ from roamcast.node.link.congestion import MAX_SLOWDOWN, RADIO_TRIES, CongestionM
 from roamcast.node.types import Epoch, NodeId, Peer
 from roamcast.node.util.containers import BoundedDict, ExpiringSet
 
-ACK_TIMEOUTS = (0.035, 0.05, 0.05, 0.05, 0.05)  # s, for each try on an idle channel
-EXTRA_TIMEOUT = 0.15  # s, for each further try to a neighbor that may only be busy
-HEARD_GRACE = 1.0  # s of tries to a neighbor that is still heard
+# On an idle channel, the tries wait these numbers of seconds for their acknowledgement. The first is the shortest,
+# because every lost frame costs that time. All five find a departed neighbor within a quarter of a second.
+ACK_TIMEOUTS = (0.035, 0.05, 0.05, 0.05, 0.05)
+# Each further try to a neighbor that may only be busy waits this many seconds. It is longer than the first tries, so as
+# to add little load.
+EXTRA_TIMEOUT = 0.15
+# The tries to a neighbor that is still heard go on for this many seconds, beyond the grace for congestion. Its link
+# probably works, and a repair would cost more than the wait.
+HEARD_GRACE = 1.0
 # On a congested channel, the timeout doubles with each try up to this many seconds, which a full radio needs to drain.
 MAX_BACKOFF = 2.0
-MAX_IN_FLIGHT = 128  # messages
-DUPLICATE_WINDOW = 64  # message numbers per neighbor
+# At most this many messages await their acknowledgement, which bounds the memory and the timers.
+MAX_IN_FLIGHT = 128
+# This many message numbers are remembered per neighbor. A retry follows within moments, so few other messages come in
+# between.
+DUPLICATE_WINDOW = 64
+# Numbers and timeouts are remembered for this many nodes, as many as the neighbor table holds.
 MAX_PEERS = 256
-UNRESPONSIVE_AFTER = 10  # consecutive timeouts; further tries are rate-limited, because each one blocks the radio
+# After this many timeouts in a row, which are the tries of two messages, further tries to the neighbor are
+# rate-limited. The radio retries each of them while all other frames wait.
+UNRESPONSIVE_AFTER = 10
 
 Handler = Callable[[Peer, wire.Message], None]
 
@@ -136,7 +152,8 @@ class Relay(Component):
     def _timeout(self, sent: _SentMessage) -> float:
         """Return how long (s) to wait for the acknowledgement of the next try."""
         timeout = sent.timeouts[sent.tries] if sent.tries < len(sent.timeouts) else EXTRA_TIMEOUT
-        if sent.is_reroutable():  # a timeout sends a second copy along another path, so let the radio finish first
+        # A timeout sends a second copy along another path, so let the radio finish its retries first.
+        if sent.is_reroutable():
             timeout += RADIO_TRIES * broadcast_cost(wire.encoded_size(sent.envelope), self._endpoint.config.base_rate)
         queueing = self._monitor.timeout(self._env.now())
         # On a full channel, the last try may still wait in the radio, so back off (RFC 6298, section 5.5).

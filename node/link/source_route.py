@@ -3,6 +3,10 @@
 Each hop is acknowledged (relay.py), but there is no end-to-end retransmission. Fragments leave one at a time, as the
 first hop acknowledges them. Sent together, they would time out in the radio's queue and cause needless retries.
 Flows take turns, so a short message does not wait for a long one of another flow.
+
+A queued message is *waiting*, then *started*, and finally sent or given up. Its next fragment leaves only while no
+other relayed message to its first hop is in flight. If one fragment fails, the rest of its message is dropped.
+`on_failure` is never called from within a call that sends.
 """
 
 from __future__ import annotations
@@ -21,17 +25,28 @@ from roamcast.node.link.fragments import Fragmenter
 from roamcast.node.link.relay import ACK_TIMEOUTS, Relay
 from roamcast.node.types import NodeId, Peer, Route, SendFailure, route_index
 
-POLL_INTERVAL = 0.002  # s between checks whether the next fragment may be sent
-# Airtimes of a fragment from one to the next, in a message that is routed hop by hop. The next hop needs the pause to
-# pass the previous message on, and to hear the acknowledgements of a node that is hidden from this one.
+# The queues are checked at this interval, in seconds. It is about the airtime of a full fragment at 6 Mbit/s, so
+# polling adds little delay.
+POLL_INTERVAL = 0.002
+# In a message that is routed hop by hop, a fragment follows the previous one after this many of its airtimes. The next
+# hop needs the pause to pass the previous message on, and to hear the acknowledgements of a node that is hidden from
+# this one.
 FRAGMENT_SPACING = 3
-BACKLOG_DELAY = 0.1  # Seconds of waiting from which a queue counts as a backlog.
-MAX_WAIT = 1.0  # Seconds after which a waiting message is handed back, so that fresh ones need not wait as long.
-NODE_BYTES = 6  # Bytes by which a further node lengthens an encoded route, at most.
-MAX_QUEUED_FRAGMENTS = 512  # for all neighbors together
-MAX_PACED_FRAGMENTS = 4096  # likewise for `send_paced`: the largest event, to ten neighbors
-_EVENT_CARRIERS = (wire.GossipAnswer, wire.LogReply, wire.RoutedFragment)  # which a selfish node does not relay
-_RECOVERY = (*_EVENT_CARRIERS, wire.LogRequest, wire.PublisherFound)  # only replies take several hops in fragments
+# A queue counts as a backlog once a message has waited this many seconds. That is a tenth of MAX_WAIT, so publishers
+# are told to slow down well before messages are handed back.
+BACKLOG_DELAY = 0.1
+# A message with `on_failure` is handed back after waiting this many seconds, so that fresh ones need not wait as long.
+MAX_WAIT = 1.0
+# Each further node lengthens an encoded route by at most this many bytes.
+NODE_BYTES = 6
+# `send` queues at most this many fragments for all neighbors together, which suffice for the longest message.
+MAX_QUEUED_FRAGMENTS = 512
+# `send_paced` queues at most this many, which suffice for the largest event to ten neighbors.
+MAX_PACED_FRAGMENTS = 4096
+# These messages carry events, so a selfish node does not relay them.
+_EVENT_CARRIERS = (wire.GossipAnswer, wire.LogReply, wire.RoutedFragment)
+# These messages count as recovery. Fragments are among them, because only replies take several hops in fragments.
+_RECOVERY = (*_EVENT_CARRIERS, wire.LogRequest, wire.PublisherFound)
 
 
 class SourceRouter(Component):

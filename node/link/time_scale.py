@@ -12,7 +12,8 @@ from dataclasses import replace
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Environment, EnvironmentWrapper, Timer
 
-DURATION_FIELDS = ("seconds", "queued_seconds", "detached_seconds", "mean_delay", "max_delay")  # of records
+# These fields of records are durations, which are converted to real seconds.
+DURATION_FIELDS = ("seconds", "queued_seconds", "detached_seconds", "mean_delay", "max_delay")
 
 
 def scaled_config(config: NodeConfig) -> NodeConfig:

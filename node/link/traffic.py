@@ -17,7 +17,10 @@ from roamcast.node.schema.record_values import counted_type
 from roamcast.node.util.timers import DriftFreeSchedule
 from roamcast.node.wire.messages import Beat, StrategyControl  # compiled code looks up `wire.X` at each use
 
-MAX_CLASSES: Final = 64  # of a strategy's messages; further names count together, because any sender can invent some
+# This many classes of a strategy's messages are counted apart. Further names count together, because any sender can
+# invent some.
+MAX_CLASSES: Final = 64
+# These messages count as the message that they carry.
 _ENVELOPES: Final = {
     wire.Data,
     wire.Once,
@@ -29,7 +32,7 @@ _ENVELOPES: Final = {
     wire.InColor,
     wire.StopFlood,
 }
-# The messages outside the family "events" that carry events.
+# These messages carry events, although they are outside the family "events".
 _EVENT_CARRIERS: Final = {
     wire.Late,
     wire.GossipAnswer,
@@ -39,7 +42,7 @@ _EVENT_CARRIERS: Final = {
     wire.Handed,
     wire.LogReply,
 }
-# The fields that hold filters or their hashes. The papers weigh a message by its number of filters.
+# These fields hold filters or their hashes. The papers weigh a message by its number of filters.
 _FILTERS: dict[type[wire.Message], tuple[str, ...]] = {
     **dict.fromkeys((wire.Sub, wire.Unsub, wire.SubFlush, wire.Snapshot, wire.InformedActivate), ("filters",)),
     **dict.fromkeys((wire.Adv, wire.Unadv, wire.AdvSnapshot), ("filters",)),

@@ -3,6 +3,9 @@
 These are the baselines for mobile ad hoc networks. A random delay reduces collisions among the receivers of one
 broadcast. The variants are from Ni et al., "The broadcast storm problem in a mobile ad hoc network", MobiCom 1999.
 mpr.py has another one.
+
+An event is *new*, *waiting* for its delay, or *done*. Only its first copy can start the wait, and no event returns from
+being done. A variant differs only in whether the wait starts, how long it is, and whether it ends in a broadcast.
 """
 
 from __future__ import annotations
@@ -18,9 +21,11 @@ from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.ratelimit import Limit, Rate
 from roamcast.node.wire.events import EventVersion, version_of
 
-JITTER = 0.01  # s before a rebroadcast, at most
-# The longest wait of `counter_flood`, in airtimes of the event's frame. A node can count only the copies that fit into
-# its wait. Twice this wait doubles the latency, and saves hardly any more airtime.
+# A rebroadcast waits up to this many seconds, so that the receivers of one broadcast do not send together (RFC 5148). A
+# longer wait would avoid more collisions, but adds to the latency of every hop.
+JITTER = 0.01
+# `counter_flood` waits for up to this many airtimes of the event's frame. A node can count only the copies that fit
+# into its wait. Twice this wait doubles the latency, and saves hardly any more airtime.
 ASSESSMENT_FRAMES = 40
 
 

@@ -1,4 +1,8 @@
-"""The part that all strategies without a tree share: the envelope, duplicate detection, delivery and records."""
+"""The part that all strategies without a tree share: the envelope, duplicate detection, delivery and records.
+
+An event's first copy is delivered to the local clients, and then passed to `on_event`. Every further copy goes only to
+`on_duplicate`. No event is sent on once it has reached the hop limit.
+"""
 
 from __future__ import annotations
 
@@ -17,8 +21,14 @@ from roamcast.node.types import NodeId
 from roamcast.node.util.containers import SeenSet
 from roamcast.node.wire.events import AnyEvent, EventVersion, age_of, key_of, record_fields, untagged, version_of
 
-LATE_AFTER: Final = 1.0  # s; an older event goes only to the clients that were subscribed at its publication
-RECENT_EVENTS: Final = 4096  # remembered individually, or forged events could evict each other's windows and circulate
+# An event that is older than this many seconds is late, and goes only to the clients that were subscribed at its
+# publication. A first flood or route usually takes much less.
+LATE_AFTER: Final = 1.0
+# This many events are remembered individually, beside the windows of the duplicate filter. Otherwise forged events
+# could evict each other's windows, and circulate for ever.
+RECENT_EVENTS: Final = 4096
+# Beyond this many bytes of filters, a strategy sees only the wildcard. Strategies repeat these filters in their
+# messages, which must stay short.
 MAX_SUBSCRIPTION_BYTES: Final = 8192
 
 

@@ -3,6 +3,9 @@
 Each node selects a few neighbors that together reach all of its two-hop neighbors, and names them in its beacons.
 Only those repeat its broadcasts. Our beacons replace NHDP. They list the hosts heard rather than the symmetric ones, so
 a one-way link can count as coverage. All nodes have the same router priority.
+
+An event is *undecided* while only senders that are no two-way neighbors have brought it. The first copy from a two-way
+neighbor decides once and for all whether this node repeats the event. Relays are selected anew for each beacon.
 """
 
 from __future__ import annotations
@@ -19,6 +22,7 @@ from roamcast.node.types import NodeId, Peer
 from roamcast.node.util.containers import SeenSet
 from roamcast.node.wire.events import EventVersion, version_of
 
+# A beacon names at most this many relays, as the schema allows.
 MAX_RELAYS = schema.bound("MPRS", "nodes")
 
 

@@ -9,8 +9,12 @@ from typing import Final
 from roamcast.node import schema
 from roamcast.node.types import NodeId
 
+# One block covers this many ids after its first, as the schema allows.
 BITMAP_BITS: Final = 8 * schema.bound("NEIGHBORS", "nodes", 0, 1)
-MAX_GAP: Final = 32  # Absent ids that take fewer bytes in a bitmap than a new block does.
+# A new block starts after a gap of more than this many ids. A shorter gap takes at most four bytes of the bitmap, which
+# is no more than a new block would.
+MAX_GAP: Final = 32
+# Node ids have 32 bits, and a forged bitmap must not yield a higher one.
 MAX_ID: Final = 2**32 - 1
 
 Blocks = tuple[tuple[NodeId, bytes], ...]

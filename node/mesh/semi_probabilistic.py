@@ -5,6 +5,9 @@ links in addition, until it takes `link_fraction` of the links other than the on
 
 The overlay is the graph of two-way radio neighbors. Its links change all the time, so routes are soft state: each
 subscriber announces its filters periodically, one hop per beacon. Sequence numbers prevent loops, as in DSDV.
+
+A broker has at most one route per subscriber, of at most `horizon` hops. Only a two-way neighbor can replace a route,
+and only by one with another epoch, a higher sequence number, or the same number and fewer hops.
 """
 
 from __future__ import annotations
@@ -18,10 +21,14 @@ from roamcast.node.mesh.base import MeshStrategy
 from roamcast.node.mesh.event import Event
 from roamcast.node.util.containers import BoundedDict
 
-LIFETIME = 3  # announcements that a route may miss
+# A route expires after this many intervals between announcements, so that it survives two lost ones.
+LIFETIME = 3
+# A broker keeps routes to this many subscribers, as many as its `Subscribers` table holds.
 MAX_ROUTES = 4096
-BATCH_BYTES = 1000  # of a message, so that it fits a datagram
-ENTRY_BYTES = 25  # of an entry without its filters
+# A message takes announcements of up to this many bytes, so that it fits a datagram.
+BATCH_BYTES = 1000
+# An announcement takes about this many bytes beside its filters, for its four numbers and their framing.
+ENTRY_BYTES = 25
 
 
 class Announcement(NamedTuple):

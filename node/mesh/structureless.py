@@ -5,6 +5,9 @@ overhearing other brokers. The estimate is the time since that subscriber was la
 
 Two additions keep an event from dying at its first subscriber. Each copy lists the subscribers that were in range of a
 sender, and those no longer count. A broker does not cancel while an unlisted subscriber is in its own range.
+
+An event is *pending* from its first copy until it is rebroadcast or canceled. A broker broadcasts each event at most
+once, and a publisher does so without a delay.
 """
 
 from __future__ import annotations
@@ -20,10 +23,15 @@ from roamcast.node.mesh.base import MeshStrategy
 from roamcast.node.mesh.event import Event
 from roamcast.node.types import EventId
 
-JITTER = 0.25  # of `forward_delay`; separates brokers with equal estimates
-IN_RANGE = 1.25  # beacon intervals of silence
-MAX_REACHED = 64  # subscribers in one header
-MAX_PENDING = 256  # events; further ones are rebroadcast at once
+# A random delay of up to this share of `forward_delay` separates brokers with equal estimates. It is small enough to
+# leave a much nearer broker first.
+JITTER = 0.25
+# A subscriber counts as in range for this many beacon intervals of silence: one interval, and a margin for its jitter.
+IN_RANGE = 1.25
+# A header lists at most this many subscribers, which bounds the bytes that each copy adds to the event.
+MAX_REACHED = 64
+# At most this many events are pending, which bounds the memory and the timers. Further ones are rebroadcast at once.
+MAX_PENDING = 256
 
 
 class Filters(NamedTuple):

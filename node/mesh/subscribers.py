@@ -11,7 +11,9 @@ from roamcast.node.mesh.event import Event
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.ratelimit import RateLimiter
 
+# The table holds this many nodes, which bounds the memory that forged ids can take.
 MAX_SUBSCRIBERS = 4096
+# These filters match every event. They stand in for filters that do not fit.
 WILDCARD = (Filter(),)
 
 

@@ -2,6 +2,10 @@
 
 This is the self-pruning of Peng and Lu's scalable broadcast algorithm (MobiHoc 2000). HELLO lists every neighbor until
 its timeout, which is too generous here, so NEIGHBORS lists only the *good* ones: heard lately, and with little loss.
+
+A neighbor is *present* while it is heard lately and with little loss, and good if its signal is also strong or unknown.
+Only the good neighbors of a sender count as reached by its broadcast. A sender whose list is unknown counts as having
+reached nobody.
 """
 
 from __future__ import annotations
@@ -17,12 +21,19 @@ from roamcast.node.mesh import node_set
 from roamcast.node.types import NodeId
 from roamcast.node.util.containers import BoundedDict
 
+# NEIGHBORS lists at most this many nodes, as its schema allows.
 MAX_LISTED: Final = schema.bound("NEIGHBORS", "nodes")
-MAX_SILENCE: Final = 1.2  # Beacon intervals of silence after which a neighbor has probably left.
-MAX_ETX: Final = 4.0  # Transmissions per datagram on the worst link that a flood uses: each direction loses half.
-SIGNAL_MARGIN: Final = 1.0  # Decibels below `weak_signal` from which most broadcasts are lost.
-CACHE_TIME: Final = 0.1  # Seconds for which the dependents are not computed again.
-TURNOVER_GAIN: Final = 0.2  # Weight of one beacon interval in the moving average of the turnover.
+# A neighbor has probably left after this many beacon intervals of silence: one interval, and a margin for its jitter.
+MAX_SILENCE: Final = 1.2
+# The worst link that a flood relies on takes this many transmissions per datagram. Each direction then loses half.
+MAX_ETX: Final = 4.0
+# From this many decibels below `weak_signal`, most broadcasts are lost.
+SIGNAL_MARGIN: Final = 1.0
+# The dependents are reused for this many seconds, which saves computing them for every event. That is a fraction of the
+# interval at which beacons change them.
+CACHE_TIME: Final = 0.1
+# One beacon interval has this weight in the moving average of the turnover, which thus spans about five.
+TURNOVER_GAIN: Final = 0.2
 
 
 class TwoHopNeighbors:
@@ -46,7 +57,7 @@ class TwoHopNeighbors:
         self.turnover = 0.0
 
     def dependents(self) -> frozenset[NodeId]:
-        """Return the neighbors that may need this node's copy: the good ones, and weak ones that none of those has."""
+        """Return the neighbors that may need this node's copy: the good ones, and weak ones that no good one lists."""
         if self._env.now() - self._computed_at > CACHE_TIME:
             self._computed_at = self._env.now()
             present = self._present()

@@ -10,6 +10,10 @@ A node that carries events may spend most of its time alone. After a long silenc
 the longest interval. No neighbor is there to need an announcement first. Any datagram ends that mode, as in Trickle
 (RFC 6206), except with epidemic routing, which needs no tree for a brief contact: two such nodes send a few quick
 beacons to bring their link up, and stay in sparse mode.
+
+Outside sparse mode, a node never waits longer than any of its last ANNOUNCEMENTS beacons has stated, and a stated
+interval is at most twice the shortest of those. So the interval shrinks at once but grows slowly, and a neighbor that
+misses a few beacons is not surprised.
 """
 
 from __future__ import annotations
@@ -23,16 +27,34 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.link.airtime import broadcast_cost
 from roamcast.node.schema.record_values import MAX_BEACON_INTERVAL
 
-BEACON_SHARE: Final = 0.05  # of the airtime, for the beacons of a node and its neighbors
+# The beacons of a node and its neighbors may take this share of the airtime, which is the share of RTCP.
+BEACON_SHARE: Final = 0.05
+# The interval grows to at most this multiple of `hello_interval`, by default 4 s. A broken link without data is noticed
+# that much later.
 MAX_FACTOR: Final = 8
+# An idle node waits at least this multiple of `hello_interval`, which halves the cost of its beacons.
 MIN_IDLE_FACTOR: Final = 2
+# An idle node waits at most this multiple, since routing without a tree still learns its neighbors and distances from
+# the beacons.
 MAX_IDLE_FACTOR: Final = 4
-NEIGHBORS_PER_FACTOR: Final = 3  # Neighbors for which an idle node waits one `hello_interval`.
-ISOLATION_TIME: Final = 16  # in units of `hello_interval` without a neighbor or a datagram
-BRIEF_CONTACT: Final = 240  # in units of `hello_interval`; having neighbors for longer ends sparse mode
+# In between, an idle node waits one `hello_interval` per this many neighbors. The beacons that a node hears per second
+# then hardly depend on the density.
+NEIGHBORS_PER_FACTOR: Final = 3
+# Sparse mode begins after this many times `hello_interval` without a neighbor or a datagram. That is two of the longest
+# intervals, so any node in range would have been heard.
+ISOLATION_TIME: Final = 16
+# Having neighbors for more than this many times `hello_interval`, by default two minutes, ends sparse mode. Such a
+# contact lasts long enough to repay a tree.
+BRIEF_CONTACT: Final = 240
+# A sender with more than this many neighbors is not taken to be in sparse mode, since a crowd can also cause the
+# longest interval.
 MAX_SPARSE_NEIGHBORS: Final = 4
-ANNOUNCEMENTS: Final = 4  # beacons that state a longer interval before the interval applies, since some get lost
-SIZE_GAIN: Final = 1 / 4  # of the moving average
+# This many beacons state a longer interval before it applies, since some get lost. That is one more than the default of
+# `hello_losses`.
+ANNOUNCEMENTS: Final = 4
+# Each beacon has this weight in the moving average of the airtime, so that a single full HELLO does not decide the
+# interval.
+SIZE_GAIN: Final = 1 / 4
 
 
 class BeaconBackoff:

@@ -2,6 +2,10 @@
 
 Without a key, an id is bound to its source address until that address falls silent, so two hosts with cloned SD cards
 do not displace each other. With a key, the challenge has decided before a datagram gets here.
+
+An id is bound to one epoch and one address at a time. Without a key, another address is only a *claimant* until the
+bound one has timed out. A new epoch from the bound address takes over at once. The previous epoch counts as *outdated*,
+and takes over only after CONFLICT_THRESHOLD datagrams and a timeout of its successor.
 """
 
 from __future__ import annotations
@@ -13,7 +17,8 @@ from roamcast.node.interfaces import Radio
 from roamcast.node.link.discovery.neighbor import JITTER_MARGIN, Neighbor
 from roamcast.node.types import Epoch, NodeId
 
-CONFLICT_THRESHOLD: Final = 4  # outdated datagrams that indicate a second node with the same id
+# This many outdated datagrams indicate a second node with the same id. Fewer may be delayed copies or echoes.
+CONFLICT_THRESHOLD: Final = 4
 
 
 class Binding:

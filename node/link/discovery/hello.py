@@ -4,6 +4,9 @@ NEWS and BEAT carry a checksum of the full state. A receiver that computes a dif
 MISSED to its own next beacon, and the sender's next beacon is then a HELLO.
 
 A node that backs off states its interval in every beacon, because devices and new neighbors do not know its state.
+
+A decoder is *in sync* from a HELLO until a checksum fails to match. It then has no state at all until the next HELLO,
+so it never passes on a state that it knows to be wrong. No NEWS or BEAT follows a HELLO whose list is partial.
 """
 
 from __future__ import annotations
@@ -15,10 +18,17 @@ from typing import Any, Final
 from roamcast.node import wire
 from roamcast.node.types import Epoch, NodeId
 
-SEQUENCE_MODULUS: Final = 16  # of the sequence numbers in NEWS and BEAT
-REMOVAL_REPEATS: Final = 3  # beacons that repeat a shortened list: we could not hear a MISSED from the removed neighbor
-INTERVAL_REPEATS: Final = 4  # beacons that state the interval after a backoff has ended
-FULL_HELLO_PERIOD: Final = 64  # beacons
+# NEWS and BEAT state their sequence number modulo this value, to keep it short. A neighbor times out after fewer missed
+# beacons, so the number is rarely ambiguous.
+SEQUENCE_MODULUS: Final = 16
+# This many beacons repeat a shortened list, because this node could not hear a MISSED from the removed neighbor.
+REMOVAL_REPEATS: Final = 3
+# This many beacons state the interval after a backoff has ended, since some get lost.
+INTERVAL_REPEATS: Final = 4
+# One beacon in this many is a full HELLO, even if nobody has asked. That costs little, and serves receivers whose
+# MISSED does not arrive.
+FULL_HELLO_PERIOD: Final = 64
+# This value stands for an unknown or partial state. It is negative, so no beacon's checksum matches it.
 NO_CHECKSUM: Final = -1
 
 HeardList = tuple[tuple[NodeId, Epoch], ...]

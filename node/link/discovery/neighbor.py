@@ -3,6 +3,9 @@
 Silence means that a neighbor is gone (cugola-murphy-picco-mobile-environment, section 5.1.1). With a fixed timeout of
 three beacons, a link with 30 % loss would flap every minute or two, so our timeout grows with the measured loss.
 The tree cannot wait that long: after a shorter silence the neighbor is *suspected*, and the tree probes it.
+
+neighbors.py has the states. An entry belongs to one incarnation, and accepts each packet counter once while its window
+lasts. Its timeouts never shrink as the measured loss grows, and are bounded whatever interval the neighbor announces.
 """
 
 from __future__ import annotations
@@ -20,23 +23,46 @@ from roamcast.node.link.relay import ACK_TIMEOUTS
 from roamcast.node.types import Epoch, Peer
 from roamcast.node.util.containers import update_window
 
-REPLAY_WINDOW: Final = 64  # packet counters
-BEACON_HISTORY: Final = 16  # beacons
-MAX_INTERVAL_MS: Final = 0xFFFF  # in a HELLO, this stands for all longer intervals too
-JITTER_MARGIN: Final = 0.25  # intervals after which a beacon is overdue
-FALSE_TIMEOUT_PROBABILITY: Final = 2e-5  # per beacon, of declaring a present neighbor gone
+# The replay window spans this many packet counters, the default of IPsec (RFC 4303, section 3.4.3). One hop reorders
+# far less.
+REPLAY_WINDOW: Final = 64
+# The history spans this many beacons, by default 8 s. A longer one would measure the loss more finely, but lag behind
+# movement.
+BEACON_HISTORY: Final = 16
+# A HELLO states intervals up to this many milliseconds, the most that its 16 bits hold. The value stands for all longer
+# intervals too.
+MAX_INTERVAL_MS: Final = 0xFFFF
+# A beacon is overdue once it is late by this share of its interval. The sender's jitter takes up to a tenth, and queues
+# may take the rest.
+JITTER_MARGIN: Final = 0.25
+# The timeouts declare a present neighbor gone with this probability per beacon. At the default interval, that happens
+# to a link about once in seven hours.
+FALSE_TIMEOUT_PROBABILITY: Final = 2e-5
+# However lossy a link is, it times out after this many missed beacons. That just suffices for FALSE_TIMEOUT_PROBABILITY
+# at a loss of a third.
 MAX_MISSED_BEACONS: Final = 10
+# A suspected neighbor gets at least this many probes, so that one collision cannot close a link.
 MIN_PROBES: Final = 2
+# A suspected neighbor gets at most this many probes, which are all tries of the relay.
 MAX_PROBES: Final = len(ACK_TIMEOUTS)
 # A broker must send a beacon, and a device an ALIVE, within this many intervals, whatever else it sends. Otherwise a
 # forged message could make a device pass for a broker permanently, or the reverse.
 MAX_KEEPALIVE_INTERVALS: Final = 4 * MAX_MISSED_BEACONS + 1
-PRIOR_LOSS: Final = 0.3  # assumed for a new link
-PRIOR_SAMPLES: Final = 2  # the weight of that assumption
-MAX_LOSS_SAMPLES: Final = 64  # beacons in the moving average
-WRAP_INTERVALS: Final = 0.75 * SEQUENCE_MODULUS  # without a beacon, after which a truncated number is ambiguous
+# A new link is assumed to lose this share of its beacons. The guess is pessimistic, so that a link does not flap before
+# its loss is measured.
+PRIOR_LOSS: Final = 0.3
+# That assumption weighs as much as this many beacons, so that measurements soon outweigh it.
+PRIOR_SAMPLES: Final = 2
+# The moving average of the loss spans this many beacons. Fewer would follow a change sooner, but a lucky run would
+# shorten the timeout of a lossy link.
+MAX_LOSS_SAMPLES: Final = 64
+# After this many intervals without a beacon, a truncated sequence number is ambiguous. It is less than the modulus,
+# because jitter can bring beacons early.
+WRAP_INTERVALS: Final = 0.75 * SEQUENCE_MODULUS
 
+# This mask has one bit for each packet counter in the window.
 _REPLAY_MASK: Final = (1 << REPLAY_WINDOW) - 1
+# This mask has one bit for each beacon in the history.
 _BEACON_MASK: Final = (1 << BEACON_HISTORY) - 1
 
 

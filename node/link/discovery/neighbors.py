@@ -4,6 +4,10 @@ Beyond the paper, only two-way links count. A neighbor comes up when `hello_up` 
 arrived and the latest one lists us. It goes down when it falls silent (neighbor.py), stops listing us, or restarts
 (binding.py). A beacon is a full HELLO, or one of its compressed forms, NEWS and BEAT (hello.py). The interval
 between beacons varies (beacon_backoff.py).
+
+An entry is thus *heard*, *two-way*, or two-way and *suspected*, which the next datagram ends. Each silence is reported
+as suspect at most once. `neighbor_up` and `neighbor_down` alternate for a node, and an incarnation goes down before its
+successor comes up. Going down clears the beacon history, so a link must prove itself again.
 """
 
 from __future__ import annotations
@@ -32,22 +36,55 @@ from roamcast.node.types import Epoch, NodeId, Peer
 from roamcast.node.util.ratelimit import Rate, TokenBucket
 from roamcast.node.util.timers import DriftFreeSchedule
 
-MAX_NEIGHBORS: Final = 256  # table entries, not counting attached devices
+# The table has this many entries beside those of attached devices, which bounds the memory that forged ids can take.
+MAX_NEIGHBORS: Final = 256
+# Early beacons are triggered at most at this rate, per second. A node that is heard but never comes up would otherwise
+# trigger them without end.
 TRIGGERED_BEACONS: Final = Rate(burst=2, per_second=0.05)
-TRIGGER_DELAY: Final = 0.1  # beacon intervals
+# Early beacons are this share of `hello_interval` apart, so that a link comes up within one ordinary interval.
+TRIGGER_DELAY: Final = 0.1
+# A link counts as at most this many transmissions per datagram, which a loss of three quarters in each direction gives.
+# The cap keeps the cost of an unknown or dead link finite.
 MAX_ETX: Final = 16.0
+# A link is fading once this many of the latest FADING_WINDOW beacons are missing. Fewer losses are often mere
+# collisions.
 FADING_LOSSES: Final = 4
-FADING_WINDOW: Final = 10  # beacons
-MOVEMENT_TIME: Final = 5.0  # s after a neighbor's departure for which hosts are assumed to move
-BEACON_DECAY: Final = 0.8  # the weight of a beacon relative to the next one, while hosts move
-ENTRY_LIFETIME: Final = 600.0  # s of silence
-MAX_UNDECODED: Final = 16  # consecutive undecodable beacons after which they count as not listing us
-UNHEARD_BEACONS: Final = 8  # Consecutive beacons that do not list us, after which their sender surely cannot hear us.
-UNHEARD_TIME: Final = 16.0  # Seconds without a two-way neighbor after which that is worth a report.
-MAX_HEARD, MAX_DIGESTS, MAX_MISSED = 64, 16, 16  # list entries in one beacon
-MIN_HEARD: Final = 32  # list entries that extensions cannot displace
-HEARD_BYTES, DIGEST_BYTES, MISSED_BYTES = 11, 35, 5  # upper bounds for one entry of each list
-FIXED_BYTES: Final = 45  # upper bound for the other fields of HELLO and MISSED
+# Those losses are counted among this many beacons, by default 5 s. A longer window would warn later of a departure.
+FADING_WINDOW: Final = 10
+# Hosts are assumed to move for this many seconds after a neighbor's departure. A longer time would make the ETX of
+# still hosts react to chance losses more often.
+MOVEMENT_TIME: Final = 5.0
+# While hosts move, a beacon has this weight relative to the next one, so that about the last five decide the ETX.
+BEACON_DECAY: Final = 0.8
+# An entry is removed after this many seconds of silence. It outlasts its link by far, so that a node that returns is
+# recognized as the same incarnation or a new one.
+ENTRY_LIFETIME: Final = 600.0
+# After this many undecodable beacons in a row, they count as not listing this node. Their sender has then ignored many
+# MISSED, so it probably cannot hear them.
+MAX_UNDECODED: Final = 16
+# After this many beacons in a row that do not list this node, their sender is taken not to hear it. A new link needs
+# far fewer.
+UNHEARD_BEACONS: Final = 8
+# Being unheard is reported only after this many seconds without any two-way neighbor, so that a start or a passing host
+# causes no report.
+UNHEARD_TIME: Final = 16.0
+# A HELLO lists at most this many nodes, as its schema allows. Further ones take turns.
+MAX_HEARD = 64
+# A HELLO has at most this many digests, as its schema allows.
+MAX_DIGESTS = 16
+# A MISSED names at most this many nodes, as its schema allows.
+MAX_MISSED = 16
+# Other components' messages leave room for this many listed nodes, half of the full list, so that they cannot crowd out
+# neighbor discovery.
+MIN_HEARD: Final = 32
+# One listed node takes at most this many bytes.
+HEARD_BYTES = 11
+# One digest takes at most this many bytes.
+DIGEST_BYTES = 35
+# One node in MISSED takes at most this many bytes.
+MISSED_BYTES = 5
+# The other fields of HELLO and MISSED take at most this many bytes.
+FIXED_BYTES: Final = 45
 
 Extension = Callable[[], Iterable[wire.Message]]
 
@@ -374,7 +411,10 @@ class Neighbors(Neighborhood):
             self._encoder.full_requested = True
 
     def _drop_if_device(self, entry: Neighbor) -> bool:
-        """Devices send no beacons. Forged ones would make a device a neighbor, and neighbors cannot attach."""
+        """Drop a device's beacon and return True, or return False if the sender is no device.
+
+        Devices send no beacons. Forged ones would make a device a neighbor, and neighbors cannot attach.
+        """
         if entry.two_way or not self._attached(entry.peer):
             return False
         self._endpoint.dropped("misplaced")

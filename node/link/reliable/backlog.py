@@ -6,6 +6,9 @@ channel fall into three classes (`priority` in schema/messages.toml):
     urgent      control messages whose meaning does not depend on earlier events; they overtake the backlog
     fence       all other control messages; they follow everything that was sent before them
     event       flows take turns, fragment by fragment (fair_queue.py); backfill and carried events are one more flow
+
+A message is *waiting* until its first segment leaves, and then *started* until its last one does. Only a waiting
+message can be dropped. The messages of one flow start in their order.
 """
 
 from __future__ import annotations
@@ -18,13 +21,24 @@ from typing import Final
 from roamcast.node.link.fair_queue import FairQueue
 from roamcast.node.link.reliable.segment import MAX_FRAGMENT_BYTES, QueuedMessage, Segment
 
+# Backfill and carried events share this flow. It is negative and differs from NO_EVENT, so nothing else has it.
 BACKFILL_FLOW: Final = -2
-FIFO_BYTES: Final = 6000  # a backlog up to this size leaves within a round trip, so it keeps its order
-MAX_OVERTAKING: Final = 2048  # messages; half the window of a duplicate filter, which rejects older events
-MAX_INTERLEAVED: Final = 16  # messages of a channel whose fragments are under way
-MIN_STANDING_BYTES: Final = 2400  # a shorter backlog leaves in two datagrams, so dropping gains nothing
-BURST_TOLERANCE: Final = 8  # times the target: how long the delay may stay at twice the target
-RELAPSE_TIME: Final = 8  # times the target
+# A backlog of up to this many bytes keeps its order. It leaves within a round trip, so taking turns would gain nothing.
+FIFO_BYTES: Final = 6000
+# A message is overtaken by at most this many later ones. That is half the window of a duplicate filter, which rejects
+# older events.
+MAX_OVERTAKING: Final = 2048
+# At most this many messages of a channel are started at a time, because the receiver needs a buffer for each.
+MAX_INTERLEAVED: Final = 16
+# Dropping for delay spares this many bytes at the end of a backlog. They leave in two datagrams, so dropping would gain
+# nothing.
+MIN_STANDING_BYTES: Final = 2400
+# The delay may stay at twice the target for this multiple of the target before events are dropped. A higher value lets
+# longer bursts pass, but ends a standing queue later.
+BURST_TOLERANCE: Final = 8
+# For this multiple of the target after a drop, any delay above the target causes further drops. The overload has
+# probably not ended, so the queue must not build up again.
+RELAPSE_TIME: Final = 8
 
 
 class DelayControl:

@@ -6,6 +6,10 @@ and the channel repeats lost segments at a better time. It also shows every neig
 
 A backlog of several datagrams leaves in bursts (bursts.py). Where unicasts are much faster than broadcasts, the bundler
 sends only these, as unicasts.
+
+The bundler is *idle*, or has one timer for its next bundle or burst. It waits for the end of the neighbors' bursts and
+of its own pause, but skips the pause when it has the turn. Bundling changes only when and how a segment is sent, so a
+channel can start or cease to be bundled at any time.
 """
 
 from __future__ import annotations
@@ -32,12 +36,21 @@ from roamcast.node.link.reliable.segment import (
 )
 from roamcast.node.types import NodeId
 
-JITTER = 0.005  # s, because the receivers of one broadcast would otherwise forward it together (RFC 5148)
-AGGREGATION_TIME = 0.03  # s after a bundle that was less than half full
-# In multiples of the last bundle's airtime. The first applies at 50 % loss, and is divided by the number of links.
+# A bundle is delayed at random by up to this many seconds, because the receivers of one broadcast would otherwise
+# forward it together (RFC 5148).
+JITTER = 0.005
+# After a bundle that was less than half full, the next one waits about this many seconds for more segments. That trades
+# latency for fewer frames on a busy channel.
+AGGREGATION_TIME = 0.03
+# At 50 % loss, a node with one link pauses for this many airtimes of its last bundle. The pause is divided by the
+# number of links. The value is empirical: a shorter pause causes more collisions, and a longer one leaves the channel
+# idle.
 LOSS_PAUSE = 24
+# A pause lasts at most this many airtimes of the last bundle, so that a lossy link still makes progress.
 MAX_PAUSE = 16
-MIN_BURST_BYTES: Final = wire.MAX_BODY  # a longer backlog starts a burst
+# A backlog of more than this many bytes starts a burst, because it needs more than one datagram.
+MIN_BURST_BYTES: Final = wire.MAX_BODY
+# The header of a datagram takes this many bytes, which the announced duration of a burst must include.
 HEADER_BYTES: Final = wire.overhead()
 
 Recipients = list[tuple[NodeId, int, int]]  # node, link token, sequence number

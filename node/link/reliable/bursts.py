@@ -6,6 +6,10 @@ leaves the channel to their recipient, which acknowledges them in a burst of its
 during both. Bursts thus move along a path three hops apart.
 
 This is the virtual carrier sense of IEEE 802.11-2020 (10.3.2.4), for a TXOP with a block ACK. Times are in seconds.
+
+A node is *sending* its burst, *awaiting* the reply, *deferring* to the bursts of others, or free to send. It *has the
+turn* after a burst that was addressed to it. Every wait ends at a set time, so a lost BURST or ACK only costs airtime.
+The bursts of others reserve the channel for at most MAX_SILENT_BURSTS in a row.
 """
 
 from __future__ import annotations
@@ -26,11 +30,17 @@ BURST_TIME: Final = 0.01
 BURST_FRAMES: Final = 4
 # The bursts of others hold a node back for at most this many of its own, as on a chain.
 MAX_SILENT_BURSTS: Final = 3
-ACTIVE_TIME: Final = 0.5  # s after its last burst for which a node sends everything in turns
-MARGIN: Final = 0.1  # share by which the rest of a burst may take longer than announced
-TIME_UNIT: Final = 1e-4  # s, in a BURST
-BURST_BYTES: Final = 14  # an upper bound of the encoded size
-MAX_NEIGHBORS: Final = 64  # whose last burst is remembered
+# For this many seconds after its last burst, a node sends everything in turns. That bridges the pauses of a transfer,
+# whose bursts would collide with frames out of turn.
+ACTIVE_TIME: Final = 0.5
+# The rest of a burst may take longer than announced by this share, because the radio's back-offs are random.
+MARGIN: Final = 0.1
+# A BURST gives times in this unit, in seconds. One byte then covers the longest burst, of about 25 ms.
+TIME_UNIT: Final = 1e-4
+# An encoded BURST takes at most this many bytes.
+BURST_BYTES: Final = 14
+# The last burst is remembered for this many neighbors, which bounds the memory. Only a few send bursts at a time.
+MAX_NEIGHBORS: Final = 64
 
 
 class Turns:
@@ -105,7 +115,7 @@ class Turns:
         ]
 
     def end_turn(self) -> None:
-        """Note that this node has sent what it had."""
+        """Note that this node has used its turn."""
         self.reply_to = None
         self._reserved_until = -math.inf
 

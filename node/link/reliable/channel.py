@@ -3,6 +3,11 @@
 The papers assume reliable FIFO links (cugola-frey-murphy-picco-dynamic-topology, section II). We build them from
 datagrams as TCP does: sequence numbers, cumulative and selective acknowledgements, the retransmission timeout of
 RFC 6298, and fast retransmission once a later transmission has been acknowledged (RFC 8985). Times are in seconds.
+
+A message waits in the *backlog* (backlog.py), is *queued* in its final order, and is then *in flight* as numbered
+segments until these are acknowledged. A segment in flight may also be *lost*, which means due for retransmission. A
+channel is open until it is *closed*, and never reopens. At most MAX_WINDOW numbers lie between the lowest
+unacknowledged segment and the next new one. The receiver passes on each segment once, in the order of the numbers.
 """
 
 from __future__ import annotations
@@ -34,22 +39,46 @@ from roamcast.node.link.reliable.segment import (
 )
 from roamcast.node.types import LinkId, NodeId
 
-MAX_WINDOW: Final = 64  # sequence numbers in flight: the width of an ACK's `sack`
-SEQUENCE_SPACE: Final = 2**32  # numbers do not wrap; at 1,000 segments per second, the link fails after 50 days
-GRANULARITY: Final = 0.001  # s, G of RFC 6298
-FALSE_FAILURE_PROBABILITY: Final = 2e-4  # of giving up a working link, per segment
-MIN_TRIES, MAX_TRIES = 3, 10
-MAX_REORDERING: Final = 10.0  # s by which an ACK can arrive after a later one
-ACK_THRESHOLD: Final = 8  # unacknowledged segments that trigger an immediate ACK
-CONTIGUOUS: Final = -1  # in place of a message number, for fragments that are not interleaved
-CONTROL_ALLOWANCE: Final = 2400  # bytes by which control messages may exceed the congestion window
-# In bundles, loss is normal and the bundler controls the rate. So the window is fixed, and timeouts are short.
+# At most this many sequence numbers are in flight, because the `sack` of an ACK has that many bits.
+MAX_WINDOW: Final = 64
+# A channel has this many sequence numbers, which do not wrap. At 1,000 segments per second, the link fails after 50
+# days, and is replaced.
+SEQUENCE_SPACE: Final = 2**32
+# The clock's granularity, G in RFC 6298, is taken to be this many seconds, like that of a host's timers.
+GRANULARITY: Final = 0.001
+# A segment makes the channel give up a working link with this probability. A lower one would take more tries to find a
+# dead link.
+FALSE_FAILURE_PROBABILITY: Final = 2e-4
+# A segment is tried at least this many times before the link fails, since even a link without losses so far has
+# collisions.
+MIN_TRIES = 3
+# At most this many tries are required before the link fails, so that a lossy link that has died is still given up.
+MAX_TRIES = 10
+# An ACK can arrive up to this many seconds after a later one, which is far more than any queue delays it. An outdated
+# ACK after that shows that the ends are out of sync.
+MAX_REORDERING: Final = 10.0
+# This many unacknowledged segments trigger an immediate ACK, so that small segments do not fill the sender's window.
+ACK_THRESHOLD: Final = 8
+# This key stands in for a message number if fragments are not interleaved. It is negative, so no message has it.
+CONTIGUOUS: Final = -1
+# Control messages may exceed the congestion window by this many bytes, about two datagrams, so that events in flight do
+# not hold them up.
+CONTROL_ALLOWANCE: Final = 2400
+# In broadcast bundles, the window is fixed at this many bytes, about five datagrams. Loss is normal there, and the
+# bundler controls the rate.
 BUNDLED_WINDOW_BYTES = 6000
+# On a bundled or lossy channel, new events wait for an ACK only after this many timeouts in a row. Elsewhere one
+# timeout stops them, but here loss is normal.
 QUICK_TRIES = 4
-ACK_MARGIN: Final = 0.03  # s beyond `ack_delay`
-QUICK_ACK_BYTES: Final = 800  # an ACK is cheap relative to this much data, so it is sent sooner
-ACK_REPEATS: Final = 3  # bundles that carry the same ACK
-MAX_ACK_DELAY: Final = 0xFFFF  # ms
+# A short timeout waits this many seconds beyond the peer's ACK delay, for the way there and back.
+ACK_MARGIN: Final = 0.03
+# From this many unacknowledged bytes, the ACK waits only a quarter of `ack_delay`. It is cheap beside that much data.
+QUICK_ACK_BYTES: Final = 800
+# This many bundles carry the same ACK, because the radio does not retry broadcasts, and a lost ACK would cause a
+# retransmission.
+ACK_REPEATS: Final = 3
+# An ACK states its delay up to this many milliseconds, the most that its 16 bits hold.
+MAX_ACK_DELAY: Final = 0xFFFF
 
 
 class RttEstimator:

@@ -15,6 +15,9 @@ are queued (`accepts_control`).
 
 A forged DATA or ACK can leave the two ends with different sequence numbers. The link then fails as `out_of_sync`, and
 the tree replaces it. An idle receiver repeats its ACK, so that this happens before the next event needs the link.
+
+A channel is *open*, then possibly *failed*, and finally removed by `close`. A failed channel neither sends nor
+delivers, and its owner is told once. A message that is not droppable is delivered, or else the link fails or is closed.
 """
 
 from __future__ import annotations
@@ -53,16 +56,36 @@ from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.workqueue import Job, Lane
 from roamcast.node.wire.events import carried_event_id
 
-HEARD_GRACE, BUNDLED_GRACE = 0.5, 8.0  # s beyond `channel_give_up` for a peer that is still heard
+# A channel keeps trying for this many seconds beyond `channel_give_up` if its peer is still heard. The link then
+# probably works, and a repair would cost more than the wait.
+HEARD_GRACE = 0.5
+# In broadcast bundles, that grace is this many seconds, because loss is normal there and the pauses grow with it.
+BUNDLED_GRACE = 8.0
+# A link counts as lossy above this many transmissions per datagram, which a loss of about 9 % in each direction gives.
+# Among still hosts, one missed beacon in a full history stays below it.
 LOSSY_ETX: Final = 1.2
+# The memory of all queues is added up only if a queue exceeds this many bytes, which saves that work in an ordinary
+# flush.
 LONG_QUEUE_BYTES: Final = 2048
-DECODED_EVENT_BYTES: Final = 8192  # up to this length of a queue, its events stay decoded while they wait
-SHORT_QUEUE: Final = 128  # segments
-STEPS_PER_BYTE: Final = 4  # in the work queue, for decoding and handling a message
+# The events of a queue of up to this many bytes stay decoded while they wait, which saves decoding them again. In a
+# longer queue, decoded events would take too much memory.
+DECODED_EVENT_BYTES: Final = 8192
+# A queue has room for optional messages while it has fewer than this many entries, which are two full windows.
+SHORT_QUEUE: Final = 128
+# Decoding and handling a buffered message counts as this many steps of the work queue per byte, so that a long run of
+# them is spread over several turns.
+STEPS_PER_BYTE: Final = 4
+# The latest RESET is remembered for this many links, which bounds the memory that forged tokens can take.
 MAX_RECENT_RESETS: Final = 64
-RESET_INTERVAL: Final = 0.2  # s between two RESETs for the same link
-IDLE_ACK_INTERVAL: Final = 20.0  # s
-GAP_TIMEOUT: Final = 20.0  # s beyond `channel_give_up` for which a missing segment may block later ones
+# Two RESETs for the same link are at least this many seconds apart. That is the default of `rto_min`, so a window of
+# data gets one RESET, and each retransmission another.
+RESET_INTERVAL: Final = 0.2
+# An idle receiver repeats its ACK at this interval, in seconds. That is rare enough to cost little beside the beacons,
+# and longer than MAX_REORDERING, so the sender can tell that the ACK is not merely late.
+IDLE_ACK_INTERVAL: Final = 20.0
+# A missing segment may block later ones for this many seconds beyond `channel_give_up`. That exceeds every grace of the
+# sender, which by then would have filled the gap or failed.
+GAP_TIMEOUT: Final = 20.0
 
 Outgoing = tuple[wire.Message, int, list[SentSegment]]  # a message, a bound of its size, and the segments in it
 Outbox = dict[tuple[NodeId, ...], list[Outgoing]]  # by recipients; several mean a broadcast

@@ -7,7 +7,8 @@ from typing import Final
 
 from roamcast.node.environment import Runtime
 
-MIN_DELAY: Final = 0.005  # s; a real host takes about this long to process an event
+# A wait of less than this many seconds is not counted, because a real host takes about that long to process an event.
+MIN_DELAY: Final = 0.005
 
 
 class QueueStats:

@@ -9,18 +9,33 @@ from roamcast.node import schema, wire
 from roamcast.node.types import NodeId
 from roamcast.node.wire.events import carried_event_id
 
-MAX_SEGMENT_BYTES: Final = 1024  # leaves room for eight recipients
-MAX_FRAGMENT_BYTES: Final[int] = schema.bound("CHANNEL_EVENT_FRAGMENT", "data")  # of an event for a single link
-MIN_FRAGMENT_BYTES: Final = 100  # a shorter fragment is not worth its header
-MAX_BATCH_BYTES: Final = wire.MAX_BODY - 2  # more than 23 messages need a longer array header
-DATA_HEADER_BYTES, RECIPIENT_BYTES, ACK_BYTES = 7, 16, 30  # upper bounds of the encoded sizes
-NUMBER_BYTES: Final = 6  # at most, by which the header of an event's fragment is longer
-MAX_RECIPIENTS: Final = 16  # of one DATA
-MAX_AGGREGATE_TIME: Final = 0.002  # s of airtime; longer frames rarely get past a hidden terminal
-MIN_AGGREGATE_BYTES: Final = 500  # at low rates, the headers of more frames would cost more than the collisions
-# Messages whose loss leaves the routing state consistent.
+# A segment has up to this many bytes, which leave room in its datagram for eight recipients.
+MAX_SEGMENT_BYTES: Final = 1024
+# A fragment of an event for a single link has up to this many bytes, which fill a datagram.
+MAX_FRAGMENT_BYTES: Final[int] = schema.bound("CHANNEL_EVENT_FRAGMENT", "data")
+# The rest of a datagram takes a fragment only if this many bytes fit. A shorter fragment is not worth its header.
+MIN_FRAGMENT_BYTES: Final = 100
+# The messages that share a datagram take at most this many bytes. Two are reserved, because more than 23 messages need
+# a longer array header.
+MAX_BATCH_BYTES: Final = wire.MAX_BODY - 2
+# The header of a DATA takes at most this many bytes.
+DATA_HEADER_BYTES = 7
+# Each recipient adds at most this many bytes.
+RECIPIENT_BYTES = 16
+# An encoded ACK takes at most this many bytes.
+ACK_BYTES = 30
+# The header of an event's fragment is longer by at most this many bytes, for the number of its message.
+NUMBER_BYTES: Final = 6
+# One DATA has at most this many recipients, as its schema allows.
+MAX_RECIPIENTS: Final = 16
+# Segments share a datagram up to this many seconds of airtime. Longer frames rarely get past a hidden terminal.
+MAX_AGGREGATE_TIME: Final = 0.002
+# Segments may always share a datagram up to this many bytes. At low rates, the headers of more frames would cost more
+# than the collisions.
+MIN_AGGREGATE_BYTES: Final = 500
+# These messages may be dropped, because their loss leaves the routing state consistent.
 DROPPABLE: Final = wire.EVENTS | {wire.Late, wire.Gray, wire.InColor, wire.PushGossip, wire.SubscriberPull}
-# Messages of a device's channel that carry an event. Their `Buffer` (roaming/buffer.py) decides which are dropped.
+# These messages of a device's channel carry an event. Their `Buffer` (roaming/buffer.py) decides which are dropped.
 BUFFERED: Final = frozenset({wire.HandOut, wire.Publish})
 
 AnyFragment = wire.ChannelFragment | wire.ChannelEventFragment

@@ -6,6 +6,14 @@ from typing import NamedTuple
 
 
 class Header(NamedTuple):
-    is_repair: bool  # or, with targets, any late copy
-    targets: tuple[int, ...] = ()  # of a unicast of the strategy `shortest_path`
-    is_fallback: bool = False  # flooded for lack of a route, and thus recovery
+    """Tells the receiver why and for whom this copy was sent.
+
+    Attributes:
+        is_repair: Whether the copy answers a request. With targets, whether it is late for any reason.
+        targets: The hosts to which a unicast of `shortest_path` must go on. A flooded copy has none.
+        is_fallback: Whether the event is flooded for lack of a route, and thus counts as recovery.
+    """
+
+    is_repair: bool
+    targets: tuple[int, ...] = ()
+    is_fallback: bool = False

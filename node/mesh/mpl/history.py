@@ -20,11 +20,16 @@ from roamcast.node import schema, wire
 from roamcast.node.mesh.event import Event
 from roamcast.node.wire.events import EventVersion, version_of
 
-TAG_BYTES: Final = 3  # in a full history, a collision hides one missing event in 4,096
+# A tag has this many bytes. Even in a full history, a collision then hides only one missing event in 4,096.
+TAG_BYTES: Final = 3
+# A summary lists at most this many events, as its schema allows.
 MAX_TAGS = schema.bound("MPL_SUMMARY", "ages")
+# The history holds this many events. The limit bounds the memory, and the share of the tags that are in use.
 MAX_ENTRIES: Final = 4096
-ENVELOPE_BYTES: Final = 16  # Bytes around an event in a broadcast, at most.
-# The mean size follows about this many events.
+# The envelope adds at most this many bytes to an event in a broadcast.
+ENVELOPE_BYTES: Final = 16
+# The mean size, which prices a request, follows about this many events. That smooths a mix of sizes, and still follows
+# a change of the workload.
 SIZE_SAMPLES: Final = 16
 
 Tag = bytes

@@ -5,6 +5,9 @@ other would, and their collisions would cause further requests. An overheard req
 SRM (Floyd et al., ToN 1997, section III-B).
 
 The requester pays for the repairs from its recovery budget, so it asks for no more than the channel can take.
+
+An event is *missing* from the first summary that lists it until it arrives or has been requested MAX_ATTEMPTS times. A
+later summary can make it missing again. Each request has one recipient, and asks for the newest events first.
 """
 
 from __future__ import annotations
@@ -21,9 +24,16 @@ from roamcast.node.link.recovery_budget import RecoveryBudget
 from roamcast.node.mesh.mpl.history import MAX_ENTRIES, TAG_BYTES, History, Tag
 from roamcast.node.types import NodeId
 
-JITTER: Final = 0.04  # Longest random delay of a request, in seconds.
-RETRY_TIMEOUT: Final = 0.15  # Seconds until the first retry; each attempt doubles the time.
-MAX_ATTEMPTS: Final = 5  # Requests for an event until a neighbor lists the event again.
+# A request is delayed at random by up to this many seconds, so that the receivers of one summary can overhear each
+# other's requests.
+JITTER: Final = 0.04
+# The first retry follows after this many seconds, which allow for the neighbor's random delay before its repair. Each
+# attempt doubles the time.
+RETRY_TIMEOUT: Final = 0.15
+# An event is requested this many times, within a few seconds. Its holder has then probably left, so the node waits
+# until a neighbor lists the event again.
+MAX_ATTEMPTS: Final = 5
+# One request names at most this many events, as its schema allows.
 MAX_REQUESTED: Final = schema.bound("MPL_REQUEST", "tags") // TAG_BYTES
 
 

@@ -1,4 +1,10 @@
-"""The strategy `mpl`, which passes events and messages between the node and the package's other modules."""
+"""The strategy `mpl`, which passes events and messages between the node and the package's other modules.
+
+At each node, an event is *unknown*, *missing* (requests.py), or *received* (history.py). A received event is stored for
+the repair window, and listed in summaries. A node relays a flood's first copy at most once, and sends the event again
+only on request. A repair is never flooded on: its receiver only offers the event. The same holds for an event above
+MAX_FLOODED_BYTES.
+"""
 
 from __future__ import annotations
 
@@ -22,9 +28,15 @@ from roamcast.node.types import AGE_ERROR, NodeId, Peer, SendFailure
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.wire.events import AnyEvent
 
-MAX_FLOODED_BYTES: Final = 4400  # a larger event rarely keeps all its broadcast fragments, so neighbors fetch it
-GREETING_INTERVAL: Final = 4.0  # Seconds between two early summaries for the same node.
-FRAGMENT_GAP: Final = 0.2  # s without a fragment, after which the transfer of a large event has ended
+# An event is flooded up to this many bytes, which are four broadcast fragments. A larger event rarely keeps all its
+# fragments, so the neighbors fetch it by unicast.
+MAX_FLOODED_BYTES: Final = 4400
+# A node gets an early summary at most once in this many seconds, so that a weak link does not cause one with each
+# beacon.
+GREETING_INTERVAL: Final = 4.0
+# The transfer of a large event counts as ended after this many seconds without a fragment. The relay's tries for one
+# fragment take about as long.
+FRAGMENT_GAP: Final = 0.2
 
 Deliver = Callable[[AnyEvent, float | None], None]
 
@@ -205,7 +217,8 @@ class Mpl(MeshForwarding):
             self._extend_wanted(entry.published_at)
             if size <= wire.MAX_BODY:
                 self._transmitter.repair(tag, event, size)
-            elif may_unicast and self._budget.has_credit():  # the requester cannot know the size, so this node pays
+            elif may_unicast and self._budget.has_credit():
+                # The requester cannot know the size of a large event, so this node pays for the repair.
                 self._budget.charge(self._unicast(sender.node, event, Header(is_repair=True)))
 
     def _is_receiving(self) -> bool:

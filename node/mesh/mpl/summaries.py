@@ -2,6 +2,10 @@
 
 A beacon's summary lists all events of the last few seconds, so it also shows which events its sender lacks. An *offer*
 is a summary outside the beacons, and lists only events that a neighbor probably lacks.
+
+A summary lists every event that its sender has received within its span. If the tags do not all fit, the span is
+shortened, so a neighbor can rely on an absence. Only events that are still stored are offered, and an overheard offer
+cancels this node's own.
 """
 
 from __future__ import annotations
@@ -19,20 +23,41 @@ from roamcast.node.mesh.mpl.trickle import Trickle
 from roamcast.node.store import EventStore
 from roamcast.node.wire.events import age_of
 
-MIN_WINDOW: Final = 10.0  # Seconds for which events are repaired even if the tree's backfill is off.
-SPAN: Final = 4.0  # Seconds that a summary covers per beacon of Trickle's interval: rare summaries can be longer.
-GREETING_SPAN: Final = 10.0  # Seconds that a summary for a node from another partition covers.
-OLDER_SAMPLES: Final = 8  # older events in each summary, which reveal an earlier outage
-REDUNDANCY: Final = 2  # Consistent summaries that suppress this node's own (Trickle's k).
-MAX_INTERVAL: Final = 16  # Trickle's longest interval, in beacons.
-SETTLING_TIME: Final = 0.1  # Seconds after a copy in which the flood may still reach a neighbor.
-# Seconds at the start of a neighbor's span whose events are not offered. The typical error of an age suffices, since
-# a needless offer does no harm.
+# Events are repaired for at least this many seconds. Repair is part of the protocol, so turning off the tree's backfill
+# must not stop it.
+MIN_WINDOW: Final = 10.0
+# A summary covers this many seconds for each beacon of Trickle's interval. Successive summaries thus overlap, and a
+# lost one does no harm. Rare summaries can afford to be longer.
+SPAN: Final = 4.0
+# A summary for a node from another partition covers this many seconds, the shortest repair window. Requests for its
+# events then extend the offers to older ones.
+GREETING_SPAN: Final = 10.0
+# Each summary also lists this many older events at random, which reveal an earlier outage. One hit suffices for that,
+# and each sample costs four bytes.
+OLDER_SAMPLES: Final = 8
+# This many consistent summaries suppress this node's own. It is Trickle's k, which is typically 1 to 5 (RFC 6206). With
+# 1, a single summary that some neighbor has missed would silence the others.
+REDUNDANCY: Final = 2
+# Trickle's longest interval is this many beacons. A longer one would save more while no events flow, but a lost event
+# would be noticed later.
+MAX_INTERVAL: Final = 16
+# For this many seconds after a copy, the flood may still reach a neighbor, since relays delay their copies about that
+# long. The event is neither offered nor requested meanwhile.
+SETTLING_TIME: Final = 0.1
+# Events within this many seconds of the start of a neighbor's span are not offered. The typical error of an age
+# suffices as a margin, since a needless offer does no harm.
 SPAN_MARGIN: Final = 0.5
-OFFER_JITTER: Final = 0.05  # Longest random delay of an offer, in seconds.
-OFFER_INTERVAL: Final = 2.0  # Seconds between two offers of an event after an outage.
-LARGE: Final = 0x80  # The bit of an age that marks an event that exceeds a datagram.
-MIN_OUTAGE: Final = SPAN / 2  # the age of a missing event from which older ones are probably missing too
+# An offer is delayed at random by up to this many seconds, so that one neighbor's offer can cancel those of the others.
+OFFER_JITTER: Final = 0.05
+# After an outage, an event is offered at most once in this many seconds. Each request extends the offers, and would
+# otherwise repeat all earlier ones.
+OFFER_INTERVAL: Final = 2.0
+# This bit of an age marks an event that exceeds a datagram. The other seven bits cover the default `backfill_window` in
+# seconds.
+LARGE: Final = 0x80
+# If a missing event is older than this many seconds, several summaries have failed to repair it. That suggests an
+# outage, in which older events were missed too.
+MIN_OUTAGE: Final = SPAN / 2
 
 
 class Summaries:

@@ -13,7 +13,9 @@ from roamcast.node.mesh.mpl.requests import Listing
 from roamcast.node.types import NodeId
 from roamcast.node.util.containers import BoundedDict
 
-MAX_SUMMARIES: Final = 16  # Neighbors whose latest summaries are compared.
+# The latest summaries of this many neighbors are kept. Each new summary is compared with all of them, so the limit
+# bounds that work.
+MAX_SUMMARIES: Final = 16
 
 
 class Summary(NamedTuple):

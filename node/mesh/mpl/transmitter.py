@@ -4,6 +4,10 @@ Events wait here and not in the radio, so that overheard copies can still cancel
 share a frame. After its random delay, a fresh event joins a fair queue. Repairs are sent only while that queue is
 empty. After each one, a node pauses for one frame of every host within two hops. Otherwise the repairs of hidden
 terminals collide, which causes more requests, until the channel collapses.
+
+A neighbor's event is first *delayed* and then *fresh*, and this node's own is fresh at once. Until it is sent,
+overheard copies cancel it if there are enough of them, or if they have reached all neighbors that lacked it. A single
+overheard copy cancels a *repair*. Each of the three queues holds an event at most once.
 """
 
 from __future__ import annotations
@@ -26,13 +30,23 @@ from roamcast.node.mesh.mpl.history import Tag
 from roamcast.node.mesh.two_hop import TwoHopNeighbors
 from roamcast.node.types import NodeId
 
-MIN_JITTER: Final = 0.06  # Shortest range of the random delay, in seconds.
-JITTER_FRAMES: Final = 10  # Frames that the range spans at least, or neighbors send before they hear each other.
-# The share of its neighbors that a relay at the edge of the sender's range adds (Ni et al., MobiCom 1999, section 2.2).
+# The random delay has a range of at least this many seconds. The value was found by experiment: a longer wait lets more
+# overheard copies cancel a broadcast, but adds to the latency of every hop.
+MIN_JITTER: Final = 0.06
+# The range also spans at least this many airtimes of the frame. Otherwise neighbors would send before they hear each
+# other.
+JITTER_FRAMES: Final = 10
+# A relay at the edge of the sender's range newly reaches about this share of its neighbors, and none can expect more
+# (Ni et al., MobiCom 1999, section 2.2). Such a relay gets the shortest delay.
 MAX_NEW_SHARE: Final = 0.6
-SMALL_BYTES = 400  # Bytes up to which an event leaves early with another, since a frame of its own would cost more.
-MAX_BATCH: Final = 16  # Events in a datagram, at most.
-MAX_QUEUED: Final = 512  # Events in each queue, at most.
+# An event of up to this many bytes, about a third of a datagram, ends its delay together with another such event. A
+# frame of its own would cost more than the wait could save.
+SMALL_BYTES = 400
+# A datagram holds at most this many events, which bounds the events that one collision loses.
+MAX_BATCH: Final = 16
+# Each queue holds at most this many events, which bounds the memory. The summaries still list a dropped event, so it
+# can be repaired.
+MAX_QUEUED: Final = 512
 
 
 @dataclass(slots=True)
@@ -148,7 +162,8 @@ class Transmitter:
             self._next_repair_at = now + pause * (0.5 + self._env.random.random())
         jitter = self.max_jitter(size) * self._env.random.random()
         if self._fresh:
-            self._schedule(jitter / math.ceil(self._fresh.bytes / wire.MAX_BODY))  # or it would limit the throughput
+            # The jitter shrinks as the backlog grows, because it would otherwise limit the throughput.
+            self._schedule(jitter / math.ceil(self._fresh.bytes / wire.MAX_BODY))
         elif self._repairs:
             self._schedule(max(jitter, self._next_repair_at - now))
 
@@ -160,7 +175,7 @@ class Transmitter:
         return batch
 
     def _take_repairs(self) -> list[_Queued]:
-        """Return the latest events, or the backlog of one overload would delay all later repairs."""
+        """Return the newest events for a datagram, so that an old backlog cannot delay all later repairs."""
         batch: list[_Queued] = []
         for queued in sorted(self._repairs.values(), key=lambda one: -one.event.published_at):
             if not _fits(batch, queued):

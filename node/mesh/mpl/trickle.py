@@ -1,4 +1,8 @@
-"""The Trickle algorithm (RFC 6206, section 4.2), with intervals that are counted in beacons."""
+"""The Trickle algorithm (RFC 6206, section 4.2), with intervals that are counted in beacons.
+
+The state is the interval, and the number of consistent transmissions that were heard in it. The interval is always
+between one beacon and the maximum, and has at most one transmission.
+"""
 
 from __future__ import annotations
 

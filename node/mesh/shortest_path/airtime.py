@@ -8,12 +8,20 @@ from typing import Final
 from roamcast.node import wire
 from roamcast.node.schema.ieee80211 import OVERHEAD_BYTES, Phy
 
-PHY: Final = Phy(dsss=True)  # the rate tells whether a frame has the long preamble of 802.11b
+# These timings serve for all radios, because the rate tells whether a frame has the long preamble of 802.11b.
+PHY: Final = Phy(dsss=True)
+# The RELAY_ACK that acknowledges each hop takes about this many bytes.
 RELAY_ACK_BYTES: Final = 6
-SHARING_EXPONENT = 0.65  # The links of a multicast tree grow with this power of its receivers (Chuang and Sirbu, 1998).
-FAILURE_COST = 12.0  # Hops that a unicast to a departed neighbor costs, with the radio's retries and the second path.
-COPIES_HEARD: Final = 3.5  # Copies of a pruned flood that a node hears.
-MAX_RELAY_SHARE: Final = 0.6  # Share of the hosts that relay a pruned flood in a sparse network.
+# The links of a multicast tree grow with this power of the number of its receivers. The law is that of Chuang and Sirbu
+# (1998), who found about 0.8 in the Internet. A lower exponent assumes that paths share more hops, and favors unicasts.
+SHARING_EXPONENT = 0.65
+# A unicast to a departed neighbor costs about this many hops: the radio's eight tries, and then a second path.
+FAILURE_COST = 12.0
+# A node hears about this many copies of a pruned flood, whatever the density, because further copies cancel each other.
+# The value is an empirical estimate, and a higher one favors unicasts.
+COPIES_HEARD: Final = 3.5
+# In a sparse network, about this share of the hosts relay a pruned flood. This too is an empirical estimate.
+MAX_RELAY_SHARE: Final = 0.6
 
 
 def _frame(size: int, rate: float) -> float:

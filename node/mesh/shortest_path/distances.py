@@ -5,6 +5,10 @@ crossed. This adds link costs to the encounter ages of FRESH (Dubois-Ferrière e
 at the same rate, so a broken path soon loses to a working one, and a step to a nearer neighbor never closes a loop.
 
 The tables hold a *timestamp* in place of each distance: the local time minus the distance, which stays constant.
+
+A host is *reachable* while news from it keeps arriving, then merely known, and forgotten at MAX_DISTANCE. Its timestamp
+never decreases meanwhile. The table is *complete* unless the network seems to exceed it, in which case all events are
+flooded.
 """
 
 from __future__ import annotations
@@ -19,14 +23,27 @@ from roamcast.node.link.discovery.neighbors import MAX_NEIGHBORS
 from roamcast.node.types import NodeId
 from roamcast.node.util.containers import BoundedDict
 
+# The table holds this many hosts, as the schema of DISTANCES allows.
 MAX_HOSTS: Final = schema.bound("DISTANCES", "distances")
-UNIT: Final = 0.25  # Resolution of the distances in a beacon, in seconds.
-MAX_DISTANCE: Final = 0xFF * UNIT  # Distance at which a host is forgotten, in seconds.
-HORIZON: Final = 0.75 * MAX_DISTANCE  # Distance from which a present host may have neighbors beyond MAX_DISTANCE.
-HORIZON_BEACONS: Final = 3  # Beacons with news from such a host after which the table counts as incomplete.
-MAX_INCOMPLETE_BEACONS: Final = 12  # Highest count of those beacons, which bounds the time until routing resumes.
-LOST_BEACONS: Final = 4.0  # Beacon intervals without news after which a host counts as out of reach.
-MIN_INTERVAL: Final = 1.0  # Shortest beacon interval that is assumed for the other hosts, in seconds.
+# A beacon gives distances in this unit, in seconds. One byte then covers about a minute, and still resolves a sixth of
+# a link's cost.
+UNIT: Final = 0.25
+# A host is forgotten at this distance in seconds, the highest that one byte can state.
+MAX_DISTANCE: Final = 0xFF * UNIT
+# A present host beyond this distance, in seconds, may have neighbors beyond MAX_DISTANCE. The remaining quarter leaves
+# room for their links, and for the ageing between beacons.
+HORIZON: Final = 0.75 * MAX_DISTANCE
+# The table counts as incomplete after this many beacons with news from such a host, so that a single stale path does
+# not cause floods.
+HORIZON_BEACONS: Final = 3
+# Those beacons are counted up to this number, which bounds the time until routing resumes.
+MAX_INCOMPLETE_BEACONS: Final = 12
+# A host counts as out of reach after this many beacon intervals without news. Fewer would take lost beacons for a
+# partition, and more would send events into dead ends for longer.
+LOST_BEACONS: Final = 4.0
+# The beacon interval of other hosts is assumed to be at least this many seconds, since an idle node doubles the default
+# of 0.5 s.
+MIN_INTERVAL: Final = 1.0
 
 
 @lru_cache(maxsize=1)  # in a simulation, all receivers of a broadcast share the result
@@ -38,7 +55,7 @@ class DistanceTable:
     """The distances of up to MAX_HOSTS hosts.
 
     Attributes:
-        timestamps: This node's, by host. The node itself is listed too.
+        timestamps: This node's timestamp for each host. The node itself is listed too.
         of_neighbors: The timestamps in each neighbor's latest beacon.
         interval: The time between this node's latest beacons.
     """
@@ -76,7 +93,7 @@ class DistanceTable:
         oldest = now - MAX_DISTANCE
         for host in [host for host, timestamp in offered.items() if timestamp - link_cost > own.get(host, oldest)]:
             if host in own or len(own) < MAX_HOSTS:
-                if offered[host] - link_cost > own.get(host, -math.inf) + UNIT:  # or it is only another rounding
+                if offered[host] - link_cost > own.get(host, -math.inf) + UNIT:  # a smaller step is rounding
                     self._updated_at[host] = now
                 own[host] = offered[host] - link_cost
                 self._has_far_news |= now - own[host] > HORIZON

@@ -6,6 +6,9 @@ disagree, they list a hash per host, and then send the announcements that differ
 Sequence numbers order the announcements of one *generation*, and ages order the generations. A host draws a new
 generation when it starts, and when it hears a forgery, whose number might be the highest. Ages alone would not do: they
 leave out the time in the radios' queues, so two close announcements could overtake each other for ever.
+
+A node keeps one announcement per host, and replaces it only by one that supersedes it. It passes an announcement on
+only if the filters have changed, or a neighbor's hash differs. A node never takes its own filters from others.
 """
 
 from __future__ import annotations
@@ -28,15 +31,27 @@ from roamcast.node.routing.table import digest_of
 from roamcast.node.types import AGE_ERROR, NodeId, Peer
 from roamcast.node.wire.events import age_of
 
+# An announcement has at most this many filters, as its schema allows. A host with more announces the wildcard.
 MAX_FILTERS: Final = schema.bound("HOST_FILTERS", "filters")
-MAX_FILTER_BYTES: Final = 800  # Bytes of a host's filters that fit a datagram. A host with more announces the wildcard.
+# A host announces up to this many bytes of filters, which fit a datagram together with their ages. A host with more
+# announces the wildcard.
+MAX_FILTER_BYTES: Final = 800
+# The hash of a host's filters has this many bytes, so that the hashes of all hosts fit a beacon.
 HASH_BYTES: Final = 2
-NO_FILTERS: Final = bytes(HASH_BYTES)  # also for a host without an announcement, so that most relays never need one
-MIN_SPACING: Final = 0.5  # Seconds between two announcements of a host, at least.
-WITHDRAWAL_DELAY: Final = 3.0  # Seconds for which a withdrawal waits for a new filter, to share its flood.
-JITTER: Final = 0.1  # Longest random delay of a relayed announcement, in seconds.
-FLOOD_TIME: Final = 2.0  # Seconds within which the flood of an announcement ends.
-MAX_FILTER_AGE: Final = 0xFFFF  # Seconds of a filter's age in a message, at most.
+# This hash stands for a host without filters or without an announcement, so that a mere relay never needs to announce.
+NO_FILTERS: Final = bytes(HASH_BYTES)
+# Two announcements of a host are at least this many seconds apart, so that quick changes share a flood.
+MIN_SPACING: Final = 0.5
+# A withdrawal waits this many seconds for a new filter, to share its flood. The delay only costs a few needless events.
+WITHDRAWAL_DELAY: Final = 3.0
+# An announcement is delayed at random by up to this many seconds. Overheard copies can cancel it meanwhile, and others
+# can join its datagram.
+JITTER: Final = 0.1
+# The flood of an announcement ends within this many seconds, which allow for twenty hops with the longest delay. An
+# older announcement comes from a repair.
+FLOOD_TIME: Final = 2.0
+# A filter's age is stated up to this many seconds, the most that its 16 bits hold.
+MAX_FILTER_AGE: Final = 0xFFFF
 
 
 @dataclass
@@ -63,7 +78,7 @@ class Announcement:
 
 
 class HostFilterTable:
-    """Calls `on_change(host)` when another host's filters have changed.
+    """Holds the announcements, and calls `on_change(host)` when another host's filters have changed.
 
     Attributes:
         announcements: The latest of each host, including this one.
@@ -148,7 +163,8 @@ class HostFilterTable:
             self.announcements[host] = heard
             self._subscribers.update(host, heard.starts)
             lacking = self._two_hop.not_reached(self._two_hop.dependents(), sender.node)
-            if known is None and message.age / 1000 > FLOOD_TIME:  # only this node is new, unless partitions merge
+            if known is None and message.age / 1000 > FLOOD_TIME:
+                # The flood is over, so only the neighbors that have never heard of the host can lack its filters.
                 vectors = self._distances.of_neighbors
                 lacking = frozenset(node for node in lacking if host not in vectors.get(node, ()))
             self._send_soon(host, lacking)
@@ -212,7 +228,7 @@ class HostFilterTable:
         return self._checksum, b"".join(hashes) if is_disputed else b""
 
     def own_for_beacon(self) -> tuple[wire.Message, ...]:
-        """Return this host's filters if it has no good link. Their repair takes too many beacons for a weak one."""
+        """Return this host's filters if it has no good link. A repair over a weak link takes too many beacons."""
         if self._two_hop.nearby or not self.announcements[self._local].starts:
             return ()
         return (self._message(self._local),)

@@ -11,16 +11,24 @@ from roamcast.node.link.discovery.neighbors import MAX_NEIGHBORS
 from roamcast.node.types import NodeId
 from roamcast.node.util.containers import BoundedDict
 
-LINK_COST: Final = 1.5  # Distance of a link without losses, in seconds.
-WEAK_SIGNAL_COST: Final = 2.4  # Further links as which one at `weak_signal` counts, for its slow rate and its retries.
-SIGNAL_DECAY: Final = 4.0  # Decibels over which that cost falls to 1/e.
+# A link without losses adds this many seconds to a distance. A higher cost favors short paths over fresh ones, but a
+# broken path then takes longer to lose, and fewer links fit into the longest distance.
+LINK_COST: Final = 1.5
+# A weak link is slow and needs retries. At `weak_signal`, it costs this many extra hops. The value is empirical: a
+# higher one would choose longer paths over stronger links.
+WEAK_SIGNAL_COST: Final = 2.4
+# That cost falls to 1/e when the signal is this many decibels stronger, as the radio's rate rises and its retries
+# cease.
+SIGNAL_DECAY: Final = 4.0
 # From this many decibels above `weak_signal`, that cost is negligible and counts as zero.
 STRONG_MARGIN: Final = 20.0
-MAX_SILENCE: Final = 2.3  # Beacon intervals of silence after which a neighbor is no next hop.
+# A neighbor is no next hop after this many beacon intervals of silence. It has then missed two beacons in a row, and a
+# unicast to a departed neighbor is expensive.
+MAX_SILENCE: Final = 2.3
 
 
 class LinkCosts:
-    """`signal` returns a node's signal strength (dBm), if it is known."""
+    """Rates each link by its beacons and its signal. `signal` returns a node's signal strength (dBm), if known."""
 
     def __init__(self, node: LocalNode, neighbors: Neighborhood, signal: Callable[[NodeId], float | None]) -> None:
         self._env = node.env
@@ -36,7 +44,7 @@ class LinkCosts:
         return LINK_COST * (math.sqrt(self._neighbors.etx(neighbor)) + self._signal_cost(neighbor))
 
     def _signal_cost(self, neighbor: NodeId) -> float:
-        """Return the further links as which a weak one counts. A strong signal counts like none at all."""
+        """Return the extra hops that a link costs for its weak signal. A strong or unknown signal costs none."""
         signal = self._signal(neighbor)
         if signal is None or signal >= self._weak_signal + STRONG_MARGIN:
             return 0.0

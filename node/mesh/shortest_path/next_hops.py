@@ -9,7 +9,9 @@ from typing import Final
 from roamcast.node.mesh.shortest_path.distances import DistanceTable
 from roamcast.node.types import NodeId
 
-SLACK: Final = 0.7  # Seconds of further distance that a target accepts in order to share a hop: half a good link.
+# A target accepts this many seconds of further distance in order to share a hop. That is just under half a good link,
+# so sharing never justifies a whole extra hop.
+SLACK: Final = 0.7
 
 
 def select_branches(

@@ -6,6 +6,10 @@ across the next contact. That is speculative recovery (link/recovery_budget.py).
 the event is large or late, the relay holds the event until it has a route and a turn.
 
 A relay may go down with an event. So the previous hop sends its latest events again when that neighbor is gone.
+
+At a node, each target of an event is thus *forwarded* to a neighbor, *held*, or covered by a flood. A next hop is
+nearer to the target than this node, by its latest beacon. Once a flood has brought or taken the event, this node routes
+it no further. A held event is lost if it leaves the store, or if MAX_HELD others displace it.
 """
 
 from __future__ import annotations
@@ -33,18 +37,33 @@ from roamcast.node.routing.strategy import Context
 from roamcast.node.types import EventId, NodeId, Peer, SendFailure
 from roamcast.node.util.containers import BoundedDict
 
-MAX_FAILURES: Final = 3  # Unacknowledged unicasts of an event at one node, at most.
-LEARNING_TIME: Final = 2.0  # Seconds after the start in which the tables are still empty.
-# Unicasts cost this multiple if some targets are out of reach, because those need a flood or late paths besides.
+# After this many unacknowledged unicasts of an event, a node treats itself as a dead end. Its tables are then probably
+# outdated, and each further failure would cost many retries.
+MAX_FAILURES: Final = 3
+# For this many seconds after the start, the first beacons are still filling the tables. Events are flooded meanwhile if
+# the budget allows.
+LEARNING_TIME: Final = 2.0
+# Unicasts cost this multiple if some targets are out of reach, because those need a flood or late paths besides. A
+# higher factor floods more events during a partition.
 UNREACHABLE_COST: Final = 3.0
 # A fallback flood needs the budget for this many copies of the event, which a neighborhood hears with the repairs.
 FALLBACK_COPIES: Final = 10
-MAX_REMEMBERED: Final = 4096  # Own events whose targets are remembered.
-MAX_HELD: Final = 4096  # Events that wait for a route or for room in a queue, at most.
-RETRY_BATCH: Final = 32  # Those events that one attempt takes, latest first.
-RETRY_INTERVAL: Final = 0.1  # Seconds between two attempts to forward those events.
-RELAY_TIME: Final = 0.5  # Seconds within which a relay usually passes an event on.
-MAX_RELAYED: Final = 256  # Latest unicasts that are remembered in case their relay goes down.
+# The targets of this many own events are remembered for subscriptions that are still on their way. The limit bounds the
+# memory, like that of the history.
+MAX_REMEMBERED: Final = 4096
+# At most this many events wait for a route or for room in a queue, which bounds the memory.
+MAX_HELD: Final = 4096
+# One attempt takes this many held events, the latest first. That bounds the work and the burst of one turn.
+RETRY_BATCH: Final = 32
+# Two attempts are at least this many seconds apart. That is well below the beacon interval, so a new route is used
+# soon.
+RETRY_INTERVAL: Final = 0.1
+# A relay usually passes an event on within this many seconds. When a relay goes down, the events that it got from this
+# long before its last datagram are sent again.
+RELAY_TIME: Final = 0.5
+# This many latest unicasts are remembered in case their relay goes down. They must span the seconds until its silence
+# is noticed, but each failure searches them all.
+MAX_RELAYED: Final = 256
 
 
 class _Transfer(NamedTuple):
@@ -148,14 +167,16 @@ class ShortestPath(Mpl):
         if not distances.is_complete() or self._host_filters.is_full():
             return True
         size = wire_size(event)
-        if size > MAX_FLOODED_BYTES or not targets:  # every host would fetch a large event by unicast
+        # A large event is not flooded, because every host would then fetch it by unicast.
+        if size > MAX_FLOODED_BYTES or not targets:
             return False
         reachable = list(filter(distances.is_reachable, targets))
         hops = distances.mean(reachable) / (LINK_COST + distances.interval / 2) if reachable else 1.0
         turnover = self._two_hop.turnover if reachable else 0.0
         base_rate = self._endpoint.config.base_rate
         unicasts = unicast_airtime(size, len(targets), hops, turnover, base_rate, self._link_costs.typical_rate())
-        if 0 < len(reachable) < len(targets):  # with no target in reach, a flood is only a fallback
+        # With no target in reach, a flood is only a fallback, which `_publish` decides.
+        if 0 < len(reachable) < len(targets):
             unicasts *= UNREACHABLE_COST
         return flood_airtime(size, len(distances.timestamps), self._two_hop.mean_degree(), base_rate) < unicasts
 
