@@ -39,7 +39,6 @@ def run(args: Arguments) -> int:
 
 def _check(path: Path, args: Arguments) -> None:
     from roamcast.emulation import overview, runner
-    from roamcast.emulation.studies import savings
     from roamcast.emulation.workload import plan
     from roamcast.topologies.summary import derived_values
 
@@ -56,7 +55,6 @@ def _check(path: Path, args: Arguments) -> None:
         print(f"{path}: {line}")
     if overview.has_measured_input(scenario):
         print(f"{path}: network: {overview.describe(scenario)}")
-    print(f"{path}: {savings.describe(scenario)}")
     for command in scenarios.describe_commands(scenario):
         print(f"{path}: {command}; `roamcast run` starts it only with --allow-commands")
     for warning in runner.warnings(scenario):

@@ -2,5 +2,5 @@
 
 `study` decides which runs to make. `engine` distributes simulations with Spark, and `emulated` schedules the runs of
 the other worlds. `backends` executes one run, and `store` keeps the results and decides which to reuse.
-`inputs` finds the files that the runs read. `savings` estimates the effect of filtering without a run.
+`inputs` finds the files that the runs read.
 """

@@ -8,6 +8,6 @@ each event matches exactly one filter class. A message is one event or one filte
 """
 
 from roamcast.emulation.studies.markov.closed import CompleteTree
-from roamcast.emulation.studies.markov.recursive import Traffic, Tree
+from roamcast.emulation.studies.markov.recursive import Tree
 
-__all__ = ["CompleteTree", "Traffic", "Tree"]
+__all__ = ["CompleteTree", "Tree"]

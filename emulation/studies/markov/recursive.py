@@ -10,20 +10,11 @@ import math
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
 Array = NDArray[np.float64]
-
-
-class Traffic(NamedTuple):
-    """Messages per second, by purpose."""
-
-    events: float
-    leasing: float
-    toggling: float
 
 
 @dataclass(frozen=True, eq=False)
@@ -155,26 +146,3 @@ class Tree:
     def saved(self) -> float:
         """(3.57) b' = b'_s - b'_l - b'_o: the net saving, with (3.49) and (3.53) as corrected above."""
         return self.filtered - self.leasing - self.toggling
-
-    def hierarchical(self) -> Traffic:
-        """The traffic if subscriptions and all events travel up to the root, as the thesis assumes."""
-        return Traffic(self.notifications + self.upward, self.leasing, self.toggling)
-
-    def peer_to_peer(self) -> Traffic:
-        """The traffic if subscriptions go to every broker and events go only towards subscribers.
-
-        Section 3.5.5 leaves this case open. The rest of the tree is a subtree as seen from the other end of a link,
-        so (3.37) and (3.52) apply to both directions.
-        """
-        load, arrivals, published = map(self._both_sides, (self.load, self.arrivals, self.publications))
-        empty = np.exp(-load)
-        return Traffic(
-            float((published[::-1] * (1 - empty)).sum()),
-            float((1 - empty).sum()) / self.refresh,
-            float((2 * arrivals * empty).sum()),
-        )
-
-    def _both_sides(self, own: Array) -> Array:
-        """(2, links, classes): the sums over the brokers below and above each link."""
-        below = self._over_subtrees(own)
-        return np.stack([below[1:], below[0] - below[1:]])

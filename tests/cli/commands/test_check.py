@@ -16,9 +16,7 @@ PARK = (ROOT / "topologies" / "park-12.toml").read_text()
 def test_check_runs_nothing(tmp_path):
     (tmp_path / "good.toml").write_text(PARK)
     shown = here("check", "good.toml", cwd=tmp_path)
-    summary, savings = shown.stdout.splitlines()
-    assert (shown.returncode, summary) == (0, "good.toml: OK: 12 hosts, 120 s in sim, 288 publications")
-    assert savings.startswith("good.toml: filtering: about 57 % fewer messages")
+    assert (shown.returncode, shown.stdout) == (0, "good.toml: OK: 12 hosts, 120 s in sim, 288 publications\n")
     assert [file.name for file in tmp_path.iterdir()] == ["good.toml"]
 
 

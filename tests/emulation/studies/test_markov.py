@@ -34,7 +34,7 @@ def route(parents, source, target):
     return route(parents, source, parents[target - 1]) | {(parents[target - 1], target)}
 
 
-def enumerated(parents, births, deaths, publications, hierarchical=True):
+def enumerated(parents, births, deaths, publications):
     """The means for one class, by routing in every state of the system. This uses none of the equations."""
     brokers = range(len(parents) + 1)
     chains = [stationary(*rates) for rates in zip(births, deaths)]
@@ -43,7 +43,7 @@ def enumerated(parents, births, deaths, publications, hierarchical=True):
         return set().union(*(route(parents, *pair) for pair in product(sources, targets)))
 
     def table(subscribers):
-        return links([0] if hierarchical else brokers, subscribers)
+        return links([0], subscribers)
 
     means = Counter()
     for state in product(*((False, True) if birth else (False,) for birth in births)):
@@ -54,7 +54,7 @@ def enumerated(parents, births, deaths, publications, hierarchical=True):
         for broker, chain, rate in zip(brokers, chains, publications):
             means["flooding"] += chance * rate * len(links([broker], brokers))
             means["from root"] += chance * rate * len(links([0], subscribers))
-            means["events"] += chance * rate * len(links([broker], subscribers | {0} if hierarchical else subscribers))
+            means["events"] += chance * rate * len(links([broker], subscribers | {0}))
             flips = deaths[broker] * chain[1] / (1 - chain[0]) if state[broker] else births[broker]
             means["toggles"] += chance * flips
             means["toggling"] += chance * flips * len(entries ^ table(subscribers ^ {broker}))
@@ -121,16 +121,16 @@ def test_the_closed_form_equals_enumeration(degree, levels):
 
 @pytest.mark.parametrize("seed", range(12))
 def test_the_recursive_form_equals_enumeration(seed):
-    """(3.35) to (3.44), (3.46) to (3.53), (3.57), and peer-to-peer routing."""
+    """(3.35) to (3.44), (3.46) to (3.53), and (3.57)."""
     draw = random.Random(seed)
     parents = [draw.randrange(child) for child in range(1, 1 + seed % 6)]
     births, deaths, published = np.random.default_rng(seed).uniform(0.3, 1, (3, len(parents) + 1, 2))
     births[draw.randrange(len(births)), 0] = 0
     tree = Tree(parents, births / deaths, births, published, REFRESH)
-    for hierarchical, traffic in ((False, tree.peer_to_peer()), (True, tree.hierarchical())):
-        classes = [enumerated(parents, *rates, hierarchical) for rates in zip(births.T, deaths.T, published.T)]
-        found = sum(classes, Counter())
-        assert traffic == approx((found["events"], found["entries"] / REFRESH, found["toggling"]))
+    classes = [enumerated(parents, *rates) for rates in zip(births.T, deaths.T, published.T)]
+    found = sum(classes, Counter())
+    traffic = tree.notifications + tree.upward, tree.leasing, tree.toggling
+    assert traffic == approx((found["events"], found["entries"] / REFRESH, found["toggling"]))
     assert tree.entries == approx([one["entries"] for one in classes])
     assert (tree.flooding, tree.notifications) == approx((found["flooding"], found["from root"]))
     assert tree.filtered == approx(found["flooding"] - found["events"])
