@@ -123,7 +123,6 @@ class Capabilities:
     jumps: bool = False  # two positions at one time
     duration: bool = True
     host_list: bool = True  # otherwise hosts appear only in their contacts
-    slot: float = 0.0  # s: contacts begin and end at multiples of it
     degrees: Literal["never", "if known", "always"] = "never"  # written as latitude and longitude
     rounding: float = 0.0  # m: the largest error that the written digits cause, if above a micrometer
 

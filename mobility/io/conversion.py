@@ -210,7 +210,6 @@ def _fit_absences(movement: Movement, capabilities: Capabilities, losses: list[L
 
 def _contact_losses(movement: Movement, format: Format, target: Target) -> list[Loss]:
     links = movement.links
-    slot = format.capabilities.slot
     losses = []
     assert links is not None
     if not format.capabilities.host_list:
@@ -222,8 +221,6 @@ def _contact_losses(movement: Movement, format: Format, target: Target) -> list[
             losses.append(Loss("hosts", f"hosts without any contact are lost ({alone} of {len(movement)})"))
         if not all(map(str.isdecimal, movement.names)):
             losses.append(Loss("hosts", "the order of the hosts is not stored: they are read back sorted by name"))
-    if slot:
-        losses.append(Loss("sampling", f"contacts are extended to whole slots of {slot:g} s"))
     return losses
 
 

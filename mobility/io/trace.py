@@ -81,7 +81,11 @@ def write(
     if not path.name:
         raise TraceError(path, None, "found no name to write to; name a file or a new folder")
     writable = [other for other in FORMATS.values() if other.write]
-    candidates = [_get_format(path, format)] if format else detect.by_name(path, writable)
+    candidates = (
+        [_get_format(path, format)]
+        if format
+        else detect.by_name(path, writable) or detect.by_name(path, FORMATS.values())
+    )
     if len(candidates) != 1:
         raise TraceError(
             path, None, f"the name does not indicate the format; give {detect.format_choices(candidates or writable)}"

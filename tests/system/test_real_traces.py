@@ -37,7 +37,7 @@ NO_MOVEMENT = (
     "ns2/sumo30.ns2activity.tcl",
     "ns2/sumo30.ns2config.tcl",
 )
-NO_REAL_FILE = ("gpsd", "kaist", "parquet", "contacts", "sociopatterns")
+NO_REAL_FILE = ("gpsd", "parquet", "contacts")
 
 
 def traces(folder: Path) -> list[str]:

@@ -107,35 +107,17 @@ def _recognize_linkdump(head: Head) -> Match:
     return Match.SURE if re.match(rf"\d+\s+\d+\s+{_SPAN.pattern}(\s|$)", first) else Match.NO
 
 
-def _by_pair(movement: Movement, both_ways: bool) -> list[tuple[tuple[int, int], list[tuple[float, float]]]]:
-    spans: dict[tuple[int, int], list[tuple[float, float]]] = {}
-    for a, b, up, down in named_contacts(movement):
-        low, high = sorted((int(a), int(b)))
-        for pair in [(low, high), (high, low)][: 1 + both_ways]:
-            spans.setdefault(pair, []).append((up, down))
-    return sorted(spans.items())
-
-
 def _write_plain(movement: Movement, target: Target) -> Files:
     lines = [f"{a} {b} {up} {down}\n" for a, b, up, down in named_contacts(movement)]
     return {target.path: format_declarations(movement) + "".join(lines)}
 
 
-def _write_haggle(movement: Movement, target: Target) -> Files:
-    rows = [
-        (*pair, up, down, k + 1, up - spans[k - 1][1] if k else 0)
-        for pair, spans in _by_pair(movement, both_ways=True)
-        for k, (up, down) in enumerate(spans)
-    ]
-    return {target.path: "".join("\t".join(str(cell).removesuffix(".0") for cell in row) + "\n" for row in rows)}
-
-
 def _write_linkdump(movement: Movement, target: Target) -> Files:
-    lines = [
-        f"{a} {b} {' '.join(f'{up}-{down}' for up, down in spans)}\n"
-        for (a, b), spans in _by_pair(movement, both_ways=False)
-    ]
-    return {target.path: "".join(lines)}
+    spans: dict[tuple[int, int], list[str]] = {}
+    for a, b, up, down in named_contacts(movement):
+        low, high = sorted((int(a), int(b)))
+        spans.setdefault((low, high), []).append(f"{up}-{down}")
+    return {target.path: "".join(f"{a} {b} {' '.join(spans[a, b])}\n" for a, b in sorted(spans))}
 
 
 PLAIN = Format(
@@ -154,8 +136,7 @@ HAGGLE = Format(
     endings=(".haggle",),
     recognize=_recognize_haggle,
     read=lambda source: _read(source, haggle=True),
-    write=_write_haggle,
-    capabilities=Capabilities(motion="contacts", names=ID, first_id=1, duration=False, host_list=False),
+    capabilities=Capabilities(motion="contacts"),
     options=PLAIN.options,
 )
 LINKDUMP = Format(

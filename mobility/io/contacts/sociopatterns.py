@@ -2,18 +2,8 @@
 
 from __future__ import annotations
 
-import math
-
-from roamcast.mobility.io.base import Capabilities, Files, Format, Head, Match, Source, Target
-from roamcast.mobility.io.contacts.common import (
-    ID,
-    MAX_RECORDS,
-    ContactParser,
-    is_header,
-    named_contacts,
-    split_fields,
-)
-from roamcast.mobility.io.textfile import TraceError
+from roamcast.mobility.io.base import Capabilities, Format, Head, Match, Source
+from roamcast.mobility.io.contacts.common import ContactParser, is_header, split_fields
 from roamcast.mobility.io.values import is_number
 from roamcast.mobility.movement import Movement
 
@@ -50,24 +40,12 @@ def _read(source: Source) -> Movement:
     return parser.movement()
 
 
-def _write(movement: Movement, target: Target) -> Files:
-    spans = []
-    for a, b, up, down in named_contacts(movement):
-        first = math.floor(up / SLOT) + 1
-        spans.append((int(a), int(b), range(first, max(first, math.ceil(down / SLOT)) + 1)))
-    if sum(len(slots) for _, _, slots in spans) > MAX_RECORDS:
-        raise TraceError(target.path, None, f'the contacts need more than {MAX_RECORDS:,} lines; use format "contacts"')
-    rows = sorted({(slot * SLOT, a, b) for a, b, slots in spans for slot in slots})
-    return {target.path: "".join(f"{time}\t{a}\t{b}\n" for time, a, b in rows)}
-
-
 SOCIOPATTERNS = Format(
     name="sociopatterns",
     title="SocioPatterns' contacts, `t i j Ci Cj`",
     endings=(".tij",),
     recognize=_recognize,
     read=_read,
-    write=_write,
-    capabilities=Capabilities(motion="contacts", names=ID, duration=False, host_list=False, slot=SLOT),
+    capabilities=Capabilities(motion="contacts"),
     options=("step", "time_unit"),
 )

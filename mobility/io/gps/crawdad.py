@@ -1,6 +1,6 @@
 """Two CRAWDAD data sets with a file per host: ncsu/mobilitymodels (KAIST) and epfl/mobility (Cabspotting).
 
-See docs/reference/formats/gps.md and docs/reference/formats/gps.md.
+See docs/reference/formats/gps.md.
 """
 
 from __future__ import annotations
@@ -9,13 +9,11 @@ import math
 from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
-from pathlib import Path
 
 from roamcast.mobility.io.base import Format, Head, Match
 from roamcast.mobility.io.gps.collector import Fix, FixCollector, read_logs
-from roamcast.mobility.io.gps.writer import LOGS, Rows, write_logs
 from roamcast.mobility.io.samples import GAP_OPTIONS
-from roamcast.mobility.io.textfile import FormatMismatch, TraceError, read_lines
+from roamcast.mobility.io.textfile import FormatMismatch, read_lines
 from roamcast.mobility.io.values import is_number, number
 
 
@@ -50,11 +48,6 @@ def _parse_kaist(collector: FixCollector) -> Iterator[Fix]:
         yield line, time, x, y, math.nan
 
 
-def _kaist_lines(path: Path, rows: Rows) -> Iterator[str]:
-    for time, x, y in rows:
-        yield f"{time:.16e}\t{x:.16e}\t{y:.16e}\n"
-
-
 def _is_cab(row: list[float]) -> bool:
     return len(row) == 4 and abs(row[0]) <= 90 and abs(row[1]) <= 180 and row[2] in (0, 1)
 
@@ -74,22 +67,12 @@ def _parse_cabs(collector: FixCollector) -> Iterator[Fix]:
         yield line, time, lon, lat, math.nan
 
 
-def _cab_lines(path: Path, rows: Rows) -> Iterator[str]:
-    for time, lat, lon in reversed(rows):
-        if time % 1:
-            found = f"found time {time:.15g} s, but cabspotting has whole seconds"
-            raise TraceError(path, None, f'{found}; use a whole step and time_zero = "first"')
-        yield f"{lat:.9f} {lon:.9f} 0 {time:.0f}\n"
-
-
 KAIST = Format(
     name="kaist",
     title="a KAIST track",
     endings=(),  # .txt must not decide what a table of numbers means
     recognize=_recognize_kaist,
     read=partial(read_logs, _parse_kaist, degrees=False),
-    write=partial(write_logs, _kaist_lines, ".txt", degrees=False),
-    capabilities=replace(LOGS, heights=False, degrees="never", rounding=0.0),
     options=GAP_OPTIONS,
     folder=True,
 )
@@ -99,6 +82,4 @@ CABSPOTTING = replace(
     title="a Cabspotting track",
     recognize=_recognize_cabs,
     read=partial(read_logs, _parse_cabs),
-    write=partial(write_logs, _cab_lines, ".txt"),
-    capabilities=replace(LOGS, heights=False),
 )

@@ -17,7 +17,7 @@ from roamcast.mobility.io.values import quote
 from roamcast.mobility.movement import Movement
 from roamcast.mobility.trajectory import present_at
 
-Rows = list[list[float]]  # time, latitude, longitude and perhaps height; or time, x and y
+Rows = list[list[float]]  # time, latitude, longitude and perhaps height
 TRACKS = Capabilities(
     names=rf"(?! |.*  )[\w -~]{{1,{MAX_NAME}}}(?<! )",
     heights=True,
@@ -32,8 +32,8 @@ LOGS = replace(TRACKS, motion="samples", names=r"\w[\w.-]{0,59}", file_per_host=
 def _rows(times: np.ndarray, points: np.ndarray, origin: Origin | None) -> Rows:
     times, distinct = np.unique(times.round(6), return_index=True)  # timestamps hold microseconds
     points = points[distinct]
-    plane = origin.to_degrees(points) if origin else points[:, :2]
-    return list(np.column_stack((times, plane, points[:, 2:])).tolist())
+    assert origin is not None, "required by `conversion.fit`"
+    return list(np.column_stack((times, origin.to_degrees(points), points[:, 2:])).tolist())
 
 
 def waypoints(movement: Movement, target: Target) -> Iterator[tuple[str, Rows]]:
@@ -47,9 +47,7 @@ def waypoints(movement: Movement, target: Target) -> Iterator[tuple[str, Rows]]:
         yield name, _rows(*segment, movement.origin)
 
 
-def write_logs(
-    lines: Callable[[Path, Rows], Iterable[str]], ending: str, movement: Movement, target: Target, degrees: bool = True
-) -> Files:
+def write_logs(lines: Callable[[Path, Rows], Iterable[str]], ending: str, movement: Movement, target: Target) -> Files:
     """Return a file of samples for a single host, or a folder with a file per host. Raises TraceError."""
     grid = sample_times(movement, target)
     files = {}
@@ -57,7 +55,7 @@ def write_logs(
     for name, trajectory in zip(movement.names, movement.trajectories):
         times = grid[present_at(trajectory, grid)]
         if len(times):
-            rows = _rows(times, points_at(trajectory, times), movement.origin if degrees else None)
+            rows = _rows(times, points_at(trajectory, times), movement.origin)
             path = target.path / f"{name}{ending}{packing}" if len(movement) > 1 else target.path
             files[path] = "".join(lines(target.path, rows))
     return files

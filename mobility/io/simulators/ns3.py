@@ -6,12 +6,9 @@ import math
 import re
 from typing import NamedTuple
 
-import numpy as np
-
-from roamcast.mobility.io.base import Capabilities, Files, Format, Source, Target
+from roamcast.mobility.io.base import Format, Source
 from roamcast.mobility.io.samples import Samples
-from roamcast.mobility.io.sampling import extent, segments
-from roamcast.mobility.io.simulators.common import FROM_0, content_lines, line_error, numbers, sure_if
+from roamcast.mobility.io.simulators.common import content_lines, line_error, numbers, sure_if
 from roamcast.mobility.io.textfile import TraceError
 from roamcast.mobility.io.values import number
 from roamcast.mobility.movement import Movement
@@ -64,27 +61,10 @@ def _read(source: Source) -> Movement:
     return samples.movement(stay=True, jumps=True)
 
 
-def _write(movement: Movement, target: Target) -> Files:
-    rows = list[tuple[float, str]]()
-    span = extent(movement)
-    for name, trajectory in zip(movement.names, movement.trajectories):
-        [(times, points)] = segments(trajectory, *span)
-        points = np.pad(points, ((0, 0), (0, 3 - movement.dimensions)))
-        durations = np.diff(times, append=times[-1])
-        velocities = np.diff(points, axis=0, append=points[-1:]) / np.where(durations < _NS, np.inf, durations)[:, None]
-        for time, point, velocity in zip(times.tolist(), points.tolist(), velocities.tolist()):
-            pos = ":".join(map(str, point))
-            vel = ":".join(map(str, velocity))
-            rows.append((time, f"now={time / _NS:+.0f}ns node={name} pos={pos} vel={vel}\n"))
-    return {target.path: "".join(text for _, text in sorted(rows, key=lambda row: row[0]))}
-
-
 FORMAT = Format(
     name="ns3",
     title="ns-3's mobility trace",
     endings=(".mob",),
     recognize=lambda head: sure_if(head.lines and _LINE.match(head.lines[0])),
     read=_read,
-    write=_write,
-    capabilities=Capabilities(names=FROM_0, heights=True, jumps=True),
 )

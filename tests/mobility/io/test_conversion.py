@@ -148,14 +148,14 @@ def test_contacts_need_a_range_and_cannot_become_positions(tmp_path):
         fit(contacts, FORMATS["csv"], target, None)
 
 
-@pytest.mark.parametrize("name", ["t.contacts", "t.conn", "t.haggle", "t.linkdump"])
+@pytest.mark.parametrize("name", ["t.contacts", "t.conn", "t.linkdump"])
 def test_a_snapshot_keeps_its_contacts(tmp_path, name):
     snapshot = Movement(["1", "2", "3"], [waypoints((0, x, 0)) for x in (0, 50, 500)], 0)
     assert "written for 1 s" in str(mobility.write(snapshot, tmp_path / name, radius=100))
     assert mobility.read(tmp_path / name).contacts(100).tolist() == [(0, 1, 0, 1)]
 
 
-@pytest.mark.parametrize("name", ["t.csv", "t.mob", "t.one", "t.scen", "t.contacts"])
+@pytest.mark.parametrize("name", ["t.csv", "t.one", "t.scen", "t.contacts"])
 def test_a_trace_that_starts_late_is_written_in_full(tmp_path, name):
     trajectories = [waypoints((1000, 0, 0), (1040, 400, 0)), waypoints((1000, 400, 0), (1040, 400, 0))]
     mobility.write(Movement(["1", "2"], trajectories, 40), tmp_path / name, radius=100 if "contacts" in name else None)
@@ -206,8 +206,7 @@ def test_gps_writers_report_or_refuse_losses(tmp_path):
     assert "from 2 s to 5 s" in lost("a", "a.gpx", (2, 5))
     for message, options in {
         "never present": {"format": "kml", "span": (20, 30)},
-        "at any sample": {"format": "kaist", "span": (2.1, 2.2)},
-        "whole seconds": {"format": "cabspotting", "step": 0.5},
+        "at any sample": {"format": "gpsd", "span": (2.1, 2.2)},
         "outside 1970": {"format": "nmea", "start": -1.0},
     }.items():
         with pytest.raises(TraceError, match=message):
@@ -215,7 +214,7 @@ def test_gps_writers_report_or_refuse_losses(tmp_path):
     assert not (tmp_path / "refused").exists()
 
 
-@pytest.mark.parametrize("format", ["nmea", "gpsd", "kaist", "cabspotting"])
+@pytest.mark.parametrize("format", ["nmea", "gpsd"])
 def test_a_log_reports_a_lost_last_sample(tmp_path, format):
     (tmp_path / "t.csv").write_text("t,host,lat,lon\n0,a,48.1,11.5\n10,a,48.1001,11.5\n")
     movement = mobility.read(tmp_path / "t.csv")
@@ -243,6 +242,16 @@ def test_hosts_with_the_same_number_keep_their_order_or_the_loss_is_stated(tmp_p
     assert mobility.read(tmp_path / "x", format).names == names or any("order" in str(loss) for loss in lost)
 
 
+@pytest.mark.parametrize(
+    ("name", "format"),
+    [("x.txt", "kaist"), ("x.txt", "cabspotting"), ("x.haggle", None), ("x.tij", None), ("x.mob", None)],
+)
+def test_a_format_that_is_only_read_is_refused_with_the_others_that_would_work(tmp_path, name, format):
+    with pytest.raises(TraceError, match='can only be read; give "bonnmotion" or .*"contacts"'):
+        mobility.write(_pair(), tmp_path / name, format)
+    assert not list(tmp_path.iterdir())
+
+
 def test_an_unreadable_trace_is_not_written(tmp_path):
     with pytest.raises(TraceError, match="too far for degrees"):
         mobility.write(_pair(x=3e7).replace(origin=Origin(50, 7)), tmp_path / "x.gpx")
@@ -268,7 +277,7 @@ def test_unix_times_count_from_the_first_move(tmp_path, name):
         ("mobility.tcl", None, "activity.tcl", "overwritten"),
         ("x.movements", None, "x.movements.params", "part of the new trace"),
         ("x.scen", None, "x.scen.ns2activity.tcl", "part of the new trace"),
-        ("", "kaist", "old.txt", "new or empty folder"),
+        ("", "mininet-wifi", "old.txt", "new or empty folder"),
     ],
 )
 def test_unrelated_files_are_not_overwritten_or_used_as_side_files(tmp_path, name, format, other, problem):

@@ -59,11 +59,7 @@ def _write(name: str, movement: Movement, folder: Path, packing: str = "") -> tu
         movement = movement.replace(origin=BONN)
     path = folder / f"x{''.join(format.endings[:1])}{packing}"
     losses = mobility.write(movement, path, name, radius=RADIUS if format.capabilities.motion == "contacts" else None)
-    options = {
-        key: value
-        for key, value in {"origin": movement.origin, "step": format.capabilities.slot or 1.0}.items()
-        if format.takes(key)
-    }
+    options = {key: value for key, value in {"origin": movement.origin, "step": 1.0}.items() if format.takes(key)}
     return path, options | {"format": name}, {loss.kind: loss.meters for loss in losses}
 
 
@@ -148,8 +144,6 @@ def test_a_round_trip_loses_only_what_is_stated(tmp_path, name, case):
             sorted((*sorted((called[i], called[j])), round(up, 6), round(down, 6)) for i, j, up, down in links.tolist())
             for called, links in ((names, movement.contacts(RADIUS)), (back.names, back.links))
         )
-        if "sampling" in lost:  # these movements fit into one slot
-            expected = sorted({(a, b, 0, FORMATS[name].capabilities.slot) for a, b, *_ in expected})
         assert found == expected
         return
     assert back.dimensions == (2 if "heights" in lost else movement.dimensions)

@@ -105,13 +105,8 @@ def test_hosts_without_contacts_are_kept_or_reported_as_lost(tmp_path):
     assert back.met(1, 0).tolist() == back.present(20).tolist() == [True, False, True]
     with pytest.raises(ValueError, match="no positions"):
         back.positions(0)
-    assert {loss.kind for loss in mobility.write(back, tmp_path / "x.tij")} == {
-        "hosts",
-        "absences",
-        "duration",
-        "sampling",
-    }
-    assert named_contacts(mobility.read(tmp_path / "x.tij")) == [("0", "2", 0, 60)]
+    assert {loss.kind for loss in mobility.write(back, tmp_path / "x.linkdump")} == {"hosts", "absences", "duration"}
+    assert named_contacts(mobility.read(tmp_path / "x.linkdump")) == [("0", "2", 15, 41)]
 
 
 def test_merged_contacts_cover_the_same_instants_once():

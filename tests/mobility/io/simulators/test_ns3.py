@@ -16,6 +16,12 @@ def test_a_node_keeps_its_course_until_it_is_moved(tmp_path):
     assert not movement.warnings
 
 
+def test_heights_are_read_or_dropped_on_request(tmp_path):
+    text = "now=+0ns node=0 pos=1:2:3 vel=0:0:1\nnow=+4e+09ns node=0 pos=1:2:7 vel=0:0:0\n"
+    assert read(tmp_path, text).positions(2).tolist() == [[1, 2, 5]]
+    assert read(tmp_path, text, dimensions=2).positions(2).tolist() == [[1, 2]]
+
+
 def test_rounding_causes_no_jumps():
     assert "jumps" not in sample("other/ns3_sd2_10.mob").summary()
 
