@@ -1,9 +1,12 @@
-"""Small scenarios for tests of warnings."""
+"""Small scenarios: those of tests/data/scenarios, and a chain for tests of warnings."""
+
+from pathlib import Path
 
 from roamcast import topologies
 from roamcast.emulation import runner
 from roamcast.topologies.inheritance import merge, override_layer
 
+SCENARIOS = Path(__file__).parents[1] / "data" / "scenarios"
 CHAIN = {"run": {"duration": 60}, "mobility": {"positions": [[0, 0], [100, 0], [200, 0]]}}
 
 

@@ -8,6 +8,7 @@ from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io.run import read
 from roamcast.diagnostics import warnings
 from tests.support.command import ROOT, here
+from tests.support.scenarios import SCENARIOS
 from tests.support.traces import write_walk
 
 SHIPPED = [
@@ -15,11 +16,11 @@ SHIPPED = [
     for path in sorted((ROOT / "topologies").glob("*.toml"))
     if not path.stem.startswith("access-points")  # they need Mininet-WiFi, whose tests check their warnings
 ]
-CASES = [ROOT / "tests" / "data" / "cases" / f"{name}.toml" for name in ("away", "base", "big", "ferry")]
+SMALL = [SCENARIOS / f"{name}.toml" for name in ("one-minute-outage", "base-station", "camera", "ferry")]
 
 
 @pytest.mark.expensive_after(1)
-@pytest.mark.parametrize("path", [*SHIPPED, *CASES, pytest.param(None, id="walk")], ids=lambda path: path.stem)
+@pytest.mark.parametrize("path", [*SHIPPED, *SMALL, pytest.param(None, id="walk")], ids=lambda path: path.stem)
 def test_run_and_analysis_give_no_warning(tmp_path, path):
     result = here(
         "run", path or write_walk(tmp_path), "--no-analysis", "--no-capture", "-q", "--out", "run", cwd=tmp_path

@@ -221,3 +221,12 @@ def test_the_root_is_named_like_any_other_host(tmp_path):
     named = load_with_files(tmp_path, text.format('numbers = "names"', 2))
     assert named.node.root == 1
     assert load_with_files(tmp_path, named.to_toml()).node.root == 1
+
+
+@pytest.mark.parametrize("place", PLACES)
+def test_a_number_that_is_another_hosts_name_is_refused(tmp_path, place):
+    with pytest.raises(topologies.ScenarioError) as caught:
+        scenario(tmp_path, PLACES[place].format(1))
+    [problem] = caught.value.problems
+    assert f"cars.toml: {place}: found 1, which could be an id or a name: " in problem
+    assert '"1" in quotes for the host with that name or "2" for the one with that id or hosts.numbers = ' in problem

@@ -14,7 +14,7 @@ from roamcast.emulation import runner
 from roamcast.emulation.observe import observe
 from roamcast.topologies import lint, summary
 from tests.support.scenario_files import load_with_files
-from tests.support.scenarios import chain, codes, flow
+from tests.support.scenarios import SCENARIOS, chain, codes, flow
 
 LOG = {"radio.model": "log_distance"}
 FAR = {"mobility.positions": [[0, 0], [100, 0], [900, 0]]}
@@ -143,3 +143,35 @@ def test_a_corruption_gets_a_warning_if_and_only_if_it_hits_no_running_broker(tm
         observe(scenario, lambda t, node, kind, fields, kinds=kinds: kinds.add(kind))
         outcomes.add(("corrupted" in kinds, "ineffective-fault" in {w.code for w in runner.warnings(scenario)}))
     assert outcomes == {(True, False), (False, True)}
+
+
+@pytest.mark.parametrize(
+    "name", ["two-days", "one-minute-outage", "ferry", "camera", "base-station", "textbook-waypoint"]
+)
+def test_correct_scenarios_get_no_warning(name):
+    assert codes(topologies.load(SCENARIOS / f"{name}.toml")) == []
+
+
+@pytest.mark.parametrize(
+    "overrides",
+    [
+        {"run": {"duration": 9000, "deadline": 3600, "grace": 600, "warm_up": 5000}},
+        {"run.duration": 9000, "node": {"hello_interval": 60, "rto_max": 30, "channel_give_up": 300}},
+        {"run.window": [20, 30]},
+        {"radio": {"base_rate": 50_000, "data_rate": 50_000, "range": 15_000}},
+        {"radio": {"model": "log_distance", "data_sensitivity": -80}},
+        {"mobility.positions": [[0, 0], [0.5, 0], [0.5, 0]]},
+        {"hosts.count": 9, "mobility": {"model": "random_waypoint", "area": [500, 500], "speed": [60, 80]}},
+        {"hosts.names": ["pi1", "pi2", "pi3"]},
+        {"faults": [{"at": 20, "host": 0, "action": "start"}]} | flow(),
+        {"workload.kinds": 0},
+        flow(day=24, event={"a": 2, "size": {"uniform": [0, 1]}, "on": True}),
+    ],
+    ids=str,
+)
+def test_unusual_values_get_no_warning(overrides):
+    assert codes(chain(overrides)) == []
+
+
+def test_a_run_that_can_measure_nothing_gets_one_warning():
+    assert codes(topologies.load(SCENARIOS / "late-subscriber.toml")) == ["unmeasured-subscription"]

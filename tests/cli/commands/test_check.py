@@ -9,6 +9,7 @@ import pytest
 
 from roamcast.cli.main import main
 from tests.support.command import ROOT, here
+from tests.support.scenarios import SCENARIOS
 
 PARK = (ROOT / "topologies" / "park-12.toml").read_text()
 
@@ -106,3 +107,9 @@ def test_stabilization_output_for_the_wrapped_strategy(check, more, code, said):
 @pytest.mark.parametrize(("strategy", "unused"), [("hierarchical", False), ("event", True)])
 def test_the_backfill_window_is_unused_only_where_nothing_replays(check, strategy, unused):
     assert ("backfill_window: has no effect" in check("backfill_window = 5", strategy)[1]) == unused
+
+
+def test_check_accepts_the_set_option(tmp_path):
+    result = here("check", SCENARIOS / "textbook-waypoint.toml", "--set", "hosts.count=37", cwd=tmp_path)
+    assert (result.returncode, result.stderr) == (0, "")
+    assert "OK: 37 hosts" in result.stdout

@@ -16,6 +16,7 @@ import pytest
 from roamcast.emulation.field.collect import CollectError, collect
 from roamcast.node.config import NodeConfig
 from tests.node.support.field_hosts import environment
+from tests.support import field_logs
 from tests.support.command import here
 from tests.support.field_logs import (
     WALK,
@@ -386,3 +387,19 @@ def test_kinds_and_fields_of_other_versions_are_kept(tmp_path):
     log = node_records(0, None)
     log[-1:] = [record(70, 0, "new_kind"), log[-1] | {"new_field": 1}]
     assert written(collect([write(tmp_path / "in", n0=log)], tmp_path / "run").path)[0] == log
+
+
+@pytest.mark.parametrize("wall", [12.0, 1_600_000_000.0, 1.9e9])
+def test_an_isolated_host_with_a_wrong_clock_is_left_out(tmp_path, wall):
+    logs = field_logs.write(
+        tmp_path / "in",
+        n0=node_records(0, 1),
+        n1=node_records(1, 0, wall=WALK + 3),
+        n2=node_records(2, None, wall=wall),
+    )
+    result = collect([logs], tmp_path / "run")
+    manifest = json.loads((result.path / "manifest.json").read_text())
+    assert [(entry["node"], entry["epoch"]) for entry in manifest["excluded"]] == [(2, 100)]
+    assert manifest["notes"][0].startswith("node 2, epoch 100 is left out: it exchanged no datagram")
+    assert result.nodes == manifest["nodes"] == sorted(field_logs.written(result.path)) == [0, 1]
+    assert result.duration == pytest.approx(75.0, abs=0.1)

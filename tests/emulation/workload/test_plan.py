@@ -14,6 +14,7 @@ from roamcast.emulation.workload import plan
 from roamcast.emulation.workload.plan import table_events
 from roamcast.topologies.schema.workload import Publish
 from tests.support.scenario_files import load_with_files
+from tests.support.scenarios import chain, codes, flow
 from tests.support.workloads import client_calls, table
 
 PAGE = Path(__file__).resolve().parents[3] / "docs/how-to/simulate/workloads.md"
@@ -130,3 +131,12 @@ def test_the_generators_payload_changes_neither_times_nor_kinds(tmp_path):
     scenarios = (load_with_files(tmp_path, THREE_HOSTS, {"workload.payload": size}) for size in (0, 100))
     plain, padded = ([event[:2] for _, _, event in plan.all_events(one)] for one in scenarios)
     assert plain == padded != []
+
+
+def test_periodic_publishers_do_not_fire_at_one_instant():
+    together = chain(flow(hosts=None))
+    times = [event.time for _, _, event in plan.all_events(together)]
+    assert len(set(times)) == len(times) == 36
+    assert codes(together) == []
+    separate_tables = [{"hosts": [host], "every": 5, "event": {"a": 2}} for host in range(3)]
+    assert codes(chain(flow() | {"workload.publish": separate_tables})) == ["simultaneous-events"]

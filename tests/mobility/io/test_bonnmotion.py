@@ -13,6 +13,7 @@ from tests.support.traces import (
     TRACES,
     read,
     refusal,
+    x_at,
 )
 
 EITHER = "0 1 2 3 10 4 5 6 20 21 8 9\n"  # valid in 2D and in 3D
@@ -196,3 +197,24 @@ def test_a_distorting_projection_gets_a_warning(tmp_path, lines, found):
 def test_a_regional_projection_and_unknown_keys_get_no_warning(tmp_path, crs):
     (tmp_path / "x.params").write_text(f"model=GPXImport v2.0\nhurst=0.75\ncrs={crs}\n")
     assert not read(tmp_path, "0 5 5 10 9 8\n", "x.movements").warnings
+
+
+def test_ambiguous_dimensions_must_be_declared(tmp_path):
+    text = "0 1 2 3 10 4 5 6 20 21 8 9\n"
+    assert "dimensions = 2 or 3" in refusal(tmp_path, text, "x.movements")
+    assert read(tmp_path, text, "x.movements", dimensions=2).positions(0).tolist() == [[1, 2]]
+    assert read(tmp_path, text, "x.movements", dimensions=3).positions(0).tolist() == [[1, 2, 3]]
+    assert read(tmp_path, "# 3D\n" + text, "x.movements").dimensions == 3
+    (tmp_path / "x.params").write_text("J = 3d\n")
+    assert read(tmp_path, text, "x.movements").dimensions == 3
+
+
+def test_a_wrong_number_of_nodes_is_refused(tmp_path):
+    (tmp_path / "x.params").write_text("nn=5\n")
+    assert "nn=5 in x.params" in refusal(tmp_path, "0 1 2\n", "x.movements")
+
+
+def test_unix_times_count_from_the_first_waypoint(tmp_path):
+    movement = read(tmp_path, "1353301460 10 10 1353301480 30 10\n", "x.movements")
+    assert x_at(movement, 5) == [15]
+    assert "time counted from 2012-11-19T05:04:20Z" in movement.assumptions

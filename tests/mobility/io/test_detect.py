@@ -12,6 +12,7 @@ from roamcast.mobility import TraceError
 from tests.support.traces import (
     TRACES,
     read,
+    refusal,
     sample,
 )
 
@@ -216,3 +217,25 @@ def test_errors_do_not_quote_private_files(tmp_path, line, format):
     with pytest.raises(TraceError) as caught:
         mobility.read(tmp_path / "x", format)
     assert "secret" not in str(caught.value)
+
+
+@pytest.mark.parametrize(
+    ("text", "format"), [("1 2 100 130 1 0\n", "haggle"), ("0 -10 20\n1 -9 20.5\n2 -8 21\n", "kaist")]
+)
+def test_a_similar_format_is_refused_and_the_right_one_suggested(tmp_path, text, format):
+    assert f'give format = "{format}"' in refusal(tmp_path, text, format="bonnmotion")
+    assert len(read(tmp_path, text, format=format)) <= 2
+
+
+@pytest.mark.parametrize(
+    ("text", "name", "hint"),
+    [
+        ("Geolife trajectory\nWGS 84\n", "Geolife", "convert it to CSV"),
+        ('<routes><vehicle id="a"/></routes>', "SUMO", "--fcd-output"),
+    ],
+)
+def test_an_unsupported_format_is_named_with_a_way_to_convert_it(tmp_path, text, name, hint):
+    message = refusal(tmp_path, text)
+    assert name in message
+    assert hint in message
+    assert "format =" not in message

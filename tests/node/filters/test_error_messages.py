@@ -29,3 +29,9 @@ def test_an_error_names_the_column_and_a_fix(text):
     with pytest.raises(filters.FilterError) as refused:
         filters.parse(text)
     assert str(refused.value) == ERRORS[text]
+
+
+def test_an_mqtt_topic_is_translated_to_a_filter():
+    with pytest.raises(filters.FilterError) as error:
+        filters.parse("a/#")
+    assert 'topic prefix "a/"' in str(error.value)

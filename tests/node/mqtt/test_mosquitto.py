@@ -181,7 +181,7 @@ def states(*values):
     return [f"roamcast/bridge/{node}/state {value}" for node, value in enumerate(values)]
 
 
-def test_round3_cases_02_and_06_a_host_is_reported_gone_and_later_gets_all_retained_values(hosts):
+def test_a_host_is_reported_gone_and_later_gets_all_retained_values(hosts):
     a, b = hosts
     cut_power(b)
     with a.client() as client:
@@ -201,7 +201,7 @@ def test_round3_cases_02_and_06_a_host_is_reported_gone_and_later_gets_all_retai
     assert a.retained() == b.retained()
 
 
-def test_round3_case_04_brokers_agree_after_simultaneous_writes(hosts):
+def test_brokers_agree_after_simultaneous_writes(hosts):
     a, b = hosts
     with a.client() as first, b.client() as second:
         for number in range(200):
@@ -212,7 +212,7 @@ def test_round3_case_04_brokers_agree_after_simultaneous_writes(hosts):
     assert len(a.retained()) == 200
 
 
-def test_round3_case_05_a_bridges_restart_loses_no_message_and_no_deletion(hosts):
+def test_a_bridges_restart_loses_no_message_and_no_deletion(hosts):
     a, b = hosts
     b.subscribe()
     for topic in ("alarm", "door", "window"):

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import numpy as np
 import pytest
 
-from roamcast import mobility
+from roamcast import mobility, topologies
+from roamcast.emulation import runner
 from roamcast.mobility.io.textfile import write_files
+from tests.support.command import here
 from tests.support.traces import (
     ACTIVITY,
     CARS,
@@ -15,6 +19,7 @@ from tests.support.traces import (
     codes,
     read,
     refusal,
+    x_at,
 )
 
 
@@ -201,3 +206,77 @@ def test_the_summary_mentions_renumbered_cars(tmp_path, ids, renumbered):
     (tmp_path / "mobility.tcl").write_text("".join(places))
     (tmp_path / "activity.tcl").write_text("".join(starts))
     assert ('SUMO\'s "1" is host 0' in mobility.read(tmp_path / "mobility.tcl").summary()) == renumbered
+
+
+def scenario_for(folder: Path, text: str, duration: float, **options) -> topologies.Scenario:
+    (folder / "x.scen").write_text(text)
+    return topologies.build({"run": {"duration": duration}, "mobility": {"trace": str(folder / "x.scen"), **options}})
+
+
+@pytest.mark.parametrize("blank", [" ", "\t", "   ", " \t ", "\x0b", "\xa0"])
+def test_tabs_and_other_whitespace_separate_words(tmp_path, blank):
+    lines = ["$node_(0) set X_ 83.4", "$node_(0) set Y_ 3", '$ns_ at 2.0 "$node_(0) setdest 83.4 13 2"']
+    movement = read(tmp_path, "\n".join(line.replace(" ", blank) for line in lines))
+    assert movement.positions(0.0).tolist() == [[83.4, 3.0]]
+    assert movement.positions(4.5).tolist() == [[83.4, 8.0]]
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "for {set i 1} {$i < 10} {incr i} { $node_($i) set X_ 400.0 }",
+        "$node_(1) set X_ [expr $i*40]",
+        "foreach i {1 2 3} { $node_($i) set X_ 400.0 }",
+        "$sink set X_ 5",
+        "$::node_(0) set X_ 5",
+        "${node_(0)} set X_ 5",
+    ],
+)
+def test_tcl_is_refused_with_its_line_and_nothing_is_written(tmp_path, line):
+    (tmp_path / "x.tcl").write_text(PLACED + line)
+    result = here("trace", "convert", "x.tcl", "x.csv", cwd=tmp_path)
+    assert result.returncode == 2
+    assert "x.tcl:3: " in result.stderr
+    assert result.stderr.count("\n") == 1
+    assert [path.name for path in tmp_path.iterdir()] == ["x.tcl"]
+
+
+@pytest.mark.parametrize("other", ["$bs_(0)", "$node_(00)", "$n0", "$node_0"])
+def test_two_arrays_with_one_id_are_refused(tmp_path, other):
+    message = refusal(tmp_path, f"{PLACED}{other} set X_ 900\n")
+    assert message.startswith("trace:3: ")
+    assert other in message
+    assert "$node_(0) (line 1)" in message
+
+
+def test_two_arrays_with_different_ids_are_read(tmp_path):
+    movement = read(tmp_path, f"{PLACED}$bs_(7) set X_ 900\n$bs_(7) set Y_ 0\n")
+    assert movement.names == ["0", "7"]
+
+
+def test_the_duration_comes_from_the_core_header(tmp_path):
+    text = f'# nodes: 1, max time: 27.000000, max x: 600.00\n{PLACED}$ns_ at 16.6 "$node_(0) setdest 5 16 1"\n'
+    assert scenario_for(tmp_path, text, 27).movement().duration == 27
+    with pytest.raises(topologies.ScenarioError, match=r"lasts 27 s.* x\.ns_params"):
+        scenario_for(tmp_path, text, 28)
+
+
+@pytest.mark.parametrize(
+    ("options", "x", "warns"), [({}, 5, True), ({"zero_speed": "stop"}, 5, False), ({"zero_speed": "jump"}, 50, False)]
+)
+def test_legs_of_speed_zero_get_a_warning_that_names_the_option(tmp_path, options, x, warns):
+    legs = '$ns_ at 1 "$node_(0) setdest 50 60 0"\n$ns_ at 30 "$node_(0) setdest 50 61 0"\n'
+    scenario = scenario_for(tmp_path, PLACED + legs, 30, **options)
+    assert x_at(scenario.movement(), 0.5, 1.5) == [5, x]
+    hints = [warning.hint for warning in runner.warnings(scenario) if warning.code == "zero-speed"]
+    assert ['zero_speed = "jump"' in hint for hint in hints] == [True] * warns
+
+
+def test_a_car_that_has_left_does_not_meet_a_later_one(tmp_path):
+    [warning] = read(tmp_path, CARS, "x.ns2mobility.tcl").warnings
+    assert warning.code == "missing-activity"
+    assert "x.ns2activity.tcl" in warning.hint
+    (tmp_path / "x.ns2activity.tcl").write_text(ACTIVITY)
+    movement = read(tmp_path, CARS, "x.ns2mobility.tcl")
+    assert not len(movement.contacts(1000))
+    assert not movement.warnings

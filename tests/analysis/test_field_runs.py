@@ -1,24 +1,19 @@
-"""Regression cases 1 to 3: records from the field."""
+"""The analysis of field runs, whose hosts lose their power and have arbitrary ids."""
 
 from __future__ import annotations
-
-import json
 
 import pandas as pd
 import pytest
 
 from roamcast.analysis import analyse
-from roamcast.emulation.field.collect import collect
 from tests.analysis.support.field_runs import WANTED, field, power_cut, publish, write
-from tests.support import field_logs
-from tests.support.field_logs import WALK, node_records
 
 
 @pytest.mark.expensive
 @pytest.mark.parametrize(
     ("back", "client", "expected", "down"), [(30.0, "local-2", 29, 25), (30.0, "local-1", 29, 25), (None, "", 4, 51)]
 )
-def test_case_01_a_host_is_down_after_a_power_cut(tmp_path, back, client, expected, down):
+def test_a_host_is_down_after_a_power_cut(tmp_path, back, client, expected, down):
     path = write(power_cut(back, client), tmp_path / "run")
     summary = analyse(path).summary()
     assert (summary["expected"], summary["delivered"], summary["ratio"], summary["node_down"]) == (
@@ -35,24 +30,8 @@ def test_case_01_a_host_is_down_after_a_power_cut(tmp_path, back, client, expect
     assert ("back at 30.0 s" in notes[0]) == bool(back)
 
 
-@pytest.mark.parametrize("wall", [12.0, 1_600_000_000.0, 1.9e9])
-def test_case_02_an_isolated_host_with_a_wrong_clock_is_left_out(tmp_path, wall):
-    logs = field_logs.write(
-        tmp_path / "in",
-        n0=node_records(0, 1),
-        n1=node_records(1, 0, wall=WALK + 3),
-        n2=node_records(2, None, wall=wall),
-    )
-    result = collect([logs], tmp_path / "run")
-    manifest = json.loads((result.path / "manifest.json").read_text())
-    assert [(entry["node"], entry["epoch"]) for entry in manifest["excluded"]] == [(2, 100)]
-    assert manifest["notes"][0].startswith("node 2, epoch 100 is left out: it exchanged no datagram")
-    assert result.nodes == manifest["nodes"] == sorted(field_logs.written(result.path)) == [0, 1]
-    assert result.duration == pytest.approx(75.0, abs=0.1)
-
-
 @pytest.mark.expensive
-def test_case_03_only_hosts_with_records_are_counted(tmp_path):
+def test_only_hosts_with_records_are_counted(tmp_path):
     ids = [101, 102, 103]
     log = field(104, 40.0, ids)  # the host count in the scenario of older collections
     traffic = [{"type": "HELLO", "messages": 1, "bytes": 120}]

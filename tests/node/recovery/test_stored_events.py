@@ -1,9 +1,8 @@
-"""Reported cases about partitions, retained events and large payloads, as whole simulations."""
+"""Partitions, retained events and large payloads, in whole simulations."""
 
 from __future__ import annotations
 
 from collections import Counter
-from pathlib import Path
 
 import pytest
 
@@ -13,15 +12,14 @@ from roamcast.analysis.report.html import render
 from roamcast.emulation.studies.backends import measure_scenario
 from roamcast.node import schema
 from tests.support.runs import LIBRARY, of_kind, run
-from tests.support.scenarios import codes
+from tests.support.scenarios import SCENARIOS, codes
 
-CASES = Path(__file__).parents[1] / "data" / "cases"
 VALVE = {"hosts": [0], "at": 10, "retain": True, "event": {"kind": "valve"}}
 PICTURE = {"hosts": [0], "at": 10, "payload": 262144, "event": {"kind": "picture"}}
 
 
 def measure(path, overrides=None):
-    numbers = measure_scenario(topologies.load(CASES / path, overrides or {}))["numbers"]
+    numbers = measure_scenario(topologies.load(SCENARIOS / path, overrides or {}))["numbers"]
     assert numbers["twice"] == numbers["unsubscribed"] == numbers["beyond_bound"] == 0
     return numbers
 
@@ -31,13 +29,13 @@ def delivered(path, overrides=None):
     return numbers["delivered"], numbers["expected"]
 
 
-def test_round2_case_05_a_host_gets_the_events_of_a_one_minute_outage():
-    assert delivered("away.toml") == (13, 13)
+def test_a_host_gets_the_events_of_a_one_minute_outage():
+    assert delivered("one-minute-outage.toml") == (13, 13)
 
 
 @pytest.mark.expensive_after(1)
 @pytest.mark.parametrize(("carry", "count"), [("epidemic", 10), ("spray_and_wait", 10), ("none", 0)])
-def test_round2_case_05_a_bus_carries_events_between_partitions(carry, count):
+def test_a_bus_carries_events_between_partitions(carry, count):
     assert delivered("ferry.toml", {"node.carry": carry}) == (count, 10)
 
 
@@ -50,14 +48,14 @@ def test_the_bus_delivers_to_a_roaming_client(carry):
 @pytest.mark.expensive
 @pytest.mark.parametrize("overrides", [{"workload.roam": [2]}, {"node.tree": "fixed"}], ids=str)
 def test_roaming_clients_and_fixed_networks_also_bridge_a_one_minute_outage(overrides):
-    assert delivered("away.toml", overrides) == (13, 13)
+    assert delivered("one-minute-outage.toml", overrides) == (13, 13)
 
 
 @pytest.mark.expensive
 @pytest.mark.parametrize("overrides", [{}, {"workload.roam": [2]}], ids=str)
 def test_the_bound_respects_lifetimes(overrides):
     chat = {"hosts": [0], "at": 12, "every": 5, "until": 75, "lifetime": 32, "event": {"kind": "chat"}}
-    numbers = measure("away.toml", {"workload.publish": [chat]} | overrides)
+    numbers = measure("one-minute-outage.toml", {"workload.publish": [chat]} | overrides)
     assert (numbers["deliveries"], numbers["expected"], numbers["ratio_to_bound"]) == (7, 13, 1)
 
 
@@ -68,32 +66,34 @@ def test_epidemic_carrying_nearly_reaches_the_bound_in_a_sparse_network():
 
 @pytest.mark.expensive
 @pytest.mark.parametrize("seed", [1, 2])
-def test_round4_case_01_carrying_does_not_fill_a_slow_channel(seed):
-    numbers = measure("epidemic.toml", {"run.seed": seed})
+def test_carrying_does_not_fill_a_slow_channel(seed):
+    numbers = measure("vahdat-becker.toml", {"run.seed": seed})
     assert numbers["delivered"] == numbers["expected"] > 20
     assert numbers["latency_mean"] < 0.5
 
 
 @pytest.mark.parametrize("tree", ["maodv", "fixed"])
-def test_round2_case_06_a_late_subscriber_gets_the_retained_value(tree):
+def test_a_late_subscriber_gets_the_retained_value(tree):
     overrides = {"workload.publish": [VALVE], "node.tree": tree}
-    numbers = measure("late.toml", overrides)
+    numbers = measure("late-subscriber.toml", overrides)
     assert numbers["delivered"] == numbers["expected"] == 1
     assert numbers["latency_median"] < 1
-    assert not codes(topologies.load(CASES / "late.toml", overrides))
+    assert not codes(topologies.load(SCENARIOS / "late-subscriber.toml", overrides))
 
 
 @pytest.mark.parametrize(
     ("later", "count"), [({}, 1), ({"clear": True}, 0), ({"lifetime": 5}, 0), ({"retain": "b"}, 2)]
 )
 def test_only_current_values_are_expected(later, count):
-    numbers = measure("late.toml", {"workload.publish": [VALVE, VALVE | {"at": 15} | later]})
+    numbers = measure("late-subscriber.toml", {"workload.publish": [VALVE, VALVE | {"at": 15} | later]})
     assert numbers["expected"] == numbers["deliveries"] == count
 
 
 def test_a_restarted_subscriber_gets_the_value_again():
     faults = [{"at": 45, "host": 1, "action": "crash"}, {"at": 47, "host": 1, "action": "start"}]
-    result = measure_scenario(topologies.load(CASES / "late.toml", {"workload.publish": [VALVE], "faults": faults}))
+    result = measure_scenario(
+        topologies.load(SCENARIOS / "late-subscriber.toml", {"workload.publish": [VALVE], "faults": faults})
+    )
     assert result["records"]["delivered"] == 2
     assert result["numbers"]["twice"] == 0
 
@@ -101,11 +101,11 @@ def test_a_restarted_subscriber_gets_the_value_again():
 @pytest.mark.parametrize("device", [0, 1])
 def test_roaming_clients_publish_and_receive_large_retained_events(device):
     overrides = {"workload.publish": [VALVE | {"payload": 262144}], "workload.roam": [device]}
-    assert delivered("late.toml", overrides) == (1, 1)
+    assert delivered("late-subscriber.toml", overrides) == (1, 1)
 
 
-def test_round2_case_07_payloads_count_as_event_bytes(tmp_path):
-    directory = run(CASES / "big.toml", tmp_path / "run", workload__publish=[PICTURE])
+def test_payloads_count_as_event_bytes(tmp_path):
+    directory = run(SCENARIOS / "camera.toml", tmp_path / "run", workload__publish=[PICTURE])
     sent = Counter()
     for record in of_kind(directory, "traffic"):
         for row in record["sent"]:
@@ -126,19 +126,19 @@ def test_a_burst_of_the_largest_payloads_survives_a_repair(relay, rate):
         "workload.publish": [PICTURE | {"burst": 3}],
         "faults": [{"at": 10 + 6e6 / rate, "host": relay, "action": "crash"}],
     }
-    assert delivered("big.toml", overrides) == (3, 3)
+    assert delivered("camera.toml", overrides) == (3, 3)
 
 
 @pytest.mark.expensive
 @pytest.mark.parametrize(
-    ("case", "overrides", "reasons"),
+    ("name", "overrides", "reasons"),
     [
         ("ferry", {"node.carry": "epidemic", "node.cache_bytes": 900, "workload.payload": 0}, {None: 4, "overflow": 6}),
         ("ferry", {"node.carry": "spray_and_wait", "node.spray_copies": 1}, {"no_end_to_end_path": 10}),
-        ("late", {"workload.publish": [VALVE | {"at": 1, "lifetime": 50}]}, {None: 1}),
+        ("late-subscriber", {"workload.publish": [VALVE | {"at": 1, "lifetime": 50}]}, {None: 1}),
     ],
 )
-def test_the_analysis_explains_stored_events(tmp_path, case, overrides, reasons):
-    result = analyse_run(run(CASES / f"{case}.toml", tmp_path / "run", **overrides))
+def test_the_analysis_explains_stored_events(tmp_path, name, overrides, reasons):
+    result = analyse_run(run(SCENARIOS / f"{name}.toml", tmp_path / "run", **overrides))
     assert Counter(result.tables.read("outcomes")["reason"].to_pylist()) == reasons
     assert "gossip rounds on average" not in render(result)

@@ -1,15 +1,14 @@
 """A host that hears its neighbors, but is not heard, is named in the summary."""
 
-from pathlib import Path
-
 import pytest
 
 from roamcast import topologies
 from roamcast.analysis.driver import analyse_run
 from roamcast.emulation.studies.backends import measure_scenario
 from tests.support.runs import run
+from tests.support.scenarios import SCENARIOS
 
-LISTENER = Path(__file__).parents[1] / "data" / "cases" / "listener.toml"
+LISTENER = SCENARIOS / "unheard-listener.toml"
 pytestmark = pytest.mark.extended
 
 
@@ -20,7 +19,7 @@ def measure(overrides):
 
 
 @pytest.mark.expensive
-def test_round4_case_04_the_summary_names_the_listener_and_a_strategy_that_works(tmp_path):
+def test_the_summary_names_the_listener_and_a_strategy_that_works(tmp_path):
     ratio, [warning] = measure({})
     assert ratio == 0
     assert warning["message"].startswith("host 2 (hears hosts 0, 1) missed events")

@@ -1,19 +1,18 @@
-"""Reported cases about heavy flows, as whole simulations."""
+"""The throughput of heavy flows and the delay of small events beside them, in whole simulations."""
 
 from __future__ import annotations
 
 from collections import defaultdict
-from pathlib import Path
 
 import pytest
 
 from roamcast import topologies
 from roamcast.emulation.observe import observe
 from tests.support.air import Air, line
+from tests.support.scenarios import SCENARIOS
 
 pytestmark = pytest.mark.expensive
 
-CASES = Path(__file__).parents[1] / "data" / "cases"
 PAYLOAD = 1470  # bytes, in iperf.toml
 
 
@@ -29,7 +28,7 @@ def deliveries(name, overrides):
             published_at, size = published[fields["event"]]
             found[size].append((published_at, time))
 
-    observe(topologies.load(CASES / name, overrides), listen)
+    observe(topologies.load(SCENARIOS / name, overrides), listen)
     return found
 
 

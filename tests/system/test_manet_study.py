@@ -1,7 +1,5 @@
 """The inputs and the numbers of a standard MANET study, from the scenario to the printed result."""
 
-from pathlib import Path
-
 import pytest
 
 from roamcast import topologies
@@ -14,15 +12,14 @@ from roamcast.emulation.observe import observe
 from roamcast.emulation.studies.backends import measure_scenario
 from tests.analysis.support.captures import decode_bytes
 from tests.support import runs
-from tests.support.command import here
-from tests.support.scenarios import codes
+from tests.support.command import ROOT, here
+from tests.support.scenarios import SCENARIOS, codes
 
-CASES = Path(__file__).parents[1] / "data" / "cases"
-PARK = Path(__file__).parents[2] / "topologies" / "park-12.toml"
+PARK = ROOT / "topologies" / "park-12.toml"
 
 
 def measure(path, overrides=()):
-    return measure_scenario(topologies.load(CASES / path, dict(overrides)))
+    return measure_scenario(topologies.load(SCENARIOS / path, dict(overrides)))
 
 
 @pytest.mark.expensive_after(1)
@@ -33,7 +30,7 @@ def test_cars_that_have_left_the_trace_are_no_subscribers(duration):
 
 @pytest.mark.expensive
 def test_measured_churn_runs_and_its_run_directory_repeats_it(tmp_path):
-    directory = runs.run(CASES / "sessions.toml", tmp_path / "run")
+    directory = runs.run(SCENARIOS / "sessions.toml", tmp_path / "run")
     assert topologies.load(directory / "scenario.toml").churn.trace == str(directory / "sessions.csv")
     uptime = 3 * 170 - 30 - 50
     for numbers in (analyse_run(directory).numbers, measure(directory / "scenario.toml")["numbers"]):
@@ -42,27 +39,27 @@ def test_measured_churn_runs_and_its_run_directory_repeats_it(tmp_path):
 
 
 def test_churn_from_rows_of_time_host_and_state():
-    numbers = measure("changes.toml", {"workload.publish_interval": 0, "node.strategy": "flood"})["numbers"]
+    numbers = measure("state-changes.toml", {"workload.publish_interval": 0, "node.strategy": "flood"})["numbers"]
     assert numbers["availability"] == pytest.approx(0.843, abs=0.0005)
     assert numbers["host_churn"] == pytest.approx(0.28, abs=0.005)
 
 
 @pytest.mark.expensive
 def test_the_messages_of_the_one_are_delivered(tmp_path):
-    directory = runs.run(CASES / "mail.toml", tmp_path / "run")
+    directory = runs.run(SCENARIOS / "mail.toml", tmp_path / "run")
     numbers = analyse_run(directory).numbers
     assert numbers["expected"] == numbers["delivered"] == 3
     assert codes(topologies.load(directory / "scenario.toml")) == ["oversized-event"]
 
 
 def test_goodput_leaves_out_the_grace_of_the_first_subscriptions():
-    assert measure("flow.toml", {"run.warm_up": 0, "run.grace": 15})["numbers"]["goodput"] == pytest.approx(
-        4 * 512 * 8, rel=0.02
-    )
+    assert measure("constant-bit-rate.toml", {"run.warm_up": 0, "run.grace": 15})["numbers"][
+        "goodput"
+    ] == pytest.approx(4 * 512 * 8, rel=0.02)
 
 
 def test_a_constant_bit_rate_flow_has_the_usual_metrics():
-    numbers = measure("flow.toml")["numbers"]
+    numbers = measure("constant-bit-rate.toml")["numbers"]
     assert numbers["goodput"] == 4 * 512 * 8
     assert numbers["latency_mean"] == pytest.approx(0.0006, rel=0.1)
     assert numbers["jitter"] < 0.0001
@@ -74,7 +71,7 @@ def test_a_constant_bit_rate_flow_has_the_usual_metrics():
 def test_the_routing_load_counts_all_packets_but_the_copies_of_events(strategy, copies):
     overrides = {"node.strategy": strategy, "run.duration": 22, "run.warm_up": 9, "run.deadline": 1}
     flow = {"hosts": [0], "at": 10.1, "every": 0.25, "event": {"flow": 1}}
-    scenario = topologies.load(CASES / "flow.toml", overrides | {"workload.publish": [flow]})
+    scenario = topologies.load(SCENARIOS / "constant-bit-rate.toml", overrides | {"workload.publish": [flow]})
     collector = MetricsCollector(scenario)
     frames = []
 
@@ -97,7 +94,7 @@ def test_with_the_default_payload_the_tree_sends_fewer_bytes_than_flooding():
 
 
 def test_the_header_shows_the_protocol_and_the_payload(tmp_path):
-    shown = here("run", CASES / "flow.toml", "--measure", "--set", "node.strategy=flood", cwd=tmp_path)
+    shown = here("run", SCENARIOS / "constant-bit-rate.toml", "--measure", "--set", "node.strategy=flood", cwd=tmp_path)
     assert "Setup        strategy flood; 512 B payload\n" in shown.stdout
 
 

@@ -1,7 +1,6 @@
 """The simulated radio's report of a failed unicast, which AODV gets as in ns-2 and ns-3."""
 
 import json
-from pathlib import Path
 
 import pytest
 
@@ -10,8 +9,8 @@ from roamcast.emulation.observe import observe
 from roamcast.emulation.studies.backends import measure_scenario
 from roamcast.node.host.recording.journal_replay import replay
 from tests.support import runs
+from tests.support.scenarios import SCENARIOS
 
-CASES = Path(__file__).parents[1] / "data" / "cases" / "inputs"
 # Host 1 relays until it crashes. By then, a longer path leads over hosts 2 and 4.
 DETOUR = """
 run = { duration = 12, deadline = 2, grace = 0 }
@@ -23,7 +22,7 @@ faults = [{ at = 3, action = "start", host = 2 }, { at = 4.2, action = "crash", 
 
 
 def numbers(name, overrides=()):
-    return measure_scenario(topologies.load(CASES / f"{name}.toml", dict(overrides)))["numbers"]
+    return measure_scenario(topologies.load(SCENARIOS / f"{name}.toml", dict(overrides)))["numbers"]
 
 
 def test_a_broken_link_costs_one_event_and_no_acknowledgement_is_sent(tmp_path):
@@ -61,19 +60,19 @@ def test_a_journal_replays_the_reports(tmp_path):
 
 
 def test_a_still_chain_needs_almost_no_routing_packets():
-    measured = numbers("chain")
+    measured = numbers("aodv-chain")
     assert (measured["ratio"], measured["routing_load"] <= 0.05) == (1, True)
 
 
 @pytest.mark.expensive
 def test_a_still_chain_carries_205_kbit_per_second():
-    assert numbers("chain", {"workload.flows": str(CASES / "busy.cbr")})["ratio"] == 1
+    assert numbers("aodv-chain", {"workload.flows": str(SCENARIOS / "busy-flow.cbr")})["ratio"] == 1
 
 
 def test_the_blacklist_avoids_a_one_way_link():
-    measured = numbers("one-way")
+    measured = numbers("aodv-one-way-link")
     assert (measured["delivered"], measured["expected"]) == (61, 61)
 
 
 def test_a_source_loses_no_event_after_its_restart():
-    assert numbers("restart")["ratio_to_bound"] == 1
+    assert numbers("aodv-restart")["ratio_to_bound"] == 1

@@ -1,7 +1,5 @@
 """Measured inputs whose values are easy to read, but whose meaning depends on their source's rules."""
 
-from pathlib import Path
-
 import pytest
 
 from roamcast import topologies
@@ -10,13 +8,11 @@ from roamcast.emulation.studies.backends import measure_scenario
 from roamcast.topologies.errors import ScenarioError
 from roamcast.topologies.summary import unmeasured_flow_events
 from tests.support.command import here
-from tests.support.scenarios import codes
-
-CASES = Path(__file__).parents[1] / "data" / "cases" / "inputs"
+from tests.support.scenarios import SCENARIOS, codes
 
 
 def load(name, overrides=()):
-    return topologies.load(CASES / f"{name}.toml", dict(overrides))
+    return topologies.load(SCENARIOS / f"{name}.toml", dict(overrides))
 
 
 def deliveries(scenario):
@@ -34,15 +30,17 @@ def test_a_link_on_one_of_four_channels_delivers_a_quarter():
 
 def test_a_host_that_is_no_longer_heard_has_left():
     with pytest.raises(ScenarioError, match="max_gap"):
-        load("heard")
-    scenario = load("heard", {"radio.links": [], "mobility": {"trace": str(CASES / "heard.csv"), "max_gap": 3}})
+        load("beacon-log")
+    scenario = load(
+        "beacon-log", {"radio.links": [], "mobility": {"trace": str(SCENARIOS / "beacon-log.csv"), "max_gap": 3}}
+    )
     assert deliveries(scenario) == (21, 40)
 
 
 def test_links_that_the_radio_model_adds_to_a_survey_are_counted():
-    [warning] = runner.warnings(load("floor"))
+    [warning] = runner.warnings(load("room-survey"))
     assert warning.message.startswith("the radio model links 3 pairs that have no row")
-    assert not codes(load("floor", {"radio.range": 20}))
+    assert not codes(load("room-survey", {"radio.range": 20}))
 
 
 def test_a_table_that_lists_each_pair_once_gets_a_warning(tmp_path):
@@ -71,31 +69,31 @@ def test_a_list_of_outages_is_refused_until_its_columns_are_named():
 
 
 def test_each_boot_after_a_power_cut_is_a_departure():
-    assert [fault.at for fault in load("boots").all_faults() if fault.action == "crash"] == [69, 139, 100]
+    assert [fault.at for fault in load("boot-log").all_faults() if fault.action == "crash"] == [69, 139, 100]
 
 
 @pytest.mark.parametrize(
     "command, line",
-    [(["check"], "short.toml: network:"), (["run", "--measure", "--set", "node.strategy=flood"], "Network:")],
+    [(["check"], "slow-last-leg.toml: network:"), (["run", "--measure", "--set", "node.strategy=flood"], "Network:")],
 )
 def test_check_and_run_describe_the_replayed_part_of_a_trace(command, line):
-    shown = here(*command, "short.toml", cwd=CASES)
+    shown = here(*command, "slow-last-leg.toml", cwd=SCENARIOS)
     assert f"{line} 4 hosts, mean speed 9.54 m/s, availability 100.0 %, 1 to 3 connected parts\n" in shown.stdout
     assert shown.stdout.count("mean speed") == 1
 
 
 def test_the_mean_speed_of_a_generated_trace_leaves_out_the_last_legs():
-    assert "mean speed 9.28 m/s in the first 110 s" in load("short").trace().summary()
+    assert "mean speed 9.28 m/s in the first 110 s" in load("slow-last-leg").trace().summary()
 
 
 def test_equal_flows_have_equal_goodput_whenever_they_start():
-    flows = measure_scenario(load("chain", {"workload.flows": str(CASES / "late.cbr")}))["flows"]
+    flows = measure_scenario(load("aodv-chain", {"workload.flows": str(SCENARIOS / "late-flow.cbr")}))["flows"]
     assert [flow["goodput"] for flow in flows] == pytest.approx([16384, 16384])
 
 
 def test_the_first_packets_of_a_flow_count_or_their_number_is_given():
-    early = {"workload.flows": str(CASES / "early.cbr"), "run.warm_up": 0}
-    [line] = unmeasured_flow_events(load("chain", early))
+    early = {"workload.flows": str(SCENARIOS / "early-flow.cbr"), "run.warm_up": 0}
+    [line] = unmeasured_flow_events(load("aodv-chain", early))
     assert line == "workload.flows: the first 16 events, before 5 s, are not measured because of run.grace"
-    scenario = load("chain", early | {"run.grace": 0})
+    scenario = load("aodv-chain", early | {"run.grace": 0})
     assert (list(unmeasured_flow_events(scenario)), deliveries(scenario)) == ([], (24, 24))

@@ -1,19 +1,18 @@
 """Measured link quality is replayed, and the bound agrees with it."""
 
-from pathlib import Path
-
 import pytest
 
 from roamcast import topologies
 from roamcast.analysis.driver import analyse_run
 from roamcast.emulation.studies.backends import measure_scenario
 from tests.support import runs
+from tests.support.scenarios import SCENARIOS
 
-WALL = Path(__file__).parents[1] / "data" / "cases" / "wall.toml"
+WALL = SCENARIOS / "wall.toml"
 pytestmark = pytest.mark.extended
 
 
-def test_round4_case_06_path_loss_cuts_the_link_also_when_the_run_is_repeated(tmp_path):
+def test_path_loss_cuts_the_link_also_when_the_run_is_repeated(tmp_path):
     path = runs.run(WALL, tmp_path / "run")
     assert runs.contents(runs.run(path / "scenario.toml", tmp_path / "again")) == runs.contents(path)
     numbers = analyse_run(path).numbers

@@ -1,4 +1,4 @@
-"""Cases 14, 15, 17 and 18: programs that publish and subscribe through a real node."""
+"""`pub` and `sub` on a real node, when their output is read too slowly or cannot be written."""
 
 from __future__ import annotations
 
@@ -10,17 +10,15 @@ import threading
 
 import pytest
 
-from roamcast.node import filters
 from roamcast.node.client import Client
-from roamcast.node.host.control import protocol
-from tests.node.support.field_hosts import PATIENCE, as_root, environment, hosts, joined, three, until
+from tests.node.support.field_hosts import PATIENCE, environment, until
 from tests.node.support.loopback_node import node, nodes, roamcast
 
-__all__ = ["hosts", "node", "nodes", "three"]  # fixtures
+__all__ = ["node", "nodes"]  # fixtures
 
 
 @pytest.mark.expensive
-def test_case_14_a_slow_reader_learns_how_many_events_it_missed(node):
+def test_a_slow_reader_learns_how_many_events_it_missed(node):
     journal = node.records.with_suffix(".journal")
     node.start("--journal", str(journal))
     node.ready()
@@ -58,7 +56,7 @@ def test_case_14_a_slow_reader_learns_how_many_events_it_missed(node):
 
 
 @pytest.mark.parametrize("command", [["pub", "kind=a"], ["sub", "*"]], ids=" ".join)
-def test_case_15_a_full_disk_is_a_one_line_error(node, command):
+def test_a_full_disk_is_a_one_line_error(node, command):
     node.start()
     node.ready()
     with open("/dev/full", "w") as full:
@@ -76,30 +74,3 @@ def test_case_15_a_full_disk_is_a_one_line_error(node, command):
         _, said = program.communicate(timeout=PATIENCE)
     assert program.returncode == 1
     assert said == "roamcast: cannot write the output: No space left on device; free some space, or send it elsewhere\n"
-
-
-def test_case_17_an_mqtt_topic_is_translated_to_a_filter():
-    with pytest.raises(filters.FilterError) as error:
-        filters.parse("a/#")
-    assert 'topic prefix "a/"' in str(error.value)
-
-
-@pytest.mark.needs("ip", "nsenter")
-@pytest.mark.real_time
-@as_root
-def test_case_18_settle_waits_until_neighbors_have_the_subscription(three):
-    a, b, _ = three
-    for host in (a, b):
-        host.start()
-        host.ready()
-    joined([a, b])
-    with Client(a.socket) as one, Client(b.socket) as two:
-        for turn in range(20):
-            one.subscribe(f'kind = "{turn}"')
-            assert one.settle(protocol.MAX_SETTLE_TIME) is True
-            two.publish({"kind": f"{turn}"})  # a single publication must arrive
-            assert one.receive(PATIENCE).attributes == {"kind": f"{turn}"}
-        b.process.send_signal(signal.SIGSTOP)
-        one.subscribe('kind = "more"')
-        assert one.settle(0.1) is False
-        b.process.send_signal(signal.SIGCONT)

@@ -1,7 +1,6 @@
 """Two flows with their own start, rate and size, and their results by flow and over time."""
 
 import re
-from pathlib import Path
 
 import pytest
 
@@ -9,8 +8,9 @@ from roamcast import analysis, topologies
 from roamcast.analysis.driver import analyse_run
 from roamcast.emulation.studies.backends import measure_scenario
 from tests.support.runs import run
+from tests.support.scenarios import SCENARIOS
 
-TWO_FLOWS = Path(__file__).parents[1] / "data" / "cases" / "two-flows.toml"
+TWO_FLOWS = SCENARIOS / "two-flows.toml"
 pytestmark = pytest.mark.expensive
 
 
@@ -21,7 +21,7 @@ def results(tmp_path_factory):
     return analysis.load(path)
 
 
-def test_round4_case_07_both_flows_arrive_and_have_their_own_results(results):
+def test_both_flows_arrive_and_have_their_own_results(results):
     summary = results.summary()
     assert (summary["delivered"], summary["expected"]) == (80, 80)
     flows = results.flows()
@@ -33,7 +33,7 @@ def test_round4_case_07_both_flows_arrive_and_have_their_own_results(results):
     assert "<td>2 to 1</td><td>40</td><td>40</td>" in (results.runs[0].path / "report.html").read_text()
 
 
-def test_round4_case_07_goodput_delay_and_jitter_over_time(results, spark):
+def test_goodput_delay_and_jitter_are_charted_over_time(results, spark):
     goodput, delay, jitter = (
         chart.points["mean"] for chart in results.charts(["goodput", "latency_mean", "jitter"], over="time")
     )

@@ -1,19 +1,14 @@
-"""Selfish hosts, settings of single hosts, and batteries, from the scenario to the results."""
-
-from pathlib import Path
+"""Selfish hosts and other settings of single hosts, from the scenario to the results."""
 
 import pytest
 
 from roamcast import topologies
 from roamcast.analysis.driver import analyse_run
-from roamcast.analysis.report import html
 from roamcast.emulation import runner
 from roamcast.emulation.studies.backends import measure_scenario
-from tests.support import runs
 from tests.support.command import here
-from tests.support.scenarios import chain
+from tests.support.scenarios import SCENARIOS, chain
 
-CASES = Path(__file__).parents[1] / "data" / "cases"
 SELFISH_RELAY = {
     "run": {"duration": 20, "warm_up": 8, "deadline": 6, "capture": False},
     "hosts.1.node.selfish": True,
@@ -29,11 +24,11 @@ def losses(result):
 
 
 def test_a_relay_with_its_own_flood_probability_loses_half_of_the_events():
-    assert measure_scenario(topologies.load(CASES / "selfish.toml"))["numbers"]["ratio"] == 0.5
+    assert measure_scenario(topologies.load(SCENARIOS / "selfish-relay.toml"))["numbers"]["ratio"] == 0.5
 
 
 def test_a_setting_that_must_be_equal_gives_one_error(tmp_path):
-    shown = here("run", CASES / "selfish.toml", "--set", "hosts.1.node.strategy=flood", cwd=tmp_path)
+    shown = here("run", SCENARIOS / "selfish-relay.toml", "--set", "hosts.1.node.strategy=flood", cwd=tmp_path)
     [error] = shown.stderr.splitlines()
     assert "must be equal on all hosts" in error
     assert shown.returncode == 2
@@ -75,30 +70,3 @@ def test_a_detour_around_a_selfish_relay_helps_only_without_the_tree(tmp_path, s
         "node.overhearing": False,
     }
     assert losses(analyse_run(runner.run(chain(SELFISH_RELAY | detour), tmp_path / "run"))) == lost
-
-
-@pytest.mark.extended
-def test_a_relay_stops_when_its_battery_is_empty(tmp_path):
-    result = analyse_run(runs.run(CASES / "battery.toml", tmp_path / "run"))
-    numbers = result.numbers
-    assert numbers["ratio"] == 0.5
-    assert 49.9 < numbers["network_lifetime"] < 41 / 0.82
-    assert numbers["availability"] == pytest.approx((2 * 80 + 40) / (3 * 80), abs=0.001)
-    hosts = result.tables.read("energy").to_pandas().set_index("node")
-    assert hosts["energy"].sum() == pytest.approx(numbers["energy"], abs=1e-3)
-    assert hosts["above_idle"].sum() == pytest.approx(numbers["energy_above_idle"], abs=1e-4)
-    assert hosts.loc[1, "energy"] == pytest.approx(41 - 10 * 0.82, abs=0.01)
-    assert hosts["battery_left"].dropna().to_dict() == {1: 0}
-    assert f"<td>{numbers['network_lifetime']:.2f}</td>" in html.render(result)
-    assert not result.diagnostics
-
-
-def test_a_battery_drains_only_while_its_host_is_up_and_ends_all_restarts():
-    changes = {2: "crash", 5: "start", 12: "stop", 14: "start"}
-    faults = [{"at": at, "host": 1, "action": action} for at, action in changes.items()]
-    run = {"duration": 21, "deadline": 1, "grace": 0}
-    keys = {"run": run, "faults": faults, "hosts.1.battery": 8, "radio.idle_consumption": 1, "node.strategy": "flood"}
-    numbers = measure_scenario(chain(keys | {"workload.publish_interval": 0}))["numbers"]
-    assert numbers["batteries_empty"] == 1
-    assert numbers["network_lifetime"] == pytest.approx(8 + 3, abs=0.002)
-    assert numbers["availability"] == pytest.approx((2 * 20 + 8) / 60, abs=0.001)

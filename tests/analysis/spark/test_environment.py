@@ -1,4 +1,4 @@
-"""Cases 16 and 25: unusual folder names and machines for the analysis."""
+"""Folder names and machines that Spark or Hadoop would stumble over."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def known(summary: Summary) -> dict[str, float]:
     return {key: value for key, value in summary.numbers[0].items() if value == value}
 
 
-def test_case_16_a_run_directory_may_have_any_name(spark, tmp_path, monkeypatch):
+def test_a_run_directory_may_have_any_name(spark, tmp_path, monkeypatch):
     """Uses relative paths. Spark and Hadoop treat some names as globs, URI schemes, hidden files or partitions."""
     log = network(3, 15.0, 4, deadline=5.0)
     monkeypatch.chdir(tmp_path)
@@ -47,7 +47,7 @@ exec "$@"
 """
 
 
-def test_case_25_missing_localhost_is_reported_before_the_run(tmp_path):
+def test_missing_localhost_is_reported_before_the_run(tmp_path):
     """Neither the hosts file nor the resolver knows any name."""
     (tmp_path / "nothing").touch()
     (tmp_path / "walk.toml").write_text(PARK.replace("duration = 120", "duration = 40"))

@@ -1,4 +1,4 @@
-"""Cases 21-23: programs in a host change its interface during a run."""
+"""Programs in a host change its interface during a run."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def notes(directory: Path) -> str:
 
 
 @pytest.mark.parametrize("neighbors", ["frames", "permanent"])
-def test_case_21_a_host_is_reachable_at_its_new_mac_address(tmp_path, neighbors):
+def test_a_host_is_reachable_at_its_new_mac_address(tmp_path, neighbors):
     command = f"ip link set wlan0 down; ip link set wlan0 address {NEW_MAC}; ip link set wlan0 up"
     run = run_with(tmp_path, {1: command}, neighbors)
     assert f"host 1's wlan0 got the Ethernet address {NEW_MAC} at " in notes(run)
@@ -50,7 +50,7 @@ def test_case_21_a_host_is_reachable_at_its_new_mac_address(tmp_path, neighbors)
 
 
 @pytest.mark.parametrize("neighbors", ["frames", "permanent"])
-def test_case_22_an_outage_is_recorded_and_ipv6_addresses_are_restored(tmp_path, neighbors):
+def test_an_outage_is_recorded_and_ipv6_addresses_are_restored(tmp_path, neighbors):
     command = "ip link set wlan0 down; sleep 2; ip link set wlan0 up; sleep 1; ip -6 -o address show wlan0"
     run = run_with(tmp_path, {2: command}, neighbors)
     assert "host 2's wlan0 was down from " in notes(run)
@@ -66,7 +66,7 @@ def test_case_22_an_outage_is_recorded_and_ipv6_addresses_are_restored(tmp_path,
     assert deliveries(run, 2, end)
 
 
-def test_case_23_the_run_continues_after_an_interface_is_deleted(tmp_path):
+def test_the_run_continues_after_an_interface_is_deleted(tmp_path):
     run = run_with(tmp_path, {3: "ip link delete wlan0"})
     manifest = runs.manifest(run)
     assert manifest["outcome"] == "complete"

@@ -1,7 +1,6 @@
 """A range with a path loss model sets the transmit power."""
 
 import tomllib
-from pathlib import Path
 
 import pytest
 
@@ -9,8 +8,9 @@ from roamcast import topologies
 from roamcast.emulation.radio.medium import propagation_of
 from roamcast.emulation.studies.backends import measure_scenario
 from tests.support.command import here
+from tests.support.scenarios import SCENARIOS
 
-RANGE = Path(__file__).parents[1] / "data" / "cases" / "range.toml"
+RANGE = SCENARIOS / "two-ray-range.toml"
 
 
 def reception(scenario, sender, receiver):
@@ -19,7 +19,7 @@ def reception(scenario, sender, receiver):
 
 
 @pytest.mark.extended
-def test_round4_case_08_half_of_the_events_arrive_and_check_prints_the_power(tmp_path):
+def test_half_of_the_events_arrive_and_check_prints_the_power(tmp_path):
     numbers = measure_scenario(topologies.load(RANGE))["numbers"]
     assert (numbers["expected"], numbers["ratio"], numbers["bound"]) == (40, 0.5, 0.5)
     # Free space up to the crossover: -88 dBm + 46.7 dB + 20 log10(250).
