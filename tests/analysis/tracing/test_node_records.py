@@ -2,13 +2,9 @@
 
 from __future__ import annotations
 
-import pytest
-
 from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.tracing.trace import read_traces
 from tests.analysis.support.rundirs import Log
-
-pytestmark = pytest.mark.extended
 
 
 def hops(log: Log, folder, *events: str) -> list[list[tuple]]:

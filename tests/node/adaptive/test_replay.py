@@ -41,6 +41,15 @@ def test_recent_events_are_sent_again_at_their_original_pace():
     assert [later - earlier for earlier, later in pairwise(times)] == pytest.approx([1.5, 1.5], abs=0.01)
 
 
+def test_an_old_event_is_sent_again_soon_because_it_would_expire_at_its_original_pace():
+    network = AdaptiveChain(2, backfill_window=30.0)
+    network.publish(0)
+    network.run(20)
+    leave_tree(network)
+    network.run(5)
+    assert replayed(network) == ["0.1.1"]
+
+
 def test_older_events_wait_for_room_to_speculate_and_then_reach_another_partition():
     network = AdaptiveChain(3)
     network.unlink(1, 2)

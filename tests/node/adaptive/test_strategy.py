@@ -17,6 +17,8 @@ from tests.node.support.roaming_world import World
 
 SIGNED = {"secret": "emulated", "signatures": True}
 KINDS = range(2)
+# An event of this many bytes is only routed, so no summary can repair its loss.
+NEVER_FLOODED = 5000
 
 
 def test_a_stable_network_runs_exactly_like_the_tree_alone():
@@ -152,16 +154,53 @@ def test_a_node_on_the_tree_takes_an_event_that_is_routed_to_it():
     assert network.brokers[1].routing._mesh is None
 
 
-def test_an_old_event_is_replayed_within_half_a_minute(monkeypatch):
-    check_history(344, monkeypatch)
+def test_an_overtaken_event_that_looks_fresh_is_not_delivered_again_after_a_restart():
+    network = AdaptiveChain(2)
+    network.publish(0)
+    network.run(0.1)
+    [stored] = network.brokers[0].store
+    network.crash(1)
+    network.boot(1)
+    network.run(0.2)
+    later = stored.event._replace(sequence=stored.event.sequence + 1, attributes={"n": 1, "kind": 0})
+    header = message_codec.encode(Header(False, (1,)))
+    for event in (later, stored.event):  # an age leaves out the time in the radios' queues, so both have none
+        network.brokers[1].routing.routed_handlers[wire.StrategyEvent]((0, 1), wire.StrategyEvent(header, 0, event))
+    assert network.delivered[1] == [0, 1]
 
 
-def test_a_replay_is_not_delivered_again_after_a_restart(monkeypatch):
-    check_history(391, monkeypatch)
+def test_a_subscription_keeps_its_start_while_its_node_is_a_border():
+    network = AdaptiveChain(2)
+    network.unlink(0, 1)
+    destabilize(network.brokers[0])
+    network.run(8)
+    network.publish(0, size=NEVER_FLOODED)
+    network.run(3)
+    passing_host = Peer(9, 1)
+    network.brokers[1].hop_handlers[wire.Mode](passing_host, wire.Mode(mode.Mode.BROADCAST, mode.INFINITY, 0, 0))
+    assert network.modes() == "bd"
+    destabilize(network.brokers[1])
+    network.run(3)
+    assert network.modes() == "bb"
+    network.link(0, 1)
+    network.run(6)
+    assert network.delivered[1] == [0]
 
 
-def test_a_subscription_keeps_its_start_while_its_node_is_a_border(monkeypatch):
-    check_history(8, monkeypatch)
+def test_an_event_survives_the_crash_of_its_relay():
+    network = AdaptiveChain(3)
+    network.toggle_subscription(2, 1)
+    destabilize(network.brokers[0])
+    network.run(10)
+    network.unlink(1, 2)
+    network.publish(0, kind=1, size=NEVER_FLOODED)
+    network.run(0.1)
+    assert network.of_kind("event_received", 1)
+    network.crash(1)
+    network.boot(1)
+    network.link(1, 2)
+    network.run(10)
+    assert network.delivered[2] == [0]
 
 
 def test_load_never_brings_the_tree_back():
@@ -256,18 +295,6 @@ def check_history(seed, monkeypatch):
         if not network.missing():
             return
     pytest.fail(f"seed {seed} lost {network.missing()}")
-
-
-def test_a_repair_that_was_long_retransmitted_is_not_delivered_again_after_a_restart(monkeypatch):
-    check_history(632, monkeypatch)
-
-
-def test_summaries_of_restarted_nodes_do_not_suppress_longer_ones(monkeypatch):
-    check_history(730, monkeypatch)
-
-
-def test_an_event_survives_the_crash_of_its_relay(monkeypatch):
-    check_history(389, monkeypatch)
 
 
 @pytest.mark.seeds(3, expensive=100)

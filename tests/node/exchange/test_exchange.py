@@ -52,6 +52,14 @@ class Line(ExchangeWorld):
     def link(self, a, b):
         return self.script.neighbors[a][b]
 
+    def stall(self, sender, receiver, seconds):
+        """Delay all further messages in one direction of a link until this time has passed."""
+        self.directions[self.link(sender, receiver), sender][1] = self.time + seconds
+
+    def has_begun(self, node):
+        participant = self.cores[node].exchange.participant
+        return participant is not None and participant.phase.name != "LOCKED"
+
     def is_idle(self):
         cores = [self.cores[node] for node in self.living()]
         return not any(core.exchange.busy or set(core.channels) != set(core.routing.links) for core in cores)
@@ -106,6 +114,21 @@ def test_late_subscription_on_the_old_link_is_relayed():
     world.run(1)
     assert len(world.got[7]) == 1
     assert world.cores[0].exchange.busy
+
+
+def test_even_unordered_gray_events_wait_for_a_subscription_that_has_crossed_the_old_link():
+    world = Line(order="none")
+    outcome = world.exchange(CYCLE, OLD)
+    world.until(lambda: world.has_begun(0))
+    world.stall(3, 4, 1.0)  # the subscription reaches the other side long before its own side's new end
+    got = []
+    world.cores[3].clients.attach("late", got.append)
+    world.cores[3].clients.subscribe("late", "y = 1")
+    world.run(0.5)
+    assert world.cores[1].exchange.participant.colors.gray
+    world.cores[6].clients.publish("out", {"y": 1})
+    world.settle()
+    assert (outcome, len(got)) == (["done"], 1)
 
 
 def test_competing_locks_back_off_until_one_wins():
@@ -333,6 +356,44 @@ def test_long_backfill_continues_over_the_new_link(publisher, forwarding):
     assert len(world.got[7]) < 60
     world.settle()
     assert sorted(world.got[7]) == list(range(60))
+
+
+def test_a_backfill_request_follows_an_old_filter_towards_the_publishers_that_are_now_behind_it():
+    world = Line(backfill_window=10, reconcile="strawman")
+    wanted = "x >= 0 and to = 7"  # broker 1 has long announced this filter to broker 0, for subscriber 7
+    world.cores[6].clients.subscribe("in", wanted)
+    world.settle()
+    world.cut(1, 6)
+    world.run(1)
+    world.cores[7].clients.publish("out", {"x": 0, "to": 7})
+    world.run(1)
+    world.cores[1].clients.attach("in", lambda event: None)
+    world.cores[1].clients.subscribe("in", wanted)  # keeps that announcement through the exchange
+    world.run(1)
+    outcome = world.exchange(CYCLE, OLD)
+    world.run(2)
+    assert outcome == ["done"]
+    world.script.join(1, 6)
+    world.settle()
+    assert world.got[6] == [0]
+
+
+@pytest.mark.parametrize("recovery", ["publisher_pull", "combined"])
+def test_a_pull_detects_the_loss_of_a_black_event_that_could_not_cross_the_new_link(recovery):
+    world = Line(recovery=recovery, gossip_interval=0.1)
+    world.cores[0].clients.attach("in", lambda event: None)
+    world.cores[0].clients.subscribe("in", "to = 7")  # attracts black events to the new end
+    world.run(1)
+    world.cores[6].clients.publish("out", {"x": 0, "to": 7})
+    world.run(1)
+    outcome = world.exchange(CYCLE, OLD)
+    world.until(lambda: world.has_begun(1) and world.cores[1].exchange.participant.phase.name == "RELAYED")
+    world.stall(0, 1, 1.0)  # this side stays black after the new end has announced its counters
+    world.run(0.5)
+    world.discards = lambda sender, receiver, message: (receiver, message.name) == (3, "TAGGED_EVENT")
+    world.cores[6].clients.publish("out", {"x": 1, "to": 7})
+    world.settle()
+    assert (outcome, world.got[7]) == (["done"], [0, 1])
 
 
 def test_backfill_includes_black_events_in_flight():

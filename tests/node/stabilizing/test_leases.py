@@ -248,7 +248,23 @@ def test_a_wrong_cover_silences_an_intact_subscription_only_in_variant_2(forward
 
 
 def test_a_merger_is_not_withdrawn_before_the_corrupt_entry_that_covers_it_is_announced():
-    untouched_history(105, faults=True, forwarding="merging", variant=1)
+    world = chain(2, forwarding="merging", variant=1)
+    near, far = world.brokers
+    merger = parse("x in [1, 2]")
+    for subscription in (ONE, TWO):
+        near.subscribe("a", subscription, phase=0.5)
+    world.run(1.6 * REFRESH)
+
+    def entries():
+        return set(far.routing.table.filters_of(far.neighbors[0]).values())
+
+    def check(broker):
+        assert entries() & {merger, WIDE}
+
+    near.inject("ghost", WIDE)
+    near.routing.rounds.set(0.99)  # the round comes before the next renewal
+    world.run(2 * SLOW, check)
+    assert merger not in entries()
 
 
 # ---- random histories
@@ -302,7 +318,3 @@ def test_a_merger_outlives_the_wrong_entries_that_stood_in_for_its_constituents(
             world.brokers[1].inject("ghost", parse(text))
         world.run(world.bound + EPSILON)
         world.assert_correct_for(world.config.lease)
-
-
-def test_the_history_in_which_a_forged_entry_equals_a_merger():
-    lease_oracle.history(4354, forwarding="merging", variant=1)

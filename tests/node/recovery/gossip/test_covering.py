@@ -122,5 +122,26 @@ def test_a_random_history(recovery, seed):
 
 
 def test_the_sequence_numbers_of_a_recovered_event_reach_the_other_subscribers():
-    """In this history, a relay recovers events by one pattern before it learns the sequence numbers of another."""
-    check_history(NestedRangesWorld, "subscriber_pull", seed=103)
+    """A relay recovers an event by its own pattern before it learns the sequence number of the covered one."""
+    world = chain("publisher_pull")
+    relay = world.brokers[1]
+    handle = relay.link_message
+    delayed = []
+
+    def delay_the_covered_counters(link, message):
+        if type(message) is wire.Counters and link.other_end(1) == 0:
+            delayed.append((link, message))
+            message = wire.Counters(tuple(row for row in message.latest if row[0] != NARROW.hash))
+        handle(link, message)
+
+    world.unlink(0, 1)
+    world.run(8)
+    world.publish(0, "a")
+    relay.link_message = delay_the_covered_counters
+    world.link(0, 1)
+    world.run(8)
+    assert world.of_kind("event_recovered", 1)
+    for link, message in delayed:
+        handle(link, message)
+    world.run(5)
+    assert world.violations() == world.missing() == []
