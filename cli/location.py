@@ -31,7 +31,7 @@ def add_location_options(parser: argparse.ArgumentParser, area_help: str) -> Non
 
 def _parse(option: str, text: str) -> tuple[float, ...]:
     from roamcast.node.filters import FilterError
-    from roamcast.node.location.attributes import parse_area, parse_point
+    from roamcast.node.filters.location.attributes import parse_area, parse_point
 
     try:
         return parse_area(text) if option == "area" else parse_point(text)

@@ -12,8 +12,8 @@ from functools import partial
 from roamcast.diagnostics import Diagnostic
 from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.scheduler import Clock
-from roamcast.node.broker import Broker
-from roamcast.node.faults import Injection, SavedTable, save_table
+from roamcast.node.broker.broker import Broker
+from roamcast.node.broker.faults import Injection, SavedTable, save_table
 from roamcast.topologies import Scenario
 from roamcast.topologies.churn import is_down
 from roamcast.topologies.schema.faults import Corruption, HostFault, damaging

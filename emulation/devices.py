@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from roamcast.emulation.radio import keyed_random
 from roamcast.node import wire
-from roamcast.node.broker import Broker
+from roamcast.node.broker.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Environment
 from roamcast.node.link.endpoint import Decode

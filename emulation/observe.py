@@ -12,7 +12,7 @@ from roamcast.emulation.worlds.sim.garbage_collection import manual_gc
 from roamcast.emulation.worlds.sim.involvement import Involvement
 from roamcast.emulation.worlds.sim.plugin_errors import locate_plugin_errors
 from roamcast.emulation.worlds.sim.world import ScenarioSimulation
-from roamcast.node.broker import Broker
+from roamcast.node.broker.broker import Broker
 from roamcast.topologies import Scenario
 
 # t (s, to the microsecond), node (-1: the world), kind, fields

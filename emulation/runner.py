@@ -29,7 +29,7 @@ from roamcast.emulation.worlds.base import Notify, Refusal, Report, Run, World, 
 from roamcast.mobility import plugins
 from roamcast.mobility.io.tables import links
 from roamcast.mobility.io.trace import CONTACTS, MOVEMENTS
-from roamcast.node import plugins as node_plugins
+from roamcast.node.broker import plugins as node_plugins
 from roamcast.node.config import NodeConfig
 from roamcast.node.schema import config
 from roamcast.node.schema.plugins import PARTS

@@ -12,13 +12,13 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.node import strategy
 from roamcast.node.routing.strategy import Strategy
 from roamcast.node.schema import generate
+from roamcast.node.strategies import strategy
 from tests.support.checkout import PACKAGES, ROOT, relative, tracked_files
 
 # These may use sockets, threads and the clock.
-NODE_IO = ("node/host/", "node/client/", "node/mqtt/")
+NODE_IO = ("node/host/", "node/client/")
 IO_MODULES = {
     "asyncio",
     "multiprocessing",
@@ -112,9 +112,9 @@ def test_the_node_needs_only_cbor2_trio_and_anyio():
             allowed |= {"anyio"}
         if relative(path) == "node/mypyc.py":
             allowed |= {"mypy_extensions"}  # only for type checkers
-        if relative(path) == "node/mqtt/connection.py":
+        if relative(path) == "node/client/mqtt/connection.py":
             allowed |= {"paho"}  # an optional extra
-        if relative(path) in ("node/auth/signing.py", "node/schema/encryption.py"):
+        if relative(path) in ("node/link/auth/signing.py", "node/schema/encryption.py"):
             allowed |= {"cryptography"}  # an optional extra
         for line, name in imports(parsed(path)):
             if name.partition(".")[0] not in allowed:
@@ -213,15 +213,20 @@ def test_reconciler_variants_use_no_private_names_of_their_bases():
 
 
 def test_mesh_strategies_and_the_example_use_only_the_public_interface():
-    files = "mesh/base.py", "mesh/forwarding.py", "mesh/subscribers.py", "routing/services.py", "routing/strategy.py"
+    files = [f"strategies/mesh/{name}.py" for name in ("base", "forwarding", "subscribers")]
+    files += ["routing/services.py", "routing/strategy.py"]
     bases = [found for file in files for found in classes(ROOT / "node" / file)]
     internal = {"table", "links", "hop_handlers", "routed_handlers", "message", *vars(Strategy)}.union(
         *map(private_names, bases)
     )
-    examples = [*modules("docs/examples"), *modules("node/baselines")]
-    for path in [ROOT / "node/mesh/structureless.py", ROOT / "node/mesh/semi_probabilistic.py", *examples]:
+    examples = [*modules("docs/examples"), *modules("node/strategies/baselines")]
+    for path in [
+        ROOT / "node/strategies/mesh/structureless.py",
+        ROOT / "node/strategies/mesh/semi_probabilistic.py",
+        *examples,
+    ]:
         used = {name for _, name in imports(parsed(path)) if name.partition(".")[0] not in sys.stdlib_module_names}
-        assert path not in examples or used <= {"node.strategy"}, path
+        assert path not in examples or used <= {"node.strategies.strategy"}, path
         statements = [item for item in parsed(path).body if isinstance(item, ast.ImportFrom) and item.module in used]
         assert {alias.name for item in statements for alias in item.names} <= set(strategy.__all__), path
         assert not internal & {item.attr for item in ast.walk(parsed(path)) if isinstance(item, ast.Attribute)}, path

@@ -28,7 +28,7 @@ COMMAND_ONLY = (
     "node/host/network/wifi_setup.py",
     "node/host/startup.py",
     "node/host/systemd.py",
-    "node/mqtt/",
+    "node/client/mqtt/",
 )
 FLAG = re.compile(r"--[a-z][a-z-]*")
 # A whole shell command is valid advice for a Python user too, where the API has no equivalent.

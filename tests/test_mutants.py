@@ -35,7 +35,7 @@ def test_a_sample_depends_only_on_the_seed():
 
 def test_a_modules_own_tests_run_first_and_extra_ones_last(monkeypatch):
     monkeypatch.chdir(ROOT)
-    tests = [file.name for file in select_tests(Path("node/link/relay.py"), [Path("tests/test_api.py")])]
+    tests = [file.name for file in select_tests(Path("node/link/unicast/relay.py"), [Path("tests/test_api.py")])]
     assert (tests[0], tests[-1]) == ("test_relay.py", "test_api.py")
 
 

@@ -27,7 +27,7 @@ def studies() -> dict[str, Path]:
 
 def strategies() -> dict[str, Path]:
     """Return the files of the strategies whose copies run as plug-ins, by name."""
-    return {path.stem: path for path in sorted(Path(schema.__file__).parents[1].glob("baselines/[!_]*.py"))}
+    return {path.stem: path for path in sorted(Path(schema.__file__).parents[1].glob("strategies/baselines/[!_]*.py"))}
 
 
 def locate(name: str | Path, folder: Path = Path()) -> Path:

@@ -1,4 +1,4 @@
-"""Decides whether a host was in the area to which an event was published (node/location/attributes.py).
+"""Decides whether a host was in the area to which an event was published (node/filters/location/attributes.py).
 
 Positions are those that the nodes recorded, so the result is exact in every world. Subscriptions to an area need
 nothing here, because they are filters on the publisher's position.

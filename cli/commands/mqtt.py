@@ -76,9 +76,9 @@ def run(args: Arguments) -> int:
     extras.require("mqtt")
     import trio
 
+    from roamcast.node.client.mqtt import bridge
+    from roamcast.node.client.mqtt.connection import BrokerAddress
     from roamcast.node.host.control import paths
-    from roamcast.node.mqtt import bridge
-    from roamcast.node.mqtt.connection import BrokerAddress
 
     both = args.topics if args.topics or args.inbound or args.outbound else ["#"]
     host, port, secure = args.broker
@@ -143,7 +143,7 @@ def _read_password(args: Arguments) -> str | None:
 
 
 def _pattern(text: str) -> str:
-    from roamcast.node.mqtt.topics import is_pattern
+    from roamcast.node.client.mqtt.topics import is_pattern
 
     if not is_pattern(text):
         raise argparse.ArgumentTypeError(

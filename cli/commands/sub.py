@@ -144,7 +144,7 @@ def _open_checkpoint(args: Arguments) -> Checkpoint | bool:
     """Return the value for `catch_up`. Raises UserError if the file has a subscription that the command lacks."""
     from roamcast.node.client.checkpoint_file import CheckpointFile
     from roamcast.node.filters import FilterError, parse
-    from roamcast.node.location.attributes import restrict
+    from roamcast.node.filters.location.attributes import restrict
 
     if args.catch_up is None:
         return False

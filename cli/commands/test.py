@@ -65,9 +65,9 @@ REGRESSION_CHECK = (sys.executable, "-m", "tests.baseline")
 # Tracing makes simulations two or three times slower and disturbs real-time tests. Coverage is therefore measured only
 # on request, over the default tier's tests of these packages.
 COVERED_PACKAGES = (
-    "node/adaptive",
+    "node/strategies/adaptive",
     "node/link",
-    "node/mesh",
+    "node/strategies/mesh",
     "node/overlay",
     "node/reconcile",
     "node/recovery",

@@ -30,9 +30,9 @@ from roamcast.mobility.models import MODELS
 from roamcast.node import schema
 from roamcast.node.client.base import BaseClient
 from roamcast.node.host.settings import RADIO_KEYS, TOP_LEVEL_KEYS
-from roamcast.node.mesh.forwarding import MeshForwarding
 from roamcast.node.schema import config, record_values
 from roamcast.node.schema.key import Key
+from roamcast.node.strategies.mesh.forwarding import MeshForwarding
 from roamcast.topologies.schema import churn, faults, groups, obstacles, radio, run, workload, worlds
 from roamcast.topologies.schema.middleware import Middleware
 from roamcast.topologies.schema.mobility import NoPositions, PluginModel, Static, Trace
@@ -377,7 +377,7 @@ GENERATORS = {
         *_api("roamcast.topologies", "load"),
     ],
     "strategy-classes": lambda: _api(
-        "roamcast.node.strategy",
+        "roamcast.node.strategies.strategy",
         *("BaseStrategy", "MeshStrategy", "SubscriptionStrategy", "Event", "SendFailure", "Subscribers", "BoundedDict"),
     ),
     "prophet-messages": lambda: _excerpt(PROPHET, "class Destination", "    def on_start"),

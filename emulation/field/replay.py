@@ -16,7 +16,7 @@ from typing import Any
 from roamcast.emulation.field.history import History, by_node, union
 from roamcast.emulation.field.logs import Record
 from roamcast.mobility.io.tables.links import LINKS
-from roamcast.node.location.attributes import AREA, RADIUS
+from roamcast.node.filters.location.attributes import AREA, RADIUS
 from roamcast.node.types import NodeId
 from roamcast.topologies import loader
 from roamcast.topologies.keys import Tables

@@ -15,10 +15,10 @@ from roamcast.emulation.fleet.config import Device, Fleet
 from roamcast.emulation.fleet.device import agent, player
 from roamcast.emulation.fleet.management.collection import poll_interval
 from roamcast.emulation.fleet.management.command import Setup
-from roamcast.node.auth import signing
 from roamcast.node.config import NodeConfig
 from roamcast.node.host import settings
 from roamcast.node.host.keys import keyfile, roster
+from roamcast.node.link.auth import signing
 from roamcast.node.schema.config import preset_defaults
 
 # Raspberry Pi OS keeps the journal in memory, and journald's own default syncs only every five minutes.

@@ -12,9 +12,9 @@ from roamcast.emulation import runner
 from roamcast.emulation.field import desk
 from roamcast.emulation.field.logs import MAX_NODE_ID
 from roamcast.emulation.workload.validation import WorkloadError
+from roamcast.node.client.mqtt.topics import is_pattern
 from roamcast.node.host import settings
 from roamcast.node.host.schedule import ContactSchedule
-from roamcast.node.mqtt.topics import is_pattern
 from roamcast.topologies import Scenario, ScenarioError, inheritance, loader
 from roamcast.topologies.errors import from_validation
 from roamcast.topologies.schema.base import AsTuple, Section

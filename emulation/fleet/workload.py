@@ -13,7 +13,7 @@ import cbor2
 
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.workload.driver import Driver
-from roamcast.node.location.geometry import Position
+from roamcast.node.filters.location.geometry import Position
 from roamcast.node.wire.options import NO_OPTIONS, EventOptions
 from roamcast.topologies import Scenario
 

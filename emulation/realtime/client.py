@@ -10,7 +10,7 @@ from roamcast.emulation.realtime.fidelity import DELIVERED, PUBLISHED, ProcessSt
 from roamcast.emulation.realtime.plan import Plan
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.workload.driver import Driver
-from roamcast.node.broker import Broker
+from roamcast.node.broker.broker import Broker
 from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.roaming.device import Device
 from roamcast.node.storage.memory import Disk

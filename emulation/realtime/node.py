@@ -28,7 +28,7 @@ from roamcast.emulation.realtime.fidelity import (
 from roamcast.emulation.realtime.live import control_socket
 from roamcast.emulation.realtime.plan import Plan
 from roamcast.node import wire
-from roamcast.node.broker import Broker
+from roamcast.node.broker.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.host import daemon
 from roamcast.node.host.control.server import ControlServer

@@ -35,7 +35,7 @@ from roamcast.emulation.realtime.interfaces import Interfaces
 from roamcast.emulation.realtime.ipc import Channel, HasFileno
 from roamcast.emulation.realtime.plan import Plan
 from roamcast.emulation.realtime.processes import Failed, Hosts, fork, reap, wait_for
-from roamcast.node.auth.keys import Keyring
+from roamcast.node.link.auth.keys import Keyring
 
 LEAD = 0.05, 0.002  # s between the announcement and the start: fixed, and per host
 REPORT_TIMEOUT = 60.0  # s

@@ -15,8 +15,8 @@ from roamcast.emulation.workload.plan import Event, flow_events, generate, kind_
 from roamcast.emulation.workload.positions import PositionSource
 from roamcast.mobility import Trajectory
 from roamcast.node.client.checkpoint import Checkpoint
-from roamcast.node.durable.subscriber import Update
 from roamcast.node.filters import Filter, parse
+from roamcast.node.recovery.durable.subscriber import Update
 from roamcast.node.types import EventId
 from roamcast.node.wire.codec import AnyEvent
 from roamcast.node.wire.options import NO_OPTIONS

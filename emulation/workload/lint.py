@@ -12,12 +12,12 @@ from roamcast.emulation.workload import plan, schedule
 from roamcast.emulation.workload.positions import point_at
 from roamcast.mobility import Trajectory
 from roamcast.node import wire
-from roamcast.node.auth.signatures import SIGNATURE_BYTES
 from roamcast.node.filters import parse, why_unsatisfiable
-from roamcast.node.location.attributes import X, Y, destination_of
-from roamcast.node.location.geometry import Rectangle
-from roamcast.node.mesh.flooding import rebroadcast_rate
+from roamcast.node.filters.location.attributes import X, Y, destination_of
+from roamcast.node.filters.location.geometry import Rectangle
+from roamcast.node.link.auth.signatures import SIGNATURE_BYTES
 from roamcast.node.schema.config import FLOODING_STRATEGIES
+from roamcast.node.strategies.mesh.flooding import rebroadcast_rate
 from roamcast.node.util.ratelimit import TokenBucket
 from roamcast.node.wire.events import size_of
 from roamcast.topologies.churn import Spans, is_down

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.workload import flows, sampling, schedule
-from roamcast.node.location.attributes import destination_attributes
+from roamcast.node.filters.location.attributes import destination_attributes
 from roamcast.node.wire.options import NO_OPTIONS, EventOptions
 from roamcast.topologies import Scenario
 from roamcast.topologies.publications import Publication

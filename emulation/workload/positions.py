@@ -8,7 +8,7 @@ from typing import Any
 
 from roamcast.emulation.scheduler import Scheduler
 from roamcast.mobility import Trajectory
-from roamcast.node.location.geometry import Point, Position
+from roamcast.node.filters.location.geometry import Point, Position
 
 STEP = 1.0  # m between updates
 MIN_INTERVAL = 0.1  # s between updates

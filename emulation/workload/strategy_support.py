@@ -10,7 +10,7 @@ from types import SimpleNamespace
 from roamcast.emulation.workload import flows, plan
 from roamcast.node.config import NodeConfig, implementations
 from roamcast.node.filters import Filter, parse
-from roamcast.node.strategy import MeshStrategy
+from roamcast.node.strategies.strategy import MeshStrategy
 from roamcast.topologies import Scenario
 
 MAX_EVENTS = 50_000  # Events of each table that are drawn; the later ones come from the same distributions.

@@ -7,10 +7,10 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from roamcast.emulation.workload import advertisements, strategy_support
 from roamcast.errors import RoamcastError
-from roamcast.node.capacity import CLIENT_ADVERTISEMENTS
+from roamcast.node.base.capacity import CLIENT_ADVERTISEMENTS
 from roamcast.node.filters import FilterError, parse
 from roamcast.node.filters.language import check_attributes
-from roamcast.node.location.attributes import X, Y, destination_attributes, restrict
+from roamcast.node.filters.location.attributes import X, Y, destination_attributes, restrict
 from roamcast.node.wire.options import EventOptions
 from roamcast.topologies import Scenario
 from roamcast.topologies.errors import one_line

@@ -7,12 +7,13 @@ base           the calls of both clients, and their turns at the socket
 blocking       `Client`, on the standard library alone
 asynchronous   `AsyncClient`, for asyncio and trio
 roaming        `RoamingClient`, which needs no node on its host and attaches to brokers by radio
+mqtt/          the bridge to an MQTT broker, which is such a client
 """
 
 from roamcast.node.client.blocking import Client
 from roamcast.node.client.errors import ClientError
 from roamcast.node.client.received import Received
-from roamcast.node.durable.gap import Gap
-from roamcast.node.durable.lag import Lag
+from roamcast.node.recovery.durable.gap import Gap
+from roamcast.node.recovery.durable.lag import Lag
 
 __all__ = ["Client", "ClientError", "Gap", "Lag", "Received"]

@@ -12,7 +12,7 @@ from roamcast.node.client.base import BaseClient, Waiter
 from roamcast.node.client.core import publication
 from roamcast.node.client.errors import ClientError
 from roamcast.node.client.received import Received
-from roamcast.node.durable.lag import Lag
+from roamcast.node.recovery.durable.lag import Lag
 
 T = TypeVar("T")
 

@@ -17,8 +17,8 @@ from roamcast.node.client.checkpoint import Checkpoint
 from roamcast.node.client.errors import CheckpointError, ClientError, NotStoredError, OutcomeUnknownError
 from roamcast.node.client.inbox import Inbox, OnGap
 from roamcast.node.client.received import Received
-from roamcast.node.durable.gap import Gap
 from roamcast.node.host.control import protocol
+from roamcast.node.recovery.durable.gap import Gap
 
 CatchUp = bool | str | Path | Checkpoint
 T = TypeVar("T")

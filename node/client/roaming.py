@@ -45,11 +45,9 @@ from roamcast.node.client.errors import CheckpointError, ClientError, NotStoredE
 from roamcast.node.client.inbox import Inbox, OnGap
 from roamcast.node.client.received import Received
 from roamcast.node.config import NodeConfig
-from roamcast.node.durable.gap import Gap
-from roamcast.node.durable.lag import Lag
-from roamcast.node.durable.participant import STORAGE_ADVICE
-from roamcast.node.durable.subscriber import Update
 from roamcast.node.filters import Filter, FilterError, parse
+from roamcast.node.filters.location.attributes import destination_attributes, parse_point, restrict, split_location
+from roamcast.node.filters.location.geometry import Position
 from roamcast.node.filters.nested import flatten, unflatten
 from roamcast.node.host import DaemonError
 from roamcast.node.host.environment import HostEnvironment
@@ -60,10 +58,12 @@ from roamcast.node.host.network.udp import UdpTransport
 from roamcast.node.host.recording.logs import FieldRecordLog
 from roamcast.node.host.settings import MEGABYTE, Settings, path_error, value_error
 from roamcast.node.host.sqlite_storage import SqliteStorage, database_path
-from roamcast.node.local_clients import RequestError
-from roamcast.node.location.attributes import destination_attributes, parse_point, restrict, split_location
-from roamcast.node.location.geometry import Position
+from roamcast.node.recovery.durable.gap import Gap
+from roamcast.node.recovery.durable.lag import Lag
+from roamcast.node.recovery.durable.participant import STORAGE_ADVICE
+from roamcast.node.recovery.durable.subscriber import Update
 from roamcast.node.roaming.device import TOKEN_BYTES, Device
+from roamcast.node.routing.local_clients import RequestError
 from roamcast.node.schema import config_warnings
 from roamcast.node.schema.record_values import RESUMING_CLIENT_PREFIX
 from roamcast.node.storage import StorageError

@@ -1,4 +1,4 @@
-"""The filter language, matching, covering and merging of filters."""
+"""The filter language, matching, covering and merging of filters, and positions as attributes (location/)."""
 
 from roamcast.node.filters.covering import (
     comparison_cost,

@@ -10,8 +10,8 @@ from urllib.parse import urlsplit
 
 import trio
 
+from roamcast.node.filters.location.geometry import Position, coordinates, project
 from roamcast.node.host import print_status
-from roamcast.node.location.geometry import Position, coordinates, project
 
 PORT = 2947
 RETRY_DELAY = 2.0  # s between connection attempts

@@ -16,12 +16,12 @@ from typing import Any
 
 from roamcast.errors import RoamcastError
 from roamcast.node import schema
-from roamcast.node.auth.keys import Keyring
-from roamcast.node.auth.signing import SigningKeys
 from roamcast.node.config import NodeConfig
+from roamcast.node.filters.location.geometry import coordinates
 from roamcast.node.host import gpsd
 from roamcast.node.host.network import wifi_setup
-from roamcast.node.location.geometry import coordinates
+from roamcast.node.link.auth.keys import Keyring
+from roamcast.node.link.auth.signing import SigningKeys
 from roamcast.node.schema import seeds
 from roamcast.node.schema.config import keys as known_keys
 from roamcast.node.schema.ieee80211 import default_rates

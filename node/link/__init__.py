@@ -1,1 +1,1 @@
-"""The link layer: the endpoint, neighbor discovery, reliable channels and hop-by-hop relaying."""
+"""The link layer: the endpoint, authentication, neighbor discovery, reliable channels and hop-by-hop unicasts."""

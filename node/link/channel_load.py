@@ -15,8 +15,8 @@ import math
 from typing import Final, NamedTuple
 
 from roamcast.node import wire
-from roamcast.node.component import Component
-from roamcast.node.interfaces import Broadcaster, Neighborhood
+from roamcast.node.base.component import Component
+from roamcast.node.base.interfaces import Broadcaster, Neighborhood
 from roamcast.node.link.airtime import broadcast_cost, transfer_cost
 from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.discovery.neighbors import MAX_NEIGHBORS

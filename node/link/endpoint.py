@@ -10,12 +10,12 @@ from collections.abc import Callable
 from typing import Final
 
 from roamcast.node import __version__, wire
-from roamcast.node.auth.challenge import Challenges
-from roamcast.node.auth.keys import Keyring
-from roamcast.node.auth.signatures import KeyedNode
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Environment
 from roamcast.node.link.airtime import broadcast_cost, unicast_cost
+from roamcast.node.link.auth.challenge import Challenges
+from roamcast.node.link.auth.keys import Keyring
+from roamcast.node.link.auth.signatures import KeyedNode
 from roamcast.node.link.fallback import RateFallback
 from roamcast.node.link.handshake_budget import HandshakeBudget
 from roamcast.node.link.time_scale import ScaledEnvironment, scaled_config

@@ -6,7 +6,7 @@ channel for good. Unicasts cannot be overheard. Each node therefore takes an equ
 
 from __future__ import annotations
 
-from roamcast.node.interfaces import LocalNode
+from roamcast.node.base.interfaces import LocalNode
 from roamcast.node.link.airtime import broadcast_cost
 from roamcast.node.types import NodeId
 from roamcast.node.util.ratelimit import Rate, TokenBucket

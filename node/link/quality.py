@@ -10,7 +10,7 @@ from __future__ import annotations
 import math
 from typing import Final, NamedTuple
 
-from roamcast.node.interfaces import LocalNode
+from roamcast.node.base.interfaces import LocalNode
 from roamcast.node.link.discovery.neighbors import Neighbors
 from roamcast.node.link.reliable.channels import ChannelManager
 from roamcast.node.types import LinkId, NodeId

@@ -15,7 +15,7 @@ import math
 from collections.abc import Callable
 from typing import Final
 
-from roamcast.node.interfaces import LocalNode
+from roamcast.node.base.interfaces import LocalNode
 from roamcast.node.link.channel_load import SATURATION, ChannelLoad
 from roamcast.node.link.congestion import MIN_PAUSE, clamp
 from roamcast.node.util.ratelimit import Rate, TokenBucket

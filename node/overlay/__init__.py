@@ -3,6 +3,8 @@
 A tree reports `gained`, `lost`, `replaced`, `abandoned` and `tree_changed` to its listener
 (cugola-frey-murphy-picco-dynamic-topology, section III-A). A reconfiguration is identified by the lost link.
 Each end of that link reports `lost` before `replaced`, or neither if it has restarted. A merge reports only `gained`.
+
+The trees are maodv/, colored/ and fixed/. optimize/ looks for a cheaper tree, and exchange/ replaces a working link.
 """
 
 from __future__ import annotations
@@ -10,7 +12,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import NamedTuple, Protocol
 
-from roamcast.node.interfaces import (
+from roamcast.node.base.interfaces import (
     HopRelay,
     LocalNode,
     Neighborhood,
@@ -35,7 +37,7 @@ class Context:
 
 
 class Plan(NamedTuple):
-    """A planned exchange (node/exchange/), as seen by one broker of its cycle.
+    """A planned exchange (node/overlay/exchange/), as seen by one broker of its cycle.
 
     The old link splits the cycle into two sides. On each, *inward* leads to the old link and *outward* to the new one.
     """

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import ClassVar, Protocol
 
 from roamcast.node import wire
-from roamcast.node.component import Component
-from roamcast.node.interfaces import TreeStatus
+from roamcast.node.base.component import Component
+from roamcast.node.base.interfaces import TreeStatus
 from roamcast.node.link.discovery.neighbors import Neighbors
 from roamcast.node.link.endpoint import Endpoint
 from roamcast.node.mypyc import mypyc_attr
@@ -24,7 +24,7 @@ class Tree(Component):
 
     def __init__(self) -> None:
         super().__init__()
-        self.suspended = False  # while the node broadcasts its events instead (node/adaptive)
+        self.suspended = False  # while the node broadcasts its events instead (node/strategies/adaptive)
 
     def status(self) -> TreeStatus:
         """Return this node's position in its tree."""

@@ -23,9 +23,9 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Generic, NamedTuple, Protocol, TypeVar
 
-from roamcast.node.component import Component
+from roamcast.node.base.component import Component
+from roamcast.node.base.interfaces import Channels, LocalNode, SourceRouting
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import Channels, LocalNode, SourceRouting
 from roamcast.node.routing.overrides import AllFilters
 from roamcast.node.routing.table import FilterHash, SubscriptionTable
 from roamcast.node.types import LinkId, NodeId

@@ -15,7 +15,7 @@ from itertools import chain
 from typing import NamedTuple
 
 from roamcast.node import reconcile, wire
-from roamcast.node.component import RoutedHandlers
+from roamcast.node.base.component import RoutedHandlers
 from roamcast.node.environment import Timer
 from roamcast.node.reconcile import MAX_RECONFIGURATIONS, Context, Path, Replacement, Routing
 from roamcast.node.reconcile.flush import Flush

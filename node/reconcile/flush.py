@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 
 from roamcast.node import wire
-from roamcast.node.component import LinkHandlers
+from roamcast.node.base.component import LinkHandlers
 from roamcast.node.reconcile import Context, Path, Replacement, Routing, head_end_index
 from roamcast.node.types import LinkId
 from roamcast.node.util.containers import SeenSet

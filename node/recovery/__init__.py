@@ -3,7 +3,8 @@
 - backfill.py: a tree link was broken.
 - overhearing.py: the tree is slow to bring an event that the radio has already heard.
 - carry/: no path ever connects the publisher and the subscriber.
+- durable/: a subscriber needs every event, in order, whatever the cause.
 - gossip/: links lose events, as in costa-epidemic-reliability.
 
-Several protocols may bring the same event. node/delivery.py decides which copy reaches a client.
+Several protocols may bring the same event. node/broker/delivery.py decides which copy reaches a client.
 """

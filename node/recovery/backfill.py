@@ -16,11 +16,11 @@ from collections.abc import Collection
 from typing import Final
 
 from roamcast.node import schema, wire
+from roamcast.node.base.event_cache import CachedEvent, EventCache
+from roamcast.node.base.interfaces import Channels, EventTest, ForwardEvent
 from roamcast.node.environment import Runtime
 from roamcast.node.filters import Filter, Index
-from roamcast.node.interfaces import Channels, EventTest, ForwardEvent
 from roamcast.node.link.recovery_budget import RecoveryBudget
-from roamcast.node.store import EventStore, StoredEvent
 from roamcast.node.types import LinkId
 from roamcast.node.wire.events import AnyEvent, id_text
 
@@ -35,7 +35,7 @@ OFFER_TIMEOUT: Final = 30.0  # s; an unanswered offer must not block the link fo
 class RecentEvents:
     """The stored events that the tree has routed through this broker in the last `window` seconds."""
 
-    def __init__(self, window: float, store: EventStore) -> None:
+    def __init__(self, window: float, store: EventCache) -> None:
         self._window = window
         self.store = store
         self._large_added_at = -math.inf  # s
@@ -57,7 +57,7 @@ class RecentEvents:
 
     def missed(
         self, link: LinkId, filters: Collection[Filter], since: float, only: EventTest | None = None
-    ) -> list[StoredEvent]:
+    ) -> list[CachedEvent]:
         """Return the matching events that arrived since `since` (s) and have not crossed the link, oldest first.
 
         From now on they count as having crossed it. `only` selects further.
@@ -85,8 +85,8 @@ class _Transfer:
     __slots__ = ("offered", "offered_at", "since", "waiting")
 
     def __init__(self) -> None:
-        self.waiting: deque[StoredEvent] = deque()  # oldest first
-        self.offered: list[StoredEvent] = []  # in the unanswered offer
+        self.waiting: deque[CachedEvent] = deque()  # oldest first
+        self.offered: list[CachedEvent] = []  # in the unanswered offer
         self.offered_at = 0.0  # s
         self.since = math.inf  # s, the earliest time that the peer has asked for since its last answer
 
@@ -101,7 +101,7 @@ class Backfill:
     def __init__(
         self,
         env: Runtime,
-        store: EventStore,
+        store: EventCache,
         budget: RecoveryBudget,
         channels: Channels,
         window: float,
@@ -173,7 +173,7 @@ class Backfill:
 
     def _offer(self, link: LinkId, transfer: _Transfer) -> None:
         self._drop_evicted(link, transfer)
-        batch: list[StoredEvent] = []
+        batch: list[CachedEvent] = []
         waiting = transfer.waiting
         size = 0
         while waiting and len(batch) < MAX_OFFERED_EVENTS:
@@ -189,7 +189,7 @@ class Backfill:
             self._budget.charge(self._budget.load.count_unicast(len(wire.encode_message(offer))))
             self._channels.send([link], offer)
 
-    def _record(self, link: LinkId, batch: list[StoredEvent], dropped: int) -> None:
+    def _record(self, link: LinkId, batch: list[CachedEvent], dropped: int) -> None:
         if batch or dropped:
             self._env.record(
                 "backfilled", link=str(link), events=[id_text(entry.event) for entry in batch], skipped=dropped

@@ -7,11 +7,12 @@ so the routing is unaffected.
 
 from __future__ import annotations
 
-from roamcast.node import capacity, wire
-from roamcast.node.auth.signatures import Signatures
-from roamcast.node.interfaces import Delivery, LocalNode
-from roamcast.node.local_clients import LocalClients
+from roamcast.node import wire
+from roamcast.node.base import capacity
+from roamcast.node.base.interfaces import Delivery, LocalNode
+from roamcast.node.link.auth.signatures import Signatures
 from roamcast.node.routing.duplicates import SeenEvents
+from roamcast.node.routing.local_clients import LocalClients
 from roamcast.node.types import NodeId
 from roamcast.node.wire.events import EventVersion, key_of, size_of, version_of
 from roamcast.node.wire.options import options_of

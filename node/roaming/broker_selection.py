@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 
 from roamcast.node import wire
-from roamcast.node.interfaces import Radio
+from roamcast.node.base.interfaces import Radio
 from roamcast.node.link.discovery.binding import Binding
 from roamcast.node.link.discovery.neighbor import Neighbor, clamp_interval
 from roamcast.node.types import NodeId, Peer

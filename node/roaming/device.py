@@ -11,27 +11,27 @@ from enum import auto
 from typing import Any
 
 from roamcast.node import wire
-from roamcast.node.auth.keys import Keyring
-from roamcast.node.auth.signatures import Signatures
-from roamcast.node.auth.signing import SigningKeys
-from roamcast.node.component import HopHandlers
+from roamcast.node.base.component import HopHandlers
+from roamcast.node.base.group_commit import Database
+from roamcast.node.base.interfaces import Neighborhood
 from roamcast.node.config import NodeConfig
-from roamcast.node.database import Database
-from roamcast.node.durable.participant import DurableParticipant, Message
-from roamcast.node.durable.subscriber import OnUpdate
 from roamcast.node.environment import Environment
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import Neighborhood
+from roamcast.node.filters.location.geometry import Position
+from roamcast.node.link.auth.keys import Keyring
+from roamcast.node.link.auth.signatures import Signatures
+from roamcast.node.link.auth.signing import SigningKeys
 from roamcast.node.link.channel_load import ChannelLoad
 from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.endpoint import Decode, Endpoint
 from roamcast.node.link.recovery_budget import RecoveryBudget
 from roamcast.node.link.reliable.channels import ChannelManager
-from roamcast.node.local_clients import Deliver, LocalClients
-from roamcast.node.location.geometry import Position
+from roamcast.node.recovery.durable.participant import DurableParticipant, Message
+from roamcast.node.recovery.durable.subscriber import OnUpdate
 from roamcast.node.roaming.broker_selection import BrokerSelector
 from roamcast.node.roaming.keepalive import Keepalive
 from roamcast.node.roaming.uplink import Uplink
+from roamcast.node.routing.local_clients import Deliver, LocalClients
 from roamcast.node.storage import Committed
 from roamcast.node.types import Epoch, EventId, LinkId, NodeId, Peer, Route
 from roamcast.node.util.fsm import State, Transitions, transition

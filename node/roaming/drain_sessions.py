@@ -12,10 +12,10 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 
 from roamcast.node import wire
-from roamcast.node.auth.signatures import Signatures
-from roamcast.node.component import Component
-from roamcast.node.interfaces import Channels, LocalNode, Neighborhood
-from roamcast.node.link.source_route import SourceRouter
+from roamcast.node.base.component import Component
+from roamcast.node.base.interfaces import Channels, LocalNode, Neighborhood
+from roamcast.node.link.auth.signatures import Signatures
+from roamcast.node.link.unicast.source_route import SourceRouter
 from roamcast.node.roaming.buffer import Entry, record_dropped
 from roamcast.node.roaming.handoff import event_batch
 from roamcast.node.roaming.session import Session

@@ -22,9 +22,9 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from roamcast.node import schema, wire
-from roamcast.node.auth.signatures import Signatures
-from roamcast.node.component import HopHandlers, LinkHandlers, RoutedHandlers
-from roamcast.node.interfaces import Radio, SessionRouter
+from roamcast.node.base.component import HopHandlers, LinkHandlers, RoutedHandlers
+from roamcast.node.base.interfaces import Radio, SessionRouter
+from roamcast.node.link.auth.signatures import Signatures
 from roamcast.node.link.reliable.channels import ChannelManager
 from roamcast.node.overlay.tree import Tree
 from roamcast.node.roaming.buffer import Entry, record_dropped

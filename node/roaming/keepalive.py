@@ -15,10 +15,10 @@ from dataclasses import dataclass
 from enum import auto
 
 from roamcast.node import wire
+from roamcast.node.base.interfaces import Radio
 from roamcast.node.environment import Timer
-from roamcast.node.interfaces import Radio
 from roamcast.node.link.discovery.neighbor import FALSE_TIMEOUT_PROBABILITY, MAX_PROBES
-from roamcast.node.link.relay import ACK_TIMEOUTS
+from roamcast.node.link.unicast.relay import ACK_TIMEOUTS
 from roamcast.node.roaming.broker_selection import BrokerSelector
 from roamcast.node.routing.table import FilterHash, digest_of
 from roamcast.node.types import NodeId, Peer

@@ -13,7 +13,7 @@ from functools import partial
 from typing import Any
 
 from roamcast.node import wire
-from roamcast.node.interfaces import Neighborhood, SourceRouting
+from roamcast.node.base.interfaces import Neighborhood, SourceRouting
 from roamcast.node.roaming.handoff import Handoffs
 from roamcast.node.types import NodeId, Peer, Route
 

@@ -9,8 +9,8 @@ from enum import auto
 from functools import partial
 
 from roamcast.node import wire
+from roamcast.node.base.interfaces import LocalNode
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import LocalNode
 from roamcast.node.link.reliable.channels import ChannelManager
 from roamcast.node.roaming.buffer import Buffer, Entry, record_dropped
 from roamcast.node.roaming.keepalive import DigestCheck

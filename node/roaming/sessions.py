@@ -7,11 +7,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from roamcast.node import capacity, schema, wire
-from roamcast.node.auth.signatures import Signatures
-from roamcast.node.component import Component, LinkHandlers
+from roamcast.node import schema, wire
+from roamcast.node.base import capacity
+from roamcast.node.base.component import Component, LinkHandlers
+from roamcast.node.base.interfaces import FilterObserver, Neighborhood, Radio, SessionRouter, SourceRouting
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import FilterObserver, Neighborhood, Radio, SessionRouter, SourceRouting
+from roamcast.node.link.auth.signatures import Signatures
 from roamcast.node.link.discovery.neighbor import MAX_KEEPALIVE_INTERVALS
 from roamcast.node.link.reliable.channels import ChannelManager
 from roamcast.node.overlay.tree import Tree

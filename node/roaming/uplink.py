@@ -9,9 +9,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Protocol
 
-from roamcast.node import capacity, wire
+from roamcast.node import wire
+from roamcast.node.base import capacity
+from roamcast.node.base.interfaces import LocalNode
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import LocalNode
 from roamcast.node.link.reliable.channels import ChannelManager
 from roamcast.node.roaming.buffer import Buffer, Entry
 from roamcast.node.roaming.keepalive import state_digest

@@ -13,8 +13,8 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 
 from roamcast.node import wire
+from roamcast.node.base.interfaces import PUBLISHERS, Digest
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import PUBLISHERS, Digest
 from roamcast.node.routing.channel_adapter import ChannelAdapter
 from roamcast.node.routing.damage import Damage, Entries
 from roamcast.node.routing.overrides import AllFilters

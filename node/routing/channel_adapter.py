@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from roamcast.node.interfaces import Channels
+from roamcast.node.base.interfaces import Channels
 from roamcast.node.mypyc import mypyc_attr
 
 

@@ -21,7 +21,7 @@ from collections import OrderedDict
 from collections.abc import Callable
 from typing import Final
 
-from roamcast.node import capacity
+from roamcast.node.base import capacity
 from roamcast.node.types import Epoch, NodeId
 from roamcast.node.util.containers import SeenSet
 from roamcast.node.util.ratelimit import RateLimiter

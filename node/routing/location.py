@@ -15,8 +15,8 @@ from collections.abc import Iterable, Sequence
 
 from roamcast.node import wire
 from roamcast.node.filters import Filter
-from roamcast.node.location.attributes import area_of, destination_of, origin_of
-from roamcast.node.location.geometry import EVERYWHERE, MAX_COORDINATE, Area, Point, Rectangle, bounding_box
+from roamcast.node.filters.location.attributes import area_of, destination_of, origin_of
+from roamcast.node.filters.location.geometry import EVERYWHERE, MAX_COORDINATE, Area, Point, Rectangle, bounding_box
 from roamcast.node.routing.overrides import AllFilters
 from roamcast.node.routing.propagation import MAX_SINCE
 from roamcast.node.routing.strategy import Context

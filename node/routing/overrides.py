@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from roamcast.node.capacity import FilterQuota
+from roamcast.node.base.capacity import FilterQuota
 from roamcast.node.filters import Filter
 from roamcast.node.routing.table import FilterHash
 from roamcast.node.types import LinkId

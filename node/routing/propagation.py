@@ -5,7 +5,8 @@ from __future__ import annotations
 import math
 from collections.abc import Collection
 
-from roamcast.node import capacity, wire
+from roamcast.node import wire
+from roamcast.node.base import capacity
 from roamcast.node.filters import Filter
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.routing.announcements.announced import WILDCARD

@@ -14,8 +14,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Final, Protocol
 
 from roamcast.node import wire
+from roamcast.node.base.interfaces import Channels, Digest, LocalNode
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import Channels, Digest, LocalNode
 from roamcast.node.routing.announcements.announced import WILDCARD, AnnouncedFilters
 from roamcast.node.routing.table import FilterHash, SubscriptionTable, batches
 from roamcast.node.types import LinkId, NodeId

@@ -11,9 +11,9 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from roamcast.node import wire
-from roamcast.node.component import Component
-from roamcast.node.filters import Filter
-from roamcast.node.interfaces import (
+from roamcast.node.base.component import Component
+from roamcast.node.base.event_cache import EventCache
+from roamcast.node.base.interfaces import (
     BackfillSender,
     Broadcaster,
     Channels,
@@ -23,14 +23,14 @@ from roamcast.node.interfaces import (
     Recovery,
     TreeView,
 )
-from roamcast.node.link.one_hop import OneHopTransport
+from roamcast.node.filters import Filter
 from roamcast.node.link.recovery_budget import RecoveryBudget
+from roamcast.node.link.unicast.one_hop import OneHopTransport
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.routing.announcements.announced import AnnouncedFilters
 from roamcast.node.routing.damage import Damage, Entries
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
-from roamcast.node.store import EventStore
 from roamcast.node.types import LinkId, NodeId
 from roamcast.node.wire.events import AnyEvent, id_of, record_fields
 
@@ -50,7 +50,7 @@ class Context:
     delivery: Delivery
     table: SubscriptionTable
     seen: SeenEvents
-    store: EventStore
+    store: EventCache
     recovery: Recovery | None
     create_backfill: Callable[[Channels, float, ForwardEvent], BackfillSender]  # the number is its window in seconds
     budget: RecoveryBudget

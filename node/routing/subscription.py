@@ -14,11 +14,11 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import partial
 
 from roamcast.node import wire
+from roamcast.node.base.interfaces import Digest
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Filter
 from roamcast.node.filters.cover_index import CoverIndex
-from roamcast.node.interfaces import Digest
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.routing.announcements import barrier
 from roamcast.node.routing.announcements.announced import WILDCARD, AnnouncedFilters, send_changes
@@ -204,7 +204,7 @@ class SubscriptionForwarding(PropagatingStrategy):
         """Return whether the link has assumed entries that its peer does not know yet."""
         return link in self.overrides.assumed
 
-    # ---- the steps of a planned exchange (node/exchange/participant.py)
+    # ---- the steps of a planned exchange (node/overlay/exchange/participant.py)
     def add_planned_link(self, link: LinkId) -> None:
         """Like `add_link`, but without backfill, because the peer has missed nothing."""
         self._open(link, None)

@@ -10,7 +10,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from hashlib import blake2s
 from typing import cast
 
-from roamcast.node import capacity, schema
+from roamcast.node import schema
+from roamcast.node.base import capacity
 from roamcast.node.filters import Attributes, Filter, Index
 from roamcast.node.filters.cover_index import CoverIndex
 from roamcast.node.filters.language import HASH_BYTES

@@ -10,17 +10,17 @@ from collections.abc import Iterable, Sequence
 from typing import ClassVar
 
 from roamcast.node import wire
-from roamcast.node.filters import Filter
-from roamcast.node.interfaces import (
+from roamcast.node.base.interfaces import (
     BackfillSender,
     Digest,
 )
+from roamcast.node.base.selfishness import withholds
+from roamcast.node.filters import Filter
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.routing.announcements.announced import AnnouncedFilters
 from roamcast.node.routing.overrides import AllFilters
 from roamcast.node.routing.strategy import Context, Strategy
 from roamcast.node.routing.table import FilterHash
-from roamcast.node.selfishness import withholds
 from roamcast.node.types import LinkId, NodeId, link_text
 from roamcast.node.wire.events import AnyEvent, age_of, id_text, record_fields, size_of
 
@@ -38,7 +38,7 @@ class TreeStrategy(Strategy):
         self._load = ctx.budget.load
         self._record_events = ctx.record_events
         self._backfill: BackfillSender | None = None
-        self.blocked_link: LinkId | None = None  # closed to events during an exchange (node/exchange/colors.py)
+        self.blocked_link: LinkId | None = None  # closed to events during an exchange (node/overlay/exchange/colors.py)
         self.link_handlers = {
             **dict.fromkeys(wire.EVENTS, self._event_received),
             wire.Late: self._late_received,

@@ -21,7 +21,7 @@ INDEX = "index.json"
 SUFFIX = EXTENSION_SUFFIXES[0]  # names the Python version and the platform
 
 PACKAGE = Path(__file__).absolute().parent
-IN_CHECKOUT = (PACKAGE.parent.parent / "node/broker.py").is_file()
+IN_CHECKOUT = (PACKAGE.parent.parent / "node/broker/broker.py").is_file()
 SOURCES = PACKAGE.parent.parent if IN_CHECKOUT else PACKAGE  # the parent of node/ and emulation/
 BUILD = Path(os.environ.get(FOLDER) or SOURCES / ("build/compiled" if IN_CHECKOUT else "_compiled"))
 

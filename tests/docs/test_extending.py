@@ -209,8 +209,8 @@ def test_a_run_archives_its_plugins_and_repeats_only_with_the_same_source(folder
         ),
         (
             (
-                "from roamcast.node.strategy",
-                "from roamcast.node.broker import Broker\nfrom roamcast.node.strategy",
+                "from roamcast.node.strategies.strategy",
+                "from roamcast.node.broker.broker import Broker\nfrom roamcast.node.strategies.strategy",
             ),
             "near.py",
             "imports a module that itself loads the plugins",

@@ -13,7 +13,7 @@ from roamcast import topologies
 from roamcast.cli.commands.pub import parse_attributes
 from roamcast.cli.errors import UserError
 from roamcast.node import schema
-from roamcast.node.broker import Broker
+from roamcast.node.broker.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import FilterError, parse
 from roamcast.node.host import settings

@@ -19,11 +19,11 @@ from tests.mutants.selection import select_tests
 DEFAULT_PATHS = (
     "node/link",
     "node/recovery/carry",
-    "node/mesh",
+    "node/strategies/mesh",
     "node/overlay/fixed",
-    "node/mqtt",
-    "node/broker.py",
-    "node/core.py",
+    "node/client/mqtt",
+    "node/broker/broker.py",
+    "node/broker/core.py",
     "analysis/delivery",
 )
 PRELOADED = ("numpy", "pandas", "pydantic", "scipy.spatial", "trio")  # imported once instead of for each mutant

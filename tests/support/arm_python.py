@@ -3,7 +3,7 @@
 To run any of the node's tests there:
 
     PYTHONPATH=src .venv/bin/python -m tests.support.arm_python armhf 13 FOLDER
-    FOLDER/python-test -m pytest tests/node/durable
+    FOLDER/python-test -m pytest tests/node/recovery/durable
 """
 
 from __future__ import annotations

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 from roamcast import topologies
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.worlds.sim.world import ScenarioSimulation
-from roamcast.node.broker import Broker
+from roamcast.node.broker.broker import Broker
 from roamcast.node.host.contacts import ContactRecorder
 from tests.support.field_logs import WALK, record, write
 

@@ -8,7 +8,7 @@ import pytest
 from roamcast import topologies
 from roamcast.analysis.metrics.streaming import MetricsCollector
 from roamcast.emulation.observe import observe
-from roamcast.node.location.locator import Locator
+from roamcast.node.filters.location.locator import Locator
 from tests.support.scenarios import chain, codes, flow
 
 SHORT = {"run.duration": 24, "run.warm_up": 9, "run.deadline": 3}

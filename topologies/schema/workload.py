@@ -68,7 +68,7 @@ class Subscribe(Section):
 
     @property
     def all_filters(self) -> tuple[str, ...]:
-        """The filter expressions, restricted to `area` (node/location/attributes.py)."""
+        """The filter expressions, restricted to `area` (node/filters/location/attributes.py)."""
         texts = self.filters if self.filter is None else (self.filter, *self.filters)
         if self.area is None:
             return texts

@@ -6,7 +6,7 @@ deliver (GRTR, section 3.6), and request those that they lack. Filters spread wi
 
 from typing import NamedTuple
 
-from roamcast.node.strategy import EventId, Filter, MeshStrategy
+from roamcast.node.strategies.strategy import EventId, Filter, MeshStrategy
 
 MAX_DESTINATIONS = 256
 MAX_OFFERED = 32  # events in one message

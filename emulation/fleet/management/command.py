@@ -14,7 +14,7 @@ import cbor2
 
 from roamcast.emulation.fleet import FleetError
 from roamcast.emulation.fleet.device import agent
-from roamcast.node.auth import signing
+from roamcast.node.link.auth import signing
 
 MAX_BYTES = 4 * 10**6  # as sent
 MAX_PLAIN_BYTES = 64 * 10**6

@@ -19,8 +19,8 @@ from roamcast.emulation.reproduction.overlay.network import End, Network, Timer,
 from roamcast.emulation.reproduction.overlay.parameters import Parameters
 from roamcast.emulation.reproduction.overlay.scripted_tree import StaticTree
 from roamcast.node import wire
+from roamcast.node.broker.core import RoutingCore
 from roamcast.node.config import NodeConfig
-from roamcast.node.core import RoutingCore
 from roamcast.node.environment import Runtime
 from roamcast.node.link.reliable.segment import DROPPABLE
 from roamcast.node.mypyc import mypyc_attr

@@ -5,9 +5,9 @@ from __future__ import annotations
 import math
 
 from roamcast.node import wire
+from roamcast.node.base.interfaces import Radio
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Runtime
-from roamcast.node.interfaces import Radio
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.types import LinkId, NodeId, Peer, Route
 

@@ -17,7 +17,7 @@ from typing import Any
 
 from roamcast.emulation.reproduction.overlay.sizes import SINGLE, numbers, patterns
 from roamcast.node import wire
-from roamcast.node.component import LinkHandlers
+from roamcast.node.base.component import LinkHandlers
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.types import LinkId
 

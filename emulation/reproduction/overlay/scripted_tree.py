@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Iterator
 from itertools import pairwise
 from typing import Any
 
-from roamcast.node.interfaces import TreeListener, TreeStatus
+from roamcast.node.base.interfaces import TreeListener, TreeStatus
 from roamcast.node.overlay import Plan
 from roamcast.node.overlay.tree import Tree
 from roamcast.node.types import LinkId, NodeId

@@ -16,13 +16,13 @@ from roamcast.emulation.reproduction.overlay.endpoint import NoSourceRouting, Ov
 from roamcast.emulation.reproduction.thesis.runtime import ClockRuntime
 from roamcast.emulation.scheduler import Clock
 from roamcast.node import overlay, wire
+from roamcast.node.base.interfaces import COLORS, LocalNode, Neighborhood, TreeListener
+from roamcast.node.broker.core import RoutingCore
 from roamcast.node.config import NodeConfig
-from roamcast.node.core import RoutingCore
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import COLORS, LocalNode, Neighborhood, TreeListener
 from roamcast.node.overlay.colored.tree import ColoredTree
 from roamcast.node.routing.table import FilterHash, Hop
-from roamcast.node.stabilizing.colored import ColoredRouting
+from roamcast.node.strategies.stabilizing.colored import ColoredRouting
 from roamcast.node.types import LinkId, NodeId, Peer, Route, tree_path
 from roamcast.node.util.timers import PeriodicTimer
 from roamcast.node.wire.events import AnyEvent

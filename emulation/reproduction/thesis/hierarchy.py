@@ -20,8 +20,8 @@ from roamcast.emulation.reproduction.thesis.runtime import ClockRuntime
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.studies.markov import CompleteTree
 from roamcast.node import wire
+from roamcast.node.broker.core import RoutingCore
 from roamcast.node.config import NodeConfig
-from roamcast.node.core import RoutingCore
 from roamcast.node.filters import Filter
 from roamcast.node.types import LinkId
 from roamcast.node.util.timers import PeriodicTimer
@@ -83,7 +83,7 @@ class Broker(OverlayEndpoint):
         )
         self.routing = self.core.routing
         self.core.start()
-        PeriodicTimer(env, given.refresh, self._refresh).set(env.random.random())  # as in node/broker.py
+        PeriodicTimer(env, given.refresh, self._refresh).set(env.random.random())  # as in node/broker/broker.py
 
     def join(self, parent: Broker) -> LinkId:
         self.tree.parent = parent.local.node

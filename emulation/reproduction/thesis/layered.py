@@ -10,9 +10,9 @@ from typing import Any, NamedTuple
 from roamcast.analysis.delivery import ordering as order
 from roamcast.emulation.reproduction.thesis.colored_overlay import CLIENT, CURRENT, Broker, Overlay
 from roamcast.node import wire
+from roamcast.node.base.interfaces import COLORS
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import parse
-from roamcast.node.interfaces import COLORS
 from roamcast.node.routing.damage import Damage
 from roamcast.node.schema import stabilization
 from roamcast.node.types import LinkId, NodeId

@@ -17,15 +17,16 @@ from roamcast.emulation.reproduction.thesis.costs import Tree
 from roamcast.emulation.reproduction.thesis.jobs import LONGEST_DELAY, Reassignment, Scenario, Workload
 from roamcast.emulation.reproduction.thesis.meter import BIN, Meter
 from roamcast.emulation.reproduction.thesis.world import World
-from roamcast.node import optimize, wire
+from roamcast.node import wire
+from roamcast.node.broker.core import OPTIMIZERS
 from roamcast.node.config import NodeConfig
-from roamcast.node.core import OPTIMIZERS
 from roamcast.node.filters import Constraint, Filter
-from roamcast.node.optimize.ci import CostAndInterest
-from roamcast.node.optimize.consensus import Consensus
-from roamcast.node.optimize.heuristic import Heuristic
-from roamcast.node.optimize.mit import MaximumInterestTree
-from roamcast.node.optimize.optimizer import Optimizer
+from roamcast.node.overlay import optimize
+from roamcast.node.overlay.optimize.ci import CostAndInterest
+from roamcast.node.overlay.optimize.consensus import Consensus
+from roamcast.node.overlay.optimize.heuristic import Heuristic
+from roamcast.node.overlay.optimize.mit import MaximumInterestTree
+from roamcast.node.overlay.optimize.optimizer import Optimizer
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.types import NodeId
 

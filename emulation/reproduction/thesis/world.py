@@ -19,8 +19,8 @@ from roamcast.emulation.reproduction.thesis.runtime import ClockRuntime
 from roamcast.emulation.reproduction.thesis.underlay import Floats
 from roamcast.emulation.scheduler import Clock
 from roamcast.node import wire
+from roamcast.node.broker.core import RoutingCore
 from roamcast.node.config import NodeConfig
-from roamcast.node.core import RoutingCore
 from roamcast.node.reconcile.strawman import Strawman
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.table import SubscriptionTable

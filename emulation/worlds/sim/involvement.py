@@ -10,9 +10,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from roamcast.node import wire
-from roamcast.node.broker import Broker
+from roamcast.node.broker.broker import Broker
+from roamcast.node.broker.core import RoutingCore
 from roamcast.node.config import NodeConfig
-from roamcast.node.core import RoutingCore
 from roamcast.node.environment import Environment, EnvironmentWrapper, Timer
 from roamcast.node.link.endpoint import Decode
 from roamcast.node.link.reliable.channels import ChannelManager

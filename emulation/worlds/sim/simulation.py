@@ -18,7 +18,7 @@ from roamcast.emulation.worlds.sim.transmission_recorder import TransmissionReco
 from roamcast.emulation.worlds.sim.underlay import Packet, Underlay
 from roamcast.mobility import Movement
 from roamcast.node import wire
-from roamcast.node.broker import Broker
+from roamcast.node.broker.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Environment
 from roamcast.node.roaming.device import Device

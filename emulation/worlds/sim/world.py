@@ -22,7 +22,7 @@ from roamcast.emulation.worlds.sim.garbage_collection import manual_gc
 from roamcast.emulation.worlds.sim.plugin_errors import locate_plugin_errors
 from roamcast.emulation.worlds.sim.simulation import Simulation
 from roamcast.node import wire
-from roamcast.node.broker import Broker
+from roamcast.node.broker.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.host.recording.journal import JournaledBroker
 from roamcast.topologies import Scenario

@@ -11,22 +11,22 @@ from time import monotonic
 from typing import TYPE_CHECKING, Any, Protocol, cast
 
 from roamcast.node import wire
-from roamcast.node.auth.signatures import SIGNATURE_BYTES
-from roamcast.node.broker import Broker
-from roamcast.node.durable.participant import STORAGE_ADVICE
-from roamcast.node.durable.subscriber import Update
+from roamcast.node.broker.broker import Broker
 from roamcast.node.filters import Filter, FilterError, parse
 from roamcast.node.filters.language import Attributes, check_attributes
+from roamcast.node.filters.location.attributes import destination_attributes, parse_point, restrict, split_location
+from roamcast.node.filters.location.geometry import Position
 from roamcast.node.filters.nested import flatten, unflatten
 from roamcast.node.host.control import protocol
 from roamcast.node.host.control.protocol import MAX_LINE_BYTES, PROTOCOL, encode
 from roamcast.node.host.reactor import READ, TIME_SLICE, WRITE, CallbackGroup
 from roamcast.node.host.recording.logs import RecordLog
 from roamcast.node.host.recording.record_kinds import CLIENT_QUEUE_BYTES
-from roamcast.node.local_clients import RequestError, StorageUnavailableError
-from roamcast.node.location.attributes import destination_attributes, parse_point, restrict, split_location
-from roamcast.node.location.geometry import Position
+from roamcast.node.link.auth.signatures import SIGNATURE_BYTES
+from roamcast.node.recovery.durable.participant import STORAGE_ADVICE
+from roamcast.node.recovery.durable.subscriber import Update
 from roamcast.node.roaming.device import Device
+from roamcast.node.routing.local_clients import RequestError, StorageUnavailableError
 from roamcast.node.schema.record_values import RESUMING_CLIENT_PREFIX
 from roamcast.node.storage import StorageError
 from roamcast.node.types import LinkId

@@ -6,7 +6,7 @@ from collections import Counter, deque
 from typing import Any
 
 from roamcast.node import __version__, schema
-from roamcast.node.broker import Broker
+from roamcast.node.broker.broker import Broker
 from roamcast.node.link.reliable.channel import Channel
 from roamcast.node.roaming.device import Device
 from roamcast.node.types import NodeId

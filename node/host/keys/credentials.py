@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
-from roamcast.node.auth.keys import Keyring
 from roamcast.node.host.keys import keyfile, roster
 from roamcast.node.host.settings import Settings, SettingsError
+from roamcast.node.link.auth.keys import Keyring
 
 
 def load(settings: Settings, source: Path | str) -> Settings:

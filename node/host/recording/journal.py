@@ -31,20 +31,20 @@ from pathlib import Path
 from typing import Protocol, TextIO
 
 from roamcast.node import __version__, wire
-from roamcast.node.auth.keys import Key, Keyring
-from roamcast.node.auth.signing import SigningKeys, as_json
-from roamcast.node.broker import Broker
+from roamcast.node.broker.broker import Broker
+from roamcast.node.broker.faults import Injection
 from roamcast.node.config import NodeConfig
-from roamcast.node.durable.subscriber import OnUpdate
 from roamcast.node.environment import Environment, EnvironmentWrapper, Timer
-from roamcast.node.faults import Injection
 from roamcast.node.filters import Filter
+from roamcast.node.filters.location.geometry import Position
 from roamcast.node.host.control.protocol import encode_attributes, encode_bytes
 from roamcast.node.host.files import truncate_partial_line
 from roamcast.node.host.recording.journal_storage import JournaledStorage
+from roamcast.node.link.auth.keys import Key, Keyring
+from roamcast.node.link.auth.signing import SigningKeys, as_json
 from roamcast.node.link.endpoint import Decode
-from roamcast.node.local_clients import Deliver
-from roamcast.node.location.geometry import Position
+from roamcast.node.recovery.durable.subscriber import OnUpdate
+from roamcast.node.routing.local_clients import Deliver
 from roamcast.node.schema import secret
 from roamcast.node.schema.config import selected_plugins
 from roamcast.node.schema.plugins import source_digest

@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from roamcast.node.interfaces import Radio
+from roamcast.node.base.interfaces import Radio
 from roamcast.node.link.discovery.neighbor import JITTER_MARGIN, Neighbor
 from roamcast.node.types import Epoch, NodeId
 

@@ -16,10 +16,10 @@ from functools import cache
 from typing import Final
 
 from roamcast.node import wire
-from roamcast.node.interfaces import Digest
+from roamcast.node.base.interfaces import Digest
 from roamcast.node.link.discovery.beacon_backoff import MAX_FACTOR
 from roamcast.node.link.discovery.hello import NO_CHECKSUM, SEQUENCE_MODULUS, BeaconDecoder
-from roamcast.node.link.relay import ACK_TIMEOUTS
+from roamcast.node.link.unicast.relay import ACK_TIMEOUTS
 from roamcast.node.types import Epoch, Peer
 from roamcast.node.util.containers import update_window
 

@@ -17,8 +17,8 @@ from collections.abc import Callable, Iterable
 from typing import Final
 
 from roamcast.node import wire
+from roamcast.node.base.interfaces import Neighborhood, NeighborListener, Radio
 from roamcast.node.environment import Timer
-from roamcast.node.interfaces import Neighborhood, NeighborListener, Radio
 from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.discovery.beacon_backoff import BeaconBackoff
 from roamcast.node.link.discovery.binding import Binding

@@ -18,8 +18,8 @@ from collections.abc import Callable, Collection
 from typing import Final, NamedTuple
 
 from roamcast.node import wire
+from roamcast.node.base.interfaces import Radio
 from roamcast.node.environment import Timer
-from roamcast.node.interfaces import Radio
 from roamcast.node.link.airtime import broadcast_cost, broadcasts_are_fast, unicast_cost
 from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.reliable.bursts import BURST_BYTES, Turns

@@ -16,10 +16,11 @@ import math
 from collections import deque
 from typing import Final, NamedTuple
 
-from roamcast.node import capacity, wire
+from roamcast.node import wire
+from roamcast.node.base import capacity
+from roamcast.node.base.interfaces import AckListener, ChannelOwner
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Timer
-from roamcast.node.interfaces import AckListener, ChannelOwner
 from roamcast.node.link.airtime import broadcasts_are_fast, transfer_cost
 from roamcast.node.link.congestion import (
     MIN_WINDOW_BYTES,

@@ -27,9 +27,10 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import Final
 
-from roamcast.node import capacity, wire
-from roamcast.node.component import Component
-from roamcast.node.interfaces import AckListener, ChannelOwner, LinkListener, Neighborhood, Radio
+from roamcast.node import wire
+from roamcast.node.base import capacity
+from roamcast.node.base.component import Component
+from roamcast.node.base.interfaces import AckListener, ChannelOwner, LinkListener, Neighborhood, Radio
 from roamcast.node.link.airtime import broadcast_cost, broadcast_is_cheaper, unicast_cost
 from roamcast.node.link.congestion import CongestionMonitor, Pacer
 from roamcast.node.link.fair_queue import flow_of_message

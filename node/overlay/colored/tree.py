@@ -14,8 +14,8 @@ from collections.abc import Callable
 from functools import partial
 
 from roamcast.node import wire
+from roamcast.node.base.interfaces import COLORS, Coloring, TreeStatus
 from roamcast.node.environment import Timer
-from roamcast.node.interfaces import COLORS, Coloring, TreeStatus
 from roamcast.node.overlay import MAX_DEPTH, Context, can_add_link
 from roamcast.node.overlay.colored.join import TIMEOUT_MARGIN, Joiner, Waitlist
 from roamcast.node.overlay.colored.layer import Layer, Role

@@ -8,7 +8,7 @@ from functools import partial
 from typing import Any
 
 from roamcast.node import wire
-from roamcast.node.interfaces import Radio
+from roamcast.node.base.interfaces import Radio
 from roamcast.node.link.discovery.hello import HeardList
 from roamcast.node.link.discovery.neighbor import JITTER_MARGIN, Neighbor
 from roamcast.node.link.discovery.neighbors import Neighbors

@@ -24,7 +24,7 @@ from functools import partial
 from typing import NamedTuple
 
 from roamcast.node import wire
-from roamcast.node.component import HopHandlers
+from roamcast.node.base.component import HopHandlers
 from roamcast.node.environment import Timer
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.overlay import Context, can_add_link

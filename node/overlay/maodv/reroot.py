@@ -1,4 +1,4 @@
-"""Reversal of parent pointers in a planned exchange (node/exchange/).
+"""Reversal of parent pointers in a planned exchange (node/overlay/exchange/).
 
 The subtree below the old link is rerooted at the new link. When the child end of the old link commits, it makes the
 next broker of the cycle its parent and sends it TURN. Each receiver does the same at its own commit, up to the new

@@ -14,7 +14,7 @@ from functools import partial
 from typing import ClassVar
 
 from roamcast.node import wire
-from roamcast.node.interfaces import TreeStatus
+from roamcast.node.base.interfaces import TreeStatus
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.overlay import MAX_DEPTH, Context
 from roamcast.node.overlay.maodv.height import BEACON_RISE, HOP_GAP, Height

@@ -16,11 +16,13 @@ from hashlib import blake2s
 from itertools import islice, takewhile
 
 from roamcast.node import wire
-from roamcast.node.auth.signatures import Signatures
-from roamcast.node.component import Component
-from roamcast.node.database import Database
+from roamcast.node.base.component import Component
+from roamcast.node.base.event_cache import CachedEvent, EventCache
+from roamcast.node.base.group_commit import Database
+from roamcast.node.base.interfaces import Neighborhood, Radio, TreeView
+from roamcast.node.base.selfishness import withholds
 from roamcast.node.filters import Attributes, Filter
-from roamcast.node.interfaces import Neighborhood, Radio, TreeView
+from roamcast.node.link.auth.signatures import Signatures
 from roamcast.node.link.recovery_budget import RecoveryBudget
 from roamcast.node.link.reliable.channels import ChannelManager
 from roamcast.node.recovery.carry.contacts import HASH_BYTES, MAX_CURSORS, Contacts, Replica
@@ -28,8 +30,6 @@ from roamcast.node.recovery.carry.persistence import SavedReplicas
 from roamcast.node.recovery.carry.retained import RetainedValues
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.strategy import MAX_HOPS
-from roamcast.node.selfishness import withholds
-from roamcast.node.store import EventStore, StoredEvent
 from roamcast.node.types import LinkId, NodeId, Peer
 from roamcast.node.util.containers import BoundedDict, SeenSet
 from roamcast.node.util.ratelimit import Rate, TokenBucket
@@ -66,7 +66,7 @@ class Context:
     channels: ChannelManager
     budget: RecoveryBudget
     tree: TreeView
-    store: EventStore
+    store: EventCache
     database: Database
     signatures: Signatures | None
     tree_links: Callable[[], Collection[LinkId]]
@@ -111,7 +111,7 @@ class Carrier(Component):
         for replica in self._replicas.values():
             self._saved.save(replica)
 
-    def latest(self, filters: Collection[Filter], max_bytes: int) -> list[StoredEvent]:
+    def latest(self, filters: Collection[Filter], max_bytes: int) -> list[CachedEvent]:
         """Return the latest matching events that fit in `max_bytes`, oldest first, without the retained ones."""
         entries = []
         for replica in reversed(self._replicas.values()):
@@ -178,7 +178,7 @@ class Carrier(Component):
             self._saved.delete(event)
         self._discarded.put(version_of(event), None)
 
-    def _removed(self, entry: StoredEvent) -> None:
+    def _removed(self, entry: CachedEvent) -> None:
         if version_of(entry.event) in self._replicas:
             self._discard(entry.event)
             if entry.expires_at >= self._env.now():

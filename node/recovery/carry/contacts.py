@@ -17,10 +17,10 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from roamcast.node import wire
-from roamcast.node.interfaces import Neighborhood, Radio
+from roamcast.node.base.event_cache import CachedEvent
+from roamcast.node.base.interfaces import Neighborhood, Radio
 from roamcast.node.link.recovery_budget import RecoveryBudget
 from roamcast.node.link.reliable.channels import ChannelManager
-from roamcast.node.store import StoredEvent
 from roamcast.node.types import LinkId, NodeId, Peer
 from roamcast.node.util.containers import BoundedDict
 
@@ -38,7 +38,7 @@ STALL_TIMEOUT = 20.0  # s
 class Replica:
     """A stored event that this node passes on."""
 
-    entry: StoredEvent
+    entry: CachedEvent
     serial: int  # counts this node's replicas
     copies: int  # of spray and wait; 0 for an event that goes to all nodes
     previous_hop: Peer | None

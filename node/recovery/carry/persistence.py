@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from hashlib import blake2s
 
 from roamcast.node import wire
-from roamcast.node.database import Database
-from roamcast.node.interfaces import LocalNode
+from roamcast.node.base.group_commit import Database
+from roamcast.node.base.interfaces import LocalNode
 from roamcast.node.recovery.carry.contacts import Replica
 from roamcast.node.recovery.carry.retained import UNDATED
 from roamcast.node.storage import CARRIED, MAX_KEY, Row

@@ -10,8 +10,8 @@ import math
 from collections.abc import Callable, Collection
 from typing import NamedTuple
 
+from roamcast.node.base.event_cache import CachedEvent, EventCache
 from roamcast.node.filters import Filter
-from roamcast.node.store import EventStore, StoredEvent
 from roamcast.node.types import AGE_ERROR
 from roamcast.node.wire.events import MAX_AGE, AnyEvent, key_of
 from roamcast.node.wire.options import MAX_REVISION, VERSION, options_of
@@ -21,7 +21,7 @@ UNDATED = MAX_AGE / 1000  # Seconds of age that stand for an unknown age, as aft
 
 
 class Value(NamedTuple):
-    entry: StoredEvent
+    entry: CachedEvent
     clients: set[str]  # the local clients that have received it
 
     def supersedes(self, event: AnyEvent) -> bool:
@@ -38,7 +38,7 @@ class Value(NamedTuple):
 class RetainedValues:
     """An index of the store by key. A replaced value stays stored for `keep_replaced` seconds, for backfill."""
 
-    def __init__(self, store: EventStore, keep_replaced: float, now: Callable[[], float]) -> None:
+    def __init__(self, store: EventCache, keep_replaced: float, now: Callable[[], float]) -> None:
         self._now = now
         self._store = store
         self._keep_replaced = keep_replaced
@@ -53,7 +53,7 @@ class RetainedValues:
         value = self.get(key)
         return 0 if value is None else min(options_of(value.entry.event).revision + 1, MAX_REVISION)
 
-    def update(self, event: AnyEvent, published_at: float) -> StoredEvent | None:
+    def update(self, event: AnyEvent, published_at: float) -> CachedEvent | None:
         """Make a retained event its key's value and return its entry, unless it is known, outdated or too large."""
         key = options_of(event).key
         if (old := self.get(key)) is not None:
@@ -68,7 +68,7 @@ class RetainedValues:
         self._values[key] = Value(entry, set())
         return entry
 
-    def matching(self, filters: Collection[Filter], tombstones: bool = False) -> list[StoredEvent]:
+    def matching(self, filters: Collection[Filter], tombstones: bool = False) -> list[CachedEvent]:
         """Return the values for a new subscriber, or else the tombstones, oldest first."""
         return [
             entry
@@ -82,7 +82,7 @@ class RetainedValues:
         for value in self._values.values():
             value.clients.discard(client)
 
-    def _removed(self, entry: StoredEvent) -> None:
+    def _removed(self, entry: CachedEvent) -> None:
         key = options_of(entry.event).key
         if key in self._values and self._values[key].entry is entry:
             del self._values[key]

@@ -15,10 +15,10 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from dataclasses import dataclass
 
-from roamcast.node.interfaces import Channels, LocalNode, RecoveryDelivery, SourceRouting
+from roamcast.node.base.event_cache import EventCache
+from roamcast.node.base.interfaces import Channels, LocalNode, RecoveryDelivery, SourceRouting
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.table import SubscriptionTable
-from roamcast.node.store import EventStore
 from roamcast.node.types import LinkId
 
 
@@ -33,4 +33,4 @@ class Context:
     seen: SeenEvents  # events published here or received over the tree
     delivery: RecoveryDelivery
     tree_links: Callable[[], Collection[LinkId]]  # returns the open links; needed only with covering
-    store: EventStore
+    store: EventCache

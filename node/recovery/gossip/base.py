@@ -9,7 +9,7 @@ from __future__ import annotations
 from random import Random
 
 from roamcast.node import schema, wire
-from roamcast.node.component import Component
+from roamcast.node.base.component import Component
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Filter, covers
 from roamcast.node.recovery.gossip import Context

@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import NamedTuple
 
+from roamcast.node.base.event_cache import CachedEvent, EventCache
 from roamcast.node.filters import Attributes, Filter
 from roamcast.node.recovery.gossip.counters import EventTag, tags_of
-from roamcast.node.store import EventStore, StoredEvent
 from roamcast.node.types import EventId
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.wire.events import AnyEvent, id_of
@@ -20,7 +20,7 @@ MAX_MATCHES = 1 << 16  # memoized matches of all patterns together
 
 
 class _Entry(NamedTuple):
-    stored: StoredEvent
+    stored: CachedEvent
     serial: int  # counts insertions
     attributes: Attributes
 
@@ -28,7 +28,7 @@ class _Entry(NamedTuple):
 class Cache:
     """An index of stored events by id, tag and pattern. `lifetime` is in seconds."""
 
-    def __init__(self, store: EventStore, lifetime: float, now: Callable[[], float]) -> None:
+    def __init__(self, store: EventCache, lifetime: float, now: Callable[[], float]) -> None:
         self.store = store
         self._lifetime = lifetime
         self._now = now
@@ -92,10 +92,10 @@ class Cache:
             excess -= len(self._scans.popitem(last=False)[1][1])
         return [event_id for event_id in matches if self._serves(entries[event_id].stored, now)]
 
-    def _serves(self, stored: StoredEvent, now: float) -> bool:
+    def _serves(self, stored: CachedEvent, now: float) -> bool:
         return stored.published_at >= now - self._lifetime and stored.expires_at >= now
 
-    def _removed(self, stored: StoredEvent) -> None:
+    def _removed(self, stored: CachedEvent) -> None:
         if self._entries.pop(event_id := id_of(stored.event), None):
             for tag in tags_of(stored.event):
                 if self._by_tag.get(tag) == event_id:

@@ -17,7 +17,7 @@ from itertools import islice
 from typing import NamedTuple, cast
 
 from roamcast.node import wire
-from roamcast.node.component import LinkHandlers
+from roamcast.node.base.component import LinkHandlers
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Attributes, Filter, Index, covers
 from roamcast.node.filters.cover_index import CoverIndex

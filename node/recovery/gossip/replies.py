@@ -10,8 +10,8 @@ import math
 from collections import deque
 
 from roamcast.node import wire
-from roamcast.node.interfaces import LocalNode, SourceRouting
-from roamcast.node.selfishness import withholds
+from roamcast.node.base.interfaces import LocalNode, SourceRouting
+from roamcast.node.base.selfishness import withholds
 from roamcast.node.types import EventId, NodeId, Route
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.wire.events import AnyEvent, age_of, id_of, size_of

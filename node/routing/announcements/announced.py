@@ -8,10 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping
 
-from roamcast.node import capacity, wire
+from roamcast.node import wire
+from roamcast.node.base import capacity
+from roamcast.node.base.interfaces import Channels
 from roamcast.node.filters import Filter
 from roamcast.node.filters.cover_index import CoverIndex
-from roamcast.node.interfaces import Channels
 from roamcast.node.routing.table import FilterHash, batches, digest_of
 from roamcast.node.types import LinkId
 

@@ -11,9 +11,9 @@ from __future__ import annotations
 from collections.abc import Callable, Generator, Mapping
 from typing import Protocol
 
-from roamcast.node import capacity
+from roamcast.node.base import capacity
+from roamcast.node.base.interfaces import LocalNode
 from roamcast.node.filters import Filter, comparison_cost, overlaps, update_cost
-from roamcast.node.interfaces import LocalNode
 from roamcast.node.routing.announcements.announced import AnnouncedFilters, earliest
 from roamcast.node.routing.table import FilterHash, SubscriptionTable
 from roamcast.node.types import LinkId

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
-from roamcast.node.capacity import FilterQuota
+from roamcast.node.base.capacity import FilterQuota
 from roamcast.node.filters import Filter
 from roamcast.node.filters.merging import Group, MergeCache, merge_job
 from roamcast.node.routing.announcements.announced import AnnouncedFilters

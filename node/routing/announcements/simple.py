@@ -10,10 +10,10 @@ from collections.abc import Sequence
 from hashlib import blake2s
 
 from roamcast.node import wire
-from roamcast.node.component import LinkHandlers
+from roamcast.node.base.component import LinkHandlers
+from roamcast.node.base.interfaces import Channels, LocalNode
 from roamcast.node.filters import Filter
 from roamcast.node.filters.language import HASH_BYTES
-from roamcast.node.interfaces import Channels, LocalNode
 from roamcast.node.routing.channel_adapter import ChannelAdapter
 from roamcast.node.routing.table import FilterHash
 from roamcast.node.types import LinkId

@@ -13,7 +13,7 @@ from roamcast.analysis.io import records, run
 from roamcast.analysis.report import html
 from roamcast.emulation.field import logs
 from roamcast.node import schema
-from roamcast.node.optimize.consensus import MAX_ESTIMATE
+from roamcast.node.overlay.optimize.consensus import MAX_ESTIMATE
 from roamcast.node.schema.record_values import HOST_FIELDS
 from tests.analysis.support.rundirs import Log
 

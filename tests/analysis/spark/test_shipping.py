@@ -21,7 +21,7 @@ pytestmark = pytest.mark.expensive
 
 FILES = {
     "plugins/gossip.py": """
-from roamcast.node.strategy import MeshStrategy
+from roamcast.node.strategies.strategy import MeshStrategy
 from rules.chance import probability
 
 class Gossip(MeshStrategy):
@@ -209,7 +209,7 @@ def test_a_data_file_beside_a_plugin_is_named_with_advice(home, tmp_path):
 def test_a_worker_with_other_sources_is_refused_by_name(home, tmp_path):
     other = tmp_path / "other"
     shutil.copytree(ROOT / "src/roamcast", other / "roamcast", ignore=shutil.ignore_patterns("__pycache__"))
-    with (other / "roamcast/node/broker.py").open("a") as file:
+    with (other / "roamcast/node/broker/broker.py").open("a") as file:
         file.write("# edited\n")
     python = tmp_path / "python"
     python.write_text(f'#!/bin/sh\nPYTHONPATH={other}:$PYTHONPATH exec "{sys.executable}" "$@"\n')

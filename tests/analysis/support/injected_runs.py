@@ -9,8 +9,8 @@ import pandas as pd
 from roamcast import topologies
 from roamcast.analysis.driver import analyse_run
 from roamcast.emulation import runner
-from roamcast.node.auth.signatures import Signatures
-from roamcast.node.auth.signing import SigningKeys
+from roamcast.node.link.auth.signatures import Signatures
+from roamcast.node.link.auth.signing import SigningKeys
 from roamcast.node.routing import strategy
 from tests.analysis.support.injections import Injection
 

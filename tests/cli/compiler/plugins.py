@@ -1,6 +1,6 @@
 """A plug-in that extends compiled classes."""
 
-from roamcast.node.strategy import SubscriptionStrategy
+from roamcast.node.strategies.strategy import SubscriptionStrategy
 
 
 class Near(SubscriptionStrategy):

@@ -81,12 +81,12 @@ def test_a_current_build_needs_no_compiler_and_can_be_removed(copy):
 
 
 def test_an_edit_takes_effect_at_once(copy):
-    source = copy / "node/broker.py"
+    source = copy / "node/broker/broker.py"
     original = source.read_text()
     source.write_text(original + "EDITED: int = 'yes'\n")
     assert python(copy, "-c", "from roamcast.node import broker; print(broker.EDITED)") == "yes\n"
     assert not is_compiled(copy)
-    assert "node/broker.py:" in roamcast(copy, "compile", status=1)
+    assert "node/broker/broker.py:" in roamcast(copy, "compile", status=1)
     source.write_text(original)
     assert is_compiled(copy)
 

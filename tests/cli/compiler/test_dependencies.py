@@ -10,7 +10,7 @@ def names(paths):
 
 def test_a_build_depends_on_its_modules_and_their_imports():
     imported = {
-        "node/mesh/mpl/header.py",
+        "node/strategies/mesh/mpl/header.py",
         "node/wire/__init__.py",
         "node/schema/config.py",
         "topologies/schema/radio.py",
@@ -19,6 +19,11 @@ def test_a_build_depends_on_its_modules_and_their_imports():
 
 
 def test_a_build_does_not_depend_on_unrelated_modules():
-    unrelated = {"node/baselines/aodv.py", "node/mqtt/bridge.py", "mobility/io/ns2/reader.py", "emulation/runner.py"}
+    unrelated = {
+        "node/strategies/baselines/aodv.py",
+        "node/client/mqtt/bridge.py",
+        "mobility/io/ns2/reader.py",
+        "emulation/runner.py",
+    }
     assert all((compiled.SOURCES / name).is_file() for name in unrelated)
     assert names(build.source_files()).isdisjoint(unrelated)

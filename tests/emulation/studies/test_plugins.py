@@ -14,7 +14,7 @@ from roamcast.emulation.studies import study
 from tests.support import command
 from tests.support.study import write_study
 
-STRATEGY = """from roamcast.node.strategy import MeshStrategy
+STRATEGY = """from roamcast.node.strategies.strategy import MeshStrategy
 from rule import probability
 
 class Degree(MeshStrategy):

@@ -15,9 +15,9 @@ import pytest
 import trio
 
 from roamcast import AsyncClient, Client, ClientError
-from roamcast.node import local_clients
 from roamcast.node.client.checkpoint_file import CheckpointFile
 from roamcast.node.host.control import protocol
+from roamcast.node.routing import local_clients
 from tests.node.support.loopback_node import Node
 from tests.node.support.nested_event import READING
 from tests.support import pages

@@ -15,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from roamcast.node import capacity
+from roamcast.node.base import capacity
 from roamcast.node.client import Client, ClientError
 from roamcast.node.host.control.server import MAX_CONNECTIONS
 from tests.node.support.field_hosts import PATIENCE, environment, serves, until

@@ -3,8 +3,8 @@
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.auth.keys import Keyring
 from roamcast.node.link.airtime import broadcast_cost, unicast_cost
+from roamcast.node.link.auth.keys import Keyring
 from roamcast.node.link.endpoint import Endpoint
 from roamcast.node.types import Peer
 from tests.node.support.lossy_air import LoneHost, event

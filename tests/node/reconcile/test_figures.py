@@ -11,7 +11,7 @@ from collections import defaultdict
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.core import RECONCILERS
+from roamcast.node.broker.core import RECONCILERS
 from roamcast.node.filters import parse
 from tests.node.support.figures import FIGURES, Net
 from tests.node.support.timed_world import LINK, TimedWorld

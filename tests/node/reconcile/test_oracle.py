@@ -9,7 +9,7 @@ import random
 import pytest
 from hypothesis import given, settings
 
-from roamcast.node.core import RECONCILERS
+from roamcast.node.broker.core import RECONCILERS
 from roamcast.node.reconcile.strawman import Strawman
 from tests.node.support import histories
 from tests.node.support.faulty_reconcilers import MUTANTS

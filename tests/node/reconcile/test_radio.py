@@ -8,7 +8,7 @@ from collections import Counter
 
 import pytest
 
-from roamcast.node.core import RECONCILERS
+from roamcast.node.broker.core import RECONCILERS
 from roamcast.node.filters import parse
 from tests.node.support.histories import UNFINISHED
 from tests.node.support.radio_world import RadioWorld

@@ -7,17 +7,17 @@ from types import SimpleNamespace
 import pytest
 
 from roamcast.node import wire
+from roamcast.node.base.event_cache import EventCache
+from roamcast.node.base.interfaces import Broadcaster, Neighborhood
+from roamcast.node.broker.core import RECONCILERS
 from roamcast.node.config import NodeConfig
-from roamcast.node.core import RECONCILERS
 from roamcast.node.filters import parse
-from roamcast.node.interfaces import Broadcaster, Neighborhood
 from roamcast.node.link.channel_load import ChannelLoad
 from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.recovery_budget import RecoveryBudget
 from roamcast.node.recovery import backfill
 from roamcast.node.recovery.backfill import RecentEvents
 from roamcast.node.routing.propagation import REPAIR_WINDOW
-from roamcast.node.store import EventStore
 from roamcast.node.types import LinkId, Peer
 from tests.node.support.budget_nodes import BudgetHost
 from tests.node.support.client_world import event_store
@@ -299,7 +299,7 @@ def test_an_offer_waits_for_the_recovery_budget_and_the_link_stays_pending():
     host = BudgetHost()
     sent = []
     channels = SimpleNamespace(send=lambda _, offer: sent.append(offer))
-    sender = backfill.Backfill(host.env, EventStore(host), host.budget, channels, 10.0, None)
+    sender = backfill.Backfill(host.env, EventCache(host), host.budget, channels, 10.0, None)
     sender.add(event(1), None, None, [])
     host.budget.charge(1.5)
     sender.start(LINK, [ALL], 0.0)

@@ -7,7 +7,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from roamcast.node import capacity, schema, wire
+from roamcast.node import schema, wire
+from roamcast.node.base import capacity
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import parse
 from roamcast.node.roaming import handoff, sessions

@@ -8,9 +8,9 @@ from types import SimpleNamespace
 import pytest
 
 from roamcast.node import wire
+from roamcast.node.broker.planned_stop import DEADLINE
 from roamcast.node.config import NodeConfig
 from roamcast.node.link.endpoint import MAX_DATAGRAMS
-from roamcast.node.planned_stop import DEADLINE
 from roamcast.node.roaming.buffer import Entry
 from roamcast.node.roaming.session import MAX_RECENT, Phase, Session
 from roamcast.node.wire.events import BufferedEvent

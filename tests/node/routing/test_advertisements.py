@@ -9,17 +9,18 @@ from functools import partial
 import pytest
 
 from roamcast.emulation.devices import node_factory
-from roamcast.node import capacity, wire
-from roamcast.node.broker import Broker
+from roamcast.node import wire
+from roamcast.node.base import capacity
+from roamcast.node.broker.broker import Broker
 from roamcast.node.client import ClientError
 from roamcast.node.client.roaming import RoamingClient
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import FilterError, parse
 from roamcast.node.host.recording.journal import JournaledBroker, open_journal
 from roamcast.node.host.recording.journal_replay import replay
-from roamcast.node.local_clients import RequestError
 from roamcast.node.routing.advertisements import AdvertisedForwarding
 from roamcast.node.routing.damage import Damage
+from roamcast.node.routing.local_clients import RequestError
 from roamcast.node.routing.resync import MAX_DIGESTS
 from roamcast.node.routing.table import batches
 from tests.node.support.radio_world import RadioWorld, chain

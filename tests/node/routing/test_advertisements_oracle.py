@@ -6,8 +6,8 @@ from functools import partial
 
 import pytest
 
+from roamcast.node.broker.core import RECONCILERS
 from roamcast.node.config import NodeConfig
-from roamcast.node.core import RECONCILERS
 from tests.node.support import histories
 from tests.node.support.advertised_histories import AdvertisedHistory, drawn
 

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from roamcast.node import capacity
+from roamcast.node.base import capacity
 from roamcast.node.routing.duplicates import STALE_AFTER, WINDOW, SeenEvents
 from tests.node.support import memory
 
@@ -83,7 +83,7 @@ def test_sequence_gaps_allocate_no_checksums():
 
 
 def test_the_total_of_checksums_is_bounded(monkeypatch):
-    monkeypatch.setattr("roamcast.node.capacity.SEEN_EVENTS", 1000)
+    monkeypatch.setattr("roamcast.node.base.capacity.SEEN_EVENTS", 1000)
     seen = SeenEvents()
     for source in range(30):
         for sequence in range(1, 101):

@@ -4,7 +4,7 @@ from itertools import combinations
 
 import pytest
 
-from roamcast.node.local_clients import RequestError
+from roamcast.node.routing.local_clients import RequestError
 from tests.node.support.radio_world import RadioWorld, tree_of
 from tests.node.support.roaming_world import APP, World
 

@@ -1,11 +1,11 @@
-"""Location tables reduce traffic and follow moving brokers. tests/node/location/test_oracle.py checks deliveries."""
+"""Location tables reduce traffic and follow moving brokers. filters/location/test_oracle.py checks deliveries."""
 
 import pytest
 
 from roamcast.node import wire
 from roamcast.node.filters import Filter, parse
-from roamcast.node.location.attributes import destination_attributes, restrict
-from roamcast.node.location.geometry import Position
+from roamcast.node.filters.location.attributes import destination_attributes, restrict
+from roamcast.node.filters.location.geometry import Position
 from roamcast.node.wire.options import EventOptions
 from tests.node.support.radio_world import send_on_link, tree_of
 

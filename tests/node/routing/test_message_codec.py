@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from roamcast.node.filters import parse
 from roamcast.node.routing import message_codec
-from roamcast.node.strategy import EventId, Filter
+from roamcast.node.strategies.strategy import EventId, Filter
 
 
 class Everything(NamedTuple):

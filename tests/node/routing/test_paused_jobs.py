@@ -11,7 +11,8 @@ from collections import defaultdict
 
 import pytest
 
-from roamcast.node import capacity, wire
+from roamcast.node import wire
+from roamcast.node.base import capacity
 from roamcast.node.filters import Filter, covers, overlaps, parse
 from roamcast.node.routing.advertisements import AdvertisedForwarding
 from roamcast.node.routing.overrides import ALL_FILTERS

@@ -8,8 +8,8 @@ import pytest
 from hypothesis import given, settings
 
 from roamcast.node import wire
+from roamcast.node.broker.core import RECONCILERS
 from roamcast.node.config import NodeConfig
-from roamcast.node.core import RECONCILERS
 from roamcast.node.filters import parse
 from roamcast.node.reconcile.strawman import Strawman
 from roamcast.node.routing.event import EventForwarding

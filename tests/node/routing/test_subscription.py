@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from roamcast.node import capacity, wire
+from roamcast.node import wire
+from roamcast.node.base import capacity
 from roamcast.node.filters import parse
 from roamcast.node.routing.announcements import announced
 from tests.node.support.tree_world import TreeWorld

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import pytest
 
-from roamcast.node.core import RECONCILERS
+from roamcast.node.broker.core import RECONCILERS
 from roamcast.node.recovery.backfill import RecentEvents
 from roamcast.node.routing import tree_strategy
 from roamcast.node.routing.subscription import SubscriptionForwarding

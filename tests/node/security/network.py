@@ -10,8 +10,8 @@ from itertools import product
 from typing import Any, NamedTuple
 
 from roamcast.node import wire
-from roamcast.node.auth.keys import Key, Keyring
-from roamcast.node.broker import Broker
+from roamcast.node.broker.broker import Broker
+from roamcast.node.link.auth.keys import Key, Keyring
 from roamcast.node.roaming.device import Device
 from roamcast.node.types import LinkId, Peer
 from tests.node.support.fixed_world import address

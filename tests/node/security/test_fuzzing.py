@@ -4,7 +4,7 @@ from itertools import combinations
 
 import pytest
 
-from roamcast.node.broker import Broker
+from roamcast.node.broker.broker import Broker
 from roamcast.node.config import NodeConfig
 from tests.node.security import fuzzer
 from tests.node.security.network import ATTACKER_ADDRESS, SECRET

@@ -4,7 +4,8 @@ from collections import Counter
 
 import pytest
 
-from roamcast.node import capacity, wire
+from roamcast.node import wire
+from roamcast.node.base import capacity
 from roamcast.node.filters import parse
 from roamcast.node.routing.duplicates import STALE_AFTER, WINDOW, SeenEvents
 from roamcast.node.types import LinkId

@@ -1,7 +1,7 @@
 """Brokers with the strategy `adaptive`, whose modes the tests set."""
 
-from roamcast.node.adaptive import damping, mode
-from roamcast.node.adaptive.conditions import ConditionEstimator
+from roamcast.node.strategies.adaptive import damping, mode
+from roamcast.node.strategies.adaptive.conditions import ConditionEstimator
 from tests.node.support.radio_world import RadioWorld
 
 

@@ -8,8 +8,8 @@ from functools import reduce
 import pytest
 
 from roamcast.node.filters import overlaps, parse
-from roamcast.node.local_clients import RequestError
 from roamcast.node.routing.advertisements import AdvertisedForwarding
+from roamcast.node.routing.local_clients import RequestError
 from tests.node.support import histories
 from tests.node.support.histories import CLIENTS, EVENTS, History, forwarded, in_words
 

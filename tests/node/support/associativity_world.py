@@ -9,7 +9,7 @@ from itertools import combinations
 import pytest
 
 from roamcast.node.filters import parse
-from roamcast.node.optimize.associativity import MAX_TRIES
+from roamcast.node.overlay.optimize.associativity import MAX_TRIES
 from roamcast.node.types import LinkId
 from tests.node.support.optimize_world import Problem, World, paths_from
 

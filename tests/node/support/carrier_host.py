@@ -3,11 +3,11 @@
 from types import SimpleNamespace
 
 from roamcast.node import wire
-from roamcast.node.database import Database
+from roamcast.node.base.event_cache import EventCache
+from roamcast.node.base.group_commit import Database
 from roamcast.node.link.channel_load import ChannelLoad
 from roamcast.node.link.recovery_budget import RecoveryBudget
 from roamcast.node.recovery.carry.carrier import Carrier, Context
-from roamcast.node.store import EventStore
 from roamcast.node.types import Peer
 from tests.node.support.lossy_air import LoneHost
 
@@ -34,7 +34,7 @@ class CarrierHost(LoneHost):
                 channels=self.links,
                 budget=self.budget,
                 tree=SimpleNamespace(status=self.tree_status),
-                store=EventStore(self),
+                store=EventCache(self),
                 database=Database(self, 1),
                 signatures=None,
                 tree_links=lambda: self.tree_links,

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections import defaultdict
 from types import SimpleNamespace
 
+from roamcast.node.base.event_cache import EventCache
 from roamcast.node.config import NodeConfig
-from roamcast.node.store import EventStore
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.wire.options import EventOptions
 from tests.node.support.radio_world import RadioWorld
@@ -48,7 +48,7 @@ class ClientWorld(RadioWorld):
 
 def event_store(env, **config):
     """Return a store without a broker."""
-    return EventStore(SimpleNamespace(env=env, config=NodeConfig(**config), limiter=RateLimiter(env)))
+    return EventCache(SimpleNamespace(env=env, config=NodeConfig(**config), limiter=RateLimiter(env)))
 
 
 def subscriber(**config):

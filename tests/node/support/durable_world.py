@@ -6,7 +6,7 @@ from collections import Counter
 
 import pytest
 
-from roamcast.node.broker import Broker
+from roamcast.node.broker.broker import Broker
 from roamcast.node.client.checkpoint import Checkpoint
 from roamcast.node.client.inbox import Inbox
 from roamcast.node.client.received import Received

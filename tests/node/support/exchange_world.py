@@ -11,9 +11,9 @@ from collections import Counter, deque
 from functools import cached_property, partial
 
 from roamcast.emulation.reproduction.overlay.scripted_tree import Script, Scripted
+from roamcast.node.broker.core import RoutingCore
 from roamcast.node.config import NodeConfig
-from roamcast.node.core import RoutingCore
-from roamcast.node.local_clients import LocalClients
+from roamcast.node.routing.local_clients import LocalClients
 from roamcast.node.types import Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue

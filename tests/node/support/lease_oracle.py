@@ -17,8 +17,8 @@ from itertools import count
 from roamcast.emulation.reproduction.overlay.endpoint import NoSourceRouting, OverlayEndpoint
 from roamcast.emulation.reproduction.overlay.scripted_tree import StaticTree
 from roamcast.node import wire
+from roamcast.node.broker.core import RoutingCore
 from roamcast.node.config import NodeConfig
-from roamcast.node.core import RoutingCore
 from roamcast.node.filters import Filter, covers, mergers, parse
 from roamcast.node.routing.announcements.simple import OwnerAdapter, Subscription
 from roamcast.node.routing.damage import Damage

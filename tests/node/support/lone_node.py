@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
-from roamcast.node.mesh.event import Event
+from roamcast.node.strategies.mesh.event import Event
 from roamcast.node.types import Peer
 from tests.node.support.clocked_world import ClockedWorld
 from tests.node.support.radio_world import Env

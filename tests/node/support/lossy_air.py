@@ -8,9 +8,9 @@ from collections.abc import Callable
 from functools import cached_property, lru_cache
 
 from roamcast.node import wire
+from roamcast.node.base.interfaces import TreeStatus
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Timer
-from roamcast.node.interfaces import TreeStatus
 from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.discovery.neighbors import Neighbors
 from roamcast.node.link.reliable.channels import ChannelManager

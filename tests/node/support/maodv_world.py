@@ -17,7 +17,7 @@ from functools import cached_property
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.link.congestion import CongestionMonitor
-from roamcast.node.link.relay import Relay
+from roamcast.node.link.unicast.relay import Relay
 from roamcast.node.overlay import Context
 from roamcast.node.overlay.maodv.state import SEEKING
 from roamcast.node.overlay.maodv.tree import Maodv

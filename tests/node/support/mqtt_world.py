@@ -14,12 +14,12 @@ import trio
 from roamcast.node.client.checkpoint import Checkpoint
 from roamcast.node.client.errors import ClientError, NotStoredError
 from roamcast.node.client.inbox import Inbox
+from roamcast.node.client.mqtt import bridge
+from roamcast.node.client.mqtt.connection import BrokerAddress, matches
+from roamcast.node.client.mqtt.message import Message
 from roamcast.node.client.received import Received
 from roamcast.node.filters.nested import flatten, unflatten
-from roamcast.node.local_clients import StorageUnavailableError
-from roamcast.node.mqtt import bridge
-from roamcast.node.mqtt.connection import BrokerAddress, matches
-from roamcast.node.mqtt.message import Message
+from roamcast.node.routing.local_clients import StorageUnavailableError
 from roamcast.node.storage.memory import COMMIT_TIME
 from roamcast.node.wire.events import id_text
 from roamcast.node.wire.options import EventOptions, is_best_effort, options_of

@@ -13,7 +13,7 @@ from itertools import combinations, count, pairwise
 from typing import NamedTuple
 
 from roamcast.node.config import NodeConfig, implementations
-from roamcast.node.optimize import Context
+from roamcast.node.overlay.optimize import Context
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.types import EventId, LinkId, Peer
 from roamcast.node.util.ratelimit import RateLimiter

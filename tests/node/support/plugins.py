@@ -6,7 +6,7 @@ import os
 from contextlib import contextmanager
 from unittest.mock import patch
 
-from roamcast.node import core
+from roamcast.node.broker import core
 from roamcast.node.config import implementations
 from roamcast.node.schema import config
 from tests.support.checkout import ROOT

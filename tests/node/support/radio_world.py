@@ -12,7 +12,7 @@ from functools import lru_cache
 from itertools import pairwise
 
 from roamcast.node import wire
-from roamcast.node.broker import Broker
+from roamcast.node.broker.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Environment
 from roamcast.node.storage.memory import Disk, MemoryStorage

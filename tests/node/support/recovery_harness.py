@@ -6,12 +6,12 @@ import random
 from functools import cached_property
 
 from roamcast.node import wire
+from roamcast.node.base.event_cache import EventCache
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import parse
 from roamcast.node.recovery.gossip import Context
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.table import SubscriptionTable
-from roamcast.node.store import EventStore
 from roamcast.node.types import EventId, LinkId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
@@ -77,7 +77,7 @@ class RecoveryHarness:
             seen=self.seen,
             delivery=self,
             tree_links=tuple,
-            store=EventStore(self),
+            store=EventCache(self),
         )
         self.recovery = recovery(ctx)
 

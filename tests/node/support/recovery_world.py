@@ -7,7 +7,7 @@ from itertools import combinations, pairwise
 
 from hypothesis import strategies as st
 
-from roamcast.node.broker import Broker
+from roamcast.node.broker.broker import Broker
 from roamcast.node.filters import parse
 from tests.node.support.radio_world import RadioWorld
 

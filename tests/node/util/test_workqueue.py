@@ -9,8 +9,8 @@ from functools import partial
 
 import pytest
 
-from roamcast.node import capacity
-from roamcast.node.broker import Broker
+from roamcast.node.base import capacity
+from roamcast.node.broker.broker import Broker
 from roamcast.node.host.recording.journal import JournaledBroker, open_journal
 from roamcast.node.host.recording.journal_replay import replay
 from roamcast.node.routing.announcements.announced import WILDCARD

@@ -18,8 +18,8 @@ from roamcast.emulation.fleet.management.command import Command, Run, Setup
 from roamcast.emulation.fleet.management.endpoint import Advertisement, Block, BlockRequest, Endpoint
 from roamcast.emulation.fleet.management.protocol import ManagementProtocol
 from roamcast.emulation.fleet.management.store import CommandStore
-from roamcast.node.auth import signing
-from roamcast.node.auth.keys import Key, Keyring
+from roamcast.node.link.auth import signing
+from roamcast.node.link.auth.keys import Key, Keyring
 from roamcast.node.schema import encryption
 
 KEYS = Keyring((Key(0, b"g" * 32),), 0)

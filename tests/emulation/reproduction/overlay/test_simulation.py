@@ -18,7 +18,7 @@ from roamcast.emulation.reproduction.overlay.schedule import write
 from roamcast.emulation.reproduction.overlay.simulation import Run
 from roamcast.emulation.reproduction.overlay.sizes import COUNTED, numbers
 from roamcast.node import wire
-from roamcast.node.core import RECOVERIES
+from roamcast.node.broker.core import RECOVERIES
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.types import LinkId
 from roamcast.node.wire import Event, Sub

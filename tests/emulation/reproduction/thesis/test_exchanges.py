@@ -8,8 +8,8 @@ from roamcast.emulation.reproduction import simulators
 from roamcast.emulation.reproduction.overlay.events import pattern
 from roamcast.emulation.reproduction.thesis.exchanges import Experiment, Parameters
 from roamcast.node import wire
-from roamcast.node.exchange.colors import Colors
-from roamcast.node.exchange.participant import Participant
+from roamcast.node.overlay.exchange.colors import Colors
+from roamcast.node.overlay.exchange.participant import Participant
 
 SMALL = {"brokers": 12, "publishers": 4, "domains": 3}
 

@@ -19,7 +19,7 @@ from roamcast.emulation.reproduction.thesis.jobs import Scenario, Workload
 from roamcast.emulation.reproduction.thesis.meter import BIN
 from roamcast.emulation.reproduction.thesis.optimizing import TICK, Experiment, Settings
 from roamcast.node import wire
-from roamcast.node.core import OPTIMIZERS
+from roamcast.node.broker.core import OPTIMIZERS
 
 SMALL = Scenario(seed=1, ticks=4000, brokers=14, jobs=4, subscribers=3)
 

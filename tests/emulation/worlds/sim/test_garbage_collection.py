@@ -8,7 +8,7 @@ import pytest
 from roamcast import topologies
 from roamcast.emulation import runner
 from roamcast.emulation.worlds.sim import world
-from roamcast.node.broker import Broker
+from roamcast.node.broker.broker import Broker
 
 
 @pytest.mark.extended

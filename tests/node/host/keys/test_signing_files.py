@@ -16,11 +16,11 @@ from roamcast.analysis.captures import datagrams
 from roamcast.emulation import runner
 from roamcast.emulation.capture.dissect import Roamcast
 from roamcast.node import wire
-from roamcast.node.auth import signing
 from roamcast.node.client import Client, ClientError
 from roamcast.node.client.roaming import RoamingClient
 from roamcast.node.config import NodeConfig
 from roamcast.node.host.keys import keyfile, roster
+from roamcast.node.link.auth import signing
 from roamcast.node.types import Peer
 from tests.node.support import field_hosts
 from tests.node.support.field_hosts import as_root, hosts, joined, three  # noqa: F401  fixtures

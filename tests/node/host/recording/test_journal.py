@@ -10,12 +10,12 @@ import pytest
 
 from roamcast.cli.commands import journal as command
 from roamcast.cli.errors import UserError
-from roamcast.node.auth.keys import Key, Keyring
-from roamcast.node.broker import Broker
+from roamcast.node.broker.broker import Broker
 from roamcast.node.filters import FilterError
 from roamcast.node.host.recording.journal import JournaledBroker, code_digest, open_journal
 from roamcast.node.host.recording.journal_replay import JournalError, replay
-from roamcast.node.local_clients import RequestError
+from roamcast.node.link.auth.keys import Key, Keyring
+from roamcast.node.routing.local_clients import RequestError
 from tests.node.support.radio_world import RadioWorld
 
 
@@ -165,7 +165,7 @@ def test_errors_of_the_node_propagate(run, monkeypatch):
     def broken(self, datagram, signal, source):
         raise KeyError("the fault met in the field")
 
-    monkeypatch.setattr("roamcast.node.broker.Broker.datagram_received", broken)
+    monkeypatch.setattr("roamcast.node.broker.broker.Broker.datagram_received", broken)
     with pytest.raises(KeyError, match="the fault"):
         list(replay(run[1] / "1.journal"))
 

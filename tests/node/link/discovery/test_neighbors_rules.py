@@ -3,7 +3,7 @@
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.interfaces import TreeStatus
+from roamcast.node.base.interfaces import TreeStatus
 from roamcast.node.link.discovery.hello import checksum
 from roamcast.node.link.discovery.neighbors import Neighbors
 from roamcast.node.types import LinkId, Peer

@@ -8,7 +8,8 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from roamcast.node import capacity, wire
+from roamcast.node import wire
+from roamcast.node.base import capacity
 from roamcast.node.link.airtime import BYSTANDER_COST, broadcast_cost, broadcast_is_cheaper, unicast_cost
 from roamcast.node.link.reliable.channel import MAX_WINDOW
 from roamcast.node.link.reliable.channels import GAP_TIMEOUT, MAX_RECENT_RESETS

@@ -4,7 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from roamcast.node import capacity, wire
+from roamcast.node import wire
+from roamcast.node.base import capacity
 from roamcast.node.link.airtime import unicast_cost
 from roamcast.node.types import LinkId
 from tests.node.support.lossy_air import LoneHost, event, event_of_size

@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 
-from roamcast.node.core import RECONCILERS
+from roamcast.node.broker.core import RECONCILERS
 from roamcast.node.overlay.fixed.adoption import Adoption, BoundedJoin
 from roamcast.node.overlay.fixed.repair import Repair
 from tests.node.support.fixed_world import FixedWorld, components

@@ -7,7 +7,7 @@ import random
 import pytest
 
 from roamcast.node.filters.nested import flatten
-from roamcast.node.local_clients import MAX_PAYLOAD, RequestError
+from roamcast.node.routing.local_clients import MAX_PAYLOAD, RequestError
 from roamcast.node.wire.options import EventOptions, default_key
 from tests.node.support.client_world import ClientWorld
 from tests.node.support.radio_world import chain

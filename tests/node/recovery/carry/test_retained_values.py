@@ -3,9 +3,9 @@
 import pytest
 
 from roamcast.node import wire
+from roamcast.node.base.event_cache import EventCache
 from roamcast.node.filters import parse
 from roamcast.node.recovery.carry.retained import RetainedValues
-from roamcast.node.store import EventStore
 from roamcast.node.types import AGE_ERROR
 from roamcast.node.wire.options import MAX_REVISION, EventOptions
 from tests.node.support.lossy_air import LoneHost
@@ -19,7 +19,7 @@ def value(source=2, sequence=5, published=0.0, retain="a", **options):
 
 def holding(*events, **config):
     host = LoneHost(**config)
-    store = EventStore(host)
+    store = EventCache(host)
     values = RetainedValues(store, 10, host.now)
     for event in events:
         values.update(event, 100)

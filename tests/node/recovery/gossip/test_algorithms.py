@@ -8,9 +8,9 @@ from collections import Counter
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.broker import Broker
+from roamcast.node.broker.broker import Broker
+from roamcast.node.broker.core import RECOVERIES
 from roamcast.node.config import NodeConfig
-from roamcast.node.core import RECOVERIES
 from roamcast.node.filters import parse
 from roamcast.node.recovery.gossip.base import BACKOFF_FACTOR, JITTER, MAX_BACKOFF, GossipInterval
 from roamcast.node.recovery.gossip.combined import Combined

@@ -8,7 +8,7 @@ import cbor2
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.core import RECOVERIES
+from roamcast.node.broker.core import RECOVERIES
 from roamcast.node.recovery.gossip.base import MAX_MESSAGES
 from roamcast.node.recovery.gossip.combined import Combined
 from roamcast.node.recovery.gossip.counters import MAX_COUNTERS

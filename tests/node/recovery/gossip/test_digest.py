@@ -8,8 +8,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcast.node import wire
-from roamcast.node.link.fragments import FRAGMENT_BYTES, Fragmenter
-from roamcast.node.link.source_route import NODE_BYTES
+from roamcast.node.link.unicast.fragments import FRAGMENT_BYTES, Fragmenter
+from roamcast.node.link.unicast.source_route import NODE_BYTES
 from roamcast.node.recovery.gossip import digest
 from roamcast.node.recovery.gossip.counters import (
     MAX_TAGS,

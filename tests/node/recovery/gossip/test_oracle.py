@@ -10,11 +10,11 @@ import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
-from roamcast.node.broker import Broker
-from roamcast.node.core import RECOVERIES
-from roamcast.node.local_clients import LocalClients
+from roamcast.node.broker.broker import Broker
+from roamcast.node.broker.core import RECOVERIES
 from roamcast.node.recovery.gossip.combined import Combined
 from roamcast.node.recovery.gossip.push import Push
+from roamcast.node.routing.local_clients import LocalClients
 from tests.node.support.recovery_world import SETTLED, STEPS, RecoveryWorld, check_history, run_history
 from tests.support.examples import examples
 

@@ -7,9 +7,10 @@ from random import Random
 
 import pytest
 
-from roamcast.node import capacity, wire
-from roamcast.node.broker import Broker
-from roamcast.node.core import RECONCILERS
+from roamcast.node import wire
+from roamcast.node.base import capacity
+from roamcast.node.broker.broker import Broker
+from roamcast.node.broker.core import RECONCILERS
 from roamcast.node.filters import dominates, mergers, overlaps, parse
 from roamcast.node.routing.advertisements import AdvertisedForwarding
 from roamcast.node.routing.announcements.announced import WILDCARD

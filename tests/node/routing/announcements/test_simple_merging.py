@@ -7,7 +7,7 @@ import random
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.core import RECONCILERS
+from roamcast.node.broker.core import RECONCILERS
 from roamcast.node.filters import mergers, parse
 from roamcast.node.routing.table import digest_of
 from tests.node.support import histories

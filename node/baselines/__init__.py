@@ -1,1 +1,0 @@
-"""Standard protocols to compare with. Each is one file that uses only node/strategy.py, so a copy runs as a plug-in."""

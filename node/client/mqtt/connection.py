@@ -1,0 +1,287 @@
+"""One connection to an MQTT 5 broker. Paho speaks the protocol, and trio waits for the socket."""
+
+from __future__ import annotations
+
+import contextlib
+import math
+import socket
+import ssl
+from collections import deque
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+from functools import lru_cache, partial
+from typing import Any, NamedTuple
+
+import trio
+from paho.mqtt import client as paho
+from paho.mqtt.enums import CallbackAPIVersion
+from paho.mqtt.packettypes import PacketTypes
+from paho.mqtt.properties import Properties
+from paho.mqtt.reasoncodes import ReasonCode
+from paho.mqtt.subscribeoptions import SubscribeOptions
+
+from roamcast.node.client.mqtt.message import PROPERTIES, Message
+from roamcast.node.host import DaemonError
+
+MARK_PROPERTY = "roamcast"  # the user property that holds `Message.mark`
+LATE_PROPERTY = "roamcast-late"  # the user property that is "true" for `Message.late`
+KEEPALIVE = 15  # s
+SESSION_EXPIRY = 7 * 86400  # s
+RECEIVE_MAXIMUM = 10_000  # messages that the broker may send ahead of their acknowledgements
+PUBLISH_OVERHEAD = 9  # bytes of a packet besides its topic, properties and payload, at most
+BARRIER = "roamcast/barrier"  # never subscribed
+
+Acknowledge = Callable[[], None]
+
+
+@dataclass(frozen=True)
+class BrokerAddress:
+    host: str
+    port: int
+    username: str | None = None
+    password: str | None = field(default=None, repr=False)
+    tls: ssl.SSLContext | None = None
+
+    def __str__(self) -> str:
+        return f"{self.host}:{self.port}"
+
+
+class Session(NamedTuple):
+    """A persistent session, for which the broker queues messages between connections (MQTT 5.0, section 4.1).
+
+    `on_message` gets each new message once, even if the patterns overlap, but not those of this connection. A message
+    with QoS 1 comes with a function; unless that is called, the next connection gets the message again.
+    """
+
+    client_id: str
+    patterns: Sequence[str]
+    will: Message
+    on_message: Callable[[Message, Acknowledge | None], None]
+
+
+class Connection:
+    """A connection with a persistent `session`, or else one for `read`. Both can publish.
+
+    `warn` takes lines for the operator. `on_drop` gets each published message that the broker does not take, with the
+    reason "too_large" or "refused".
+    """
+
+    def __init__(
+        self,
+        address: BrokerAddress,
+        warn: Callable[[str], None],
+        on_drop: Callable[[Message, str], None],
+        session: Session | None = None,
+    ) -> None:
+        self.session_present = False
+        self.in_flight: dict[int, Message] = {}  # published with QoS 1 and not yet acknowledged, by packet id
+        self._address = address
+        self._warn = warn
+        self._on_drop = on_drop
+        self._session = session
+        self._accepted = False
+        self._is_closed = False
+        self._flushing = trio.lowlevel.ParkingLot()
+        self._max_packet = math.inf  # bytes
+        self._received: deque[int] = deque()  # packet ids, which must be acknowledged in this order
+        self._handled: set[int] = set()
+        self._stored: dict[str, Message] = {}
+        self._replied = trio.Event()
+        self._polling = trio.CancelScope()
+        client_id = session.client_id if session else ""
+        self._client = client = paho.Client(
+            CallbackAPIVersion.VERSION2, client_id, protocol=paho.MQTTv5, manual_ack=True
+        )
+        client.username_pw_set(address.username, address.password)
+        if address.tls is not None:
+            client.tls_set_context(address.tls)
+        if session is not None:
+            client.will_set(session.will.topic, session.will.payload, qos=1, retain=session.will.retain)
+        client.on_connect = self._on_connack
+        client.on_message = self._on_message
+        client.on_publish = self._on_puback
+        client.on_subscribe = self._on_suback
+        client.on_unsubscribe = lambda *_: self._replied.set()
+
+    async def run(self, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
+        """Connect, and serve until cancelled. Raises OSError if the broker is away, and DaemonError if it refuses."""
+        client = self._client
+        stream = await self._connect()
+        client.on_socket_register_write = lambda *_: self._polling.cancel()  # paho then writes only in `loop_write`
+        try:
+            while not client.is_connected():
+                await self._step(stream)
+            task_status.started()
+            while True:
+                await self._step(stream)
+        finally:
+            self._is_closed = True
+            self._flushing.unpark_all()
+            with stream, contextlib.suppress(OSError):
+                client.disconnect(ReasonCode(PacketTypes.DISCONNECT, "Disconnect with will message"))
+                client.loop_write()
+
+    async def _connect(self) -> socket.socket:
+        address = self._address
+        expiry = SESSION_EXPIRY if self._session else 0
+        properties = _properties(PacketTypes.CONNECT, SessionExpiryInterval=expiry, ReceiveMaximum=RECEIVE_MAXIMUM)
+        connect = partial(self._client.connect, clean_start=self._session is None, properties=properties)
+        try:
+            await trio.to_thread.run_sync(connect, address.host, address.port, KEEPALIVE)
+        except ssl.SSLCertVerificationError as error:
+            raise DaemonError(
+                f"{address}: the MQTT broker's certificate is not trusted ({error.verify_message}); "
+                "check --cafile, the host name and this host's date"
+            ) from None
+        if not isinstance(stream := self._client.socket(), socket.socket):
+            raise self._closed_error()
+        stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        return stream
+
+    async def _step(self, stream: socket.socket) -> None:
+        client = self._client
+        with trio.move_on_after(1) as self._polling:
+            if client.want_write():
+                await trio.lowlevel.wait_writable(stream)
+            elif not (isinstance(stream, ssl.SSLSocket) and stream.pending()):  # decrypted, but not yet read
+                await trio.lowlevel.wait_readable(stream)
+        # Paho writes each packet by itself. With the cork, the broker wakes once for all of them.
+        stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)
+        if client.loop_read() or client.loop_write() or client.loop_misc() or client.socket() is None:
+            raise self._closed_error()
+        stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 0)
+        # Mosquitto uses Nagle's algorithm, so a delayed TCP acknowledgement would hold up its PUBACK for 40 ms.
+        stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, 1)
+
+    def _closed_error(self) -> OSError:
+        advice = "" if self._accepted else "; check whether it needs TLS or a client certificate"
+        return ConnectionError(f"it closed the connection{advice}")
+
+    async def flush(self) -> None:
+        """Wait until `in_flight` is empty, or the connection has ended."""
+        while self.in_flight and not self._is_closed:
+            await self._flushing.park()
+
+    async def barrier(self) -> None:
+        """Wait until the broker has handled all packets so far, and its answers have arrived."""
+        await self._unsubscribe([BARRIER])
+
+    async def read(self, patterns: Sequence[str]) -> dict[str, Message]:
+        """Return the broker's retained messages that match, by topic."""
+        self._stored = {}
+        self._client.subscribe([(pattern, SubscribeOptions(qos=0)) for pattern in patterns])
+        await self._unsubscribe(patterns)  # MQTT does not mark the last retained message, but this reply follows it
+        return self._stored
+
+    async def _unsubscribe(self, patterns: Sequence[str]) -> None:
+        self._replied = trio.Event()
+        self._client.unsubscribe(list(patterns))
+        await self._replied.wait()
+
+    def publish(self, message: Message, qos: int = 1) -> None:
+        """Queue a message for the broker, unless it exceeds the broker's limit."""
+        values = dict(message.properties)
+        pairs = [tuple(pair) for pair in values.pop("UserProperty", ())]
+        if message.mark is not None:
+            pairs.append((MARK_PROPERTY, message.mark))
+        if message.late:
+            pairs.append((LATE_PROPERTY, "true"))
+        if pairs:
+            values["UserProperty"] = pairs
+        if expiry := message.expiry(trio.current_time()):
+            values["MessageExpiryInterval"] = expiry
+        properties = _properties(PacketTypes.PUBLISH, **values) if values else None
+        if self._max_packet < math.inf and _packet_size(message, properties) > self._max_packet:
+            self._drop(message, "too_large", f"dropped a message above the MQTT broker's {self._max_packet:,} bytes")
+            return
+        sent = self._client.publish(message.topic, message.payload, qos, message.retain, properties)
+        if qos:
+            self.in_flight[sent.mid] = message
+
+    def _drop(self, message: Message, reason: str, warning: str) -> None:
+        self._warn(f"{message.topic}: {warning}")
+        self._on_drop(message, reason)
+
+    def _on_connack(
+        self, client: object, data: object, flags: paho.ConnectFlags, reason: ReasonCode, properties: object
+    ) -> None:
+        if str(reason) in ("Server unavailable", "Server busy"):
+            raise ConnectionError(str(reason))
+        if reason.is_failure:
+            raise DaemonError(
+                f"{self._address}: the MQTT broker refuses the connection ({reason}); "
+                "check --username and --password-file, and that it speaks MQTT 5"
+            )
+        self._accepted = True
+        self.session_present = flags.session_present
+        self._max_packet = getattr(properties, "MaximumPacketSize", math.inf)
+        options = SubscribeOptions(
+            qos=1, noLocal=True, retainAsPublished=True, retainHandling=SubscribeOptions.RETAIN_DO_NOT_SEND
+        )
+        for identifier, pattern in enumerate(self._session.patterns if self._session else (), 1):
+            numbered = _properties(PacketTypes.SUBSCRIBE, SubscriptionIdentifier=identifier)
+            self._client.subscribe(pattern, options=options, properties=numbered)
+
+    def _on_suback(self, client: object, data: object, mid: int, reasons: list[ReasonCode], properties: object) -> None:
+        for reason in reasons:
+            if reason.is_failure:
+                raise DaemonError(f"{self._address}: the MQTT broker refuses a subscription ({reason}); check its ACL")
+
+    def _on_puback(self, client: object, data: object, mid: int, reason: ReasonCode, properties: object) -> None:
+        self._flushing.unpark_all()
+        if (message := self.in_flight.pop(mid, None)) and reason.is_failure:
+            self._drop(message, "refused", f"the MQTT broker refuses messages ({reason}); check its ACL and limits")
+
+    def _on_message(self, client: object, data: object, packet: paho.MQTTMessage) -> None:
+        if self._session is None:
+            if packet.retain:  # without "retain as published", only stored messages have the flag
+                self._stored[packet.topic] = _decode(packet)
+            return
+        acknowledge = None
+        if packet.qos:
+            self._received.append(packet.mid)
+            acknowledge = partial(self._acknowledge, packet.mid)
+        # The broker may send a copy for each matching pattern. Only the copy for the first one counts.
+        identifier = min(getattr(packet.properties, "SubscriptionIdentifier", [1]))
+        if not matches(self._session.patterns[: identifier - 1], packet.topic):
+            self._session.on_message(_decode(packet), acknowledge)
+        elif acknowledge is not None:
+            acknowledge()
+
+    def _acknowledge(self, packet_id: int) -> None:
+        self._handled.add(packet_id)
+        while self._received and self._received[0] in self._handled:
+            self._handled.remove(self._received[0])
+            self._client.ack(self._received.popleft(), qos=1)
+
+
+_matches = lru_cache(maxsize=256)(paho.topic_matches_sub)  # which builds a trie for each call
+
+
+def matches(patterns: Sequence[str], topic: str) -> bool:
+    """Return whether any of the patterns matches the topic."""
+    return any(_matches(pattern, topic) for pattern in patterns)
+
+
+def _decode(packet: paho.MQTTMessage) -> Message:
+    values = {name: getattr(packet.properties, name) for name in PROPERTIES if hasattr(packet.properties, name)}
+    pairs = values.pop("UserProperty", ())
+    if others := [[name, value] for name, value in pairs if name not in (MARK_PROPERTY, LATE_PROPERTY)]:
+        values["UserProperty"] = others
+    if "CorrelationData" in values:
+        values["CorrelationData"] = bytes(values["CorrelationData"])
+    expires_at = trio.current_time() + getattr(packet.properties, "MessageExpiryInterval", math.inf)
+    mark = dict(pairs).get(MARK_PROPERTY)
+    return Message(packet.topic, bytes(packet.payload), bool(packet.retain), mark, values, expires_at)
+
+
+def _packet_size(message: Message, properties: Any) -> int:
+    packed = properties.pack() if properties else b"\0"
+    return PUBLISH_OVERHEAD + len(message.topic.encode()) + len(packed) + len(message.payload)
+
+
+def _properties(packet_type: int, **values: Any) -> Properties:
+    properties = Properties(packet_type)  # type: ignore[no-untyped-call]
+    for name, value in values.items():
+        setattr(properties, name, value)
+    return properties

@@ -1,0 +1,1 @@
+"""Unicasts outside the tree's channels: acknowledged hops, source routes and fragments."""

@@ -1,0 +1,215 @@
+"""Reads one publisher's log for one subscriber: builds each LOG_REQUEST, and applies its LOG_REPLY.
+
+A fetcher is in one of three states. scheduler.py decides when a request is sent, and repeats an unanswered one.
+
+    IDLE             no request has been sent, or a reply has come since the last one
+    WAITING          a request is unanswered, and nothing else has come from the publisher since
+    PUBLISHER_HEARD  a request is unanswered, but a new event or a heartbeat has come since
+
+A request leads from any state to WAITING, and a reply to IDLE. The stream starts no further fetch while WAITING, so the
+requests to an absent publisher come to an end.
+
+A reply counts only if the subscriptions and the position's epoch are still those of its request. Within an epoch, it
+moves the position back only if the position lies beyond the log's end, which takes a forgery. At most one large event
+is partly received, and its bytes are charged to the subscriber's `room`. A request drops them if the position has moved
+on.
+"""
+
+from __future__ import annotations
+
+from enum import auto
+from itertools import islice
+from typing import NamedTuple
+
+from roamcast.node import schema, wire
+from roamcast.node.environment import Runtime
+from roamcast.node.recovery.durable.cursor import Cursor, LogPosition, Registration
+from roamcast.node.recovery.durable.reorder_buffer import ReorderBuffer
+from roamcast.node.recovery.durable.reply_entry import GAPS, Entry, Kind
+from roamcast.node.recovery.durable.sink import Arrival, Sink
+from roamcast.node.types import Epoch, NodeId
+from roamcast.node.util.fsm import State
+from roamcast.node.wire.events import decode_event
+
+# A request lists at most this many held events, as its schema allows. The log sends the others again.
+MAX_LISTED = schema.bound("LOG_REQUEST", "held")
+
+
+class FetchState(State):
+    """The module's docstring explains the states."""
+
+    IDLE = auto()
+    WAITING = auto()
+    PUBLISHER_HEARD = auto()
+
+
+class Request(NamedTuple):
+    """A LOG_REQUEST, with the state of its stream at the time of sending."""
+
+    message: wire.LogRequest
+    sent_at: float  # s
+    timeout: float  # s
+    digest: str
+    highest: dict[Epoch, int]  # of the handled and held events
+    heartbeat: wire.Heartbeat | None
+
+
+class Fetcher:
+    """The requests and replies of one stream.
+
+    Attributes:
+        must_fetch: Whether the log must be read although no held event and no heartbeat shows a missing event, as
+            after a restart or in the middle of a backlog.
+    """
+
+    def __init__(self, env: Runtime, sink: Sink, cursor: Cursor, buffer: ReorderBuffer, must_fetch: bool) -> None:
+        self.state = FetchState.IDLE
+        self.must_fetch = must_fetch
+        self._env = env
+        self._sink = sink
+        self._cursor = cursor
+        self._buffer = buffer
+        self._partial = b""  # the start of the large event after `_partial_after`
+        self._partial_after: LogPosition | None = None
+
+    def close(self) -> None:
+        """Drop a partly received event."""
+        self._set_partial(b"")
+
+    def progress(self) -> tuple[LogPosition | None, int]:
+        """Return the position, and the bytes that have arrived of the next event."""
+        return self._cursor.position, len(self._partial)
+
+    def publisher_heard(self) -> None:
+        """Note a new event or a heartbeat of the publisher."""
+        if self.state is FetchState.WAITING:
+            self.state = FetchState.PUBLISHER_HEARD
+
+    def request(
+        self,
+        local: NodeId,
+        number: int,
+        max_bytes: int,
+        timeout: float,
+        heartbeat: wire.Heartbeat | None,
+        heartbeat_epoch: Epoch | None,
+    ) -> Request:
+        """Return the request for the next batch. Its reply is expected within `timeout` (s).
+
+        `heartbeat` is the one that the position has yet to reach, and `heartbeat_epoch` the epoch of the latest one.
+        """
+        self.state = FetchState.WAITING
+        cursor = self._cursor
+        buffer = self._buffer
+        if self._partial_after != cursor.position:
+            self._set_partial(b"")
+        held = ((epoch, sequence) for epoch in buffer.epochs() for sequence in buffer.numbers(epoch))
+        message = wire.LogRequest(
+            subscriber=local,
+            publisher=cursor.publisher,
+            request=number,
+            is_retry=False,
+            filters=self._sink.filters,
+            position=None if cursor.position is None else (cursor.position.epoch, cursor.position.sequence),
+            age=self._sink.age(timeout) if cursor.position is None else 0,
+            held=tuple(islice(held, MAX_LISTED)),
+            received_bytes=len(self._partial),
+            max_bytes=max_bytes,
+        )
+        epochs = [*cursor.epochs_ahead, *buffer.epochs()]
+        if heartbeat_epoch is not None:
+            epochs.append(heartbeat_epoch)
+        highest = {epoch: max([cursor.highest(epoch), *buffer.numbers(epoch)]) for epoch in epochs}
+        return Request(message, self._env.now(), timeout, self._sink.digest, highest, heartbeat)
+
+    def reply_received(self, request: Request, reply: wire.LogReply, uptime: float) -> bool:
+        """Deliver a batch. Return False for an outdated reply or an invalid entry. `uptime` (s) is the host's."""
+        self.state = FetchState.IDLE
+        cursor = self._cursor
+        asked_at = request.message.position
+        is_in_same_epoch = cursor.position is None if asked_at is None else cursor.is_in(asked_at[0])
+        if request.digest != self._sink.digest or not is_in_same_epoch:  # the reply would move the position back
+            return False
+        end = LogPosition(*reply.end)
+        if request.highest.get(end.epoch, 0) > end.sequence:
+            cursor.rewind(end)
+            self._buffer.drop_beyond(end)
+        entries = list(map(Entry._make, reply.entries))
+        if asked_at is not None and entries and entries[0].kind == Kind.LOG_LOST and entries[0].epoch != asked_at[0]:
+            self._restart(entries.pop(0), end.epoch)
+        for entry in entries:
+            if not self._apply(entry, request.message, reply.hop_count, uptime - entry.age / 1000):
+                return False
+        cursor.advance(LogPosition(*reply.position))
+        self._partial_after = LogPosition(*reply.position)
+        self.must_fetch = not reply.is_last
+        if reply.is_last:
+            self._finish(request, reply)
+        return True
+
+    def _restart(self, start: Entry, current: Epoch) -> None:
+        """Go to the start of a log that lacks the position's epoch. Its events may precede those already delivered."""
+        after = self._cursor.position
+        self._cursor.skip(LogPosition(start.epoch, start.sequence))
+        self._buffer.restored_in = current
+        before = LogPosition(current, 1 + (start.sequence if start.epoch == current else 0))
+        self._buffer.report_gap(after, before, "log_lost")
+
+    def _apply(self, entry: Entry, request: wire.LogRequest, hop_count: int, published_at: float) -> bool:
+        """Handle an entry, and return whether it was valid."""
+        buffer = self._buffer
+        position = LogPosition(entry.epoch, entry.sequence)
+        if entry.kind in GAPS:
+            self._skip_gap(position, Kind(entry.kind), published_at)
+            return True
+        if position in buffer:
+            buffer.deliver_in_turn(buffer.take(position)._replace(published_at=published_at))
+            return True
+        if self._cursor.is_handled(position):
+            self._cursor.advance(position)
+            return True
+        continues = request.position == (entry.epoch, entry.sequence - 1)
+        data = self._partial + entry.data if continues else entry.data
+        self._set_partial(b"")
+        if entry.kind == Kind.PART:
+            self._set_partial(data if len(data) < wire.MAX_MESSAGE else b"")
+            return bool(self._partial)
+        event = decode_event(data)
+        if event is None or event[:3] != (self._cursor.publisher, *position) or not self._sink.verify(event):
+            return False
+        buffer.deliver_in_turn(Arrival(event._replace(hop_count=hop_count), published_at, recovered=True))
+        return True
+
+    def _set_partial(self, data: bytes) -> None:
+        self._sink.room += len(self._partial) - len(data)
+        self._partial = data
+
+    def _skip_gap(self, last: LogPosition, kind: Kind, published_at: float) -> None:
+        cursor = self._cursor
+        after = cursor.position
+        if after is not None and after.epoch == last.epoch and after.sequence >= last.sequence:
+            return
+        if kind is Kind.EXPIRED:
+            cursor.advance(last)
+        else:
+            cursor.skip(last)
+        if published_at >= self._sink.first_start():
+            self._buffer.report_gap(after, LogPosition(last.epoch, last.sequence + 1), kind.name.lower())
+
+    def _finish(self, request: Request, reply: wire.LogReply) -> None:
+        """At the log's end, settle the epochs that were known at the request and are not the current one."""
+        cursor = self._cursor
+        buffer = self._buffer
+        current = reply.end[0]
+        cursor.registration = Registration(request.digest, current, reply.slot)
+        buffer.restored_in = None
+        for epoch in request.highest:
+            if epoch != current:
+                # The fetch would have passed through an epoch with matching events, had the log still known it.
+                is_lost = epoch in cursor.epochs_ahead or (epoch in buffer.epochs() and cursor.highest(epoch) < 0)
+                if epoch in cursor.epochs_ahead:
+                    cursor.epochs_ahead.remove(epoch)
+                if is_lost:
+                    buffer.report_gap(LogPosition(epoch, 0), LogPosition(current, 1), "log_lost")
+                for position in buffer.lowest(epoch):
+                    buffer.deliver_out_of_turn(buffer.take(position), is_late=True)

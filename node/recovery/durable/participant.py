@@ -1,0 +1,321 @@
+"""The log and the durable subscribers of one broker or device, and its heartbeats (DDSI-RTPS 2.5, 8.4.2.2).
+
+A node is *silent* until it has an *audience*: a durable subscriber of its own, or a heartbeat of a node with one within
+ABSENCE. With an audience, it sends heartbeats if it has published or has subscribers. A network without durable
+subscriptions thus sends nothing. Events are logged in either state, and a request waits for the commit of all events
+before it.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+
+from roamcast.node import wire
+from roamcast.node.base import capacity
+from roamcast.node.base.group_commit import Database
+from roamcast.node.base.interfaces import LocalNode
+from roamcast.node.environment import Timer
+from roamcast.node.filters import Filter
+from roamcast.node.link.auth.signatures import Signatures
+from roamcast.node.link.recovery_budget import RecoveryBudget
+from roamcast.node.recovery.durable.cursor import Cursor
+from roamcast.node.recovery.durable.lag import Lag
+from roamcast.node.recovery.durable.log import PublicationLog
+from roamcast.node.recovery.durable.log_server import LogServer
+from roamcast.node.recovery.durable.scheduler import FetchScheduler
+from roamcast.node.recovery.durable.silence import SilenceTable
+from roamcast.node.recovery.durable.subscriber import Context, OnUpdate, Subscriber
+from roamcast.node.routing.local_clients import LocalClients, RequestError, StorageUnavailableError
+from roamcast.node.storage import StorageError
+from roamcast.node.types import NodeId
+from roamcast.node.util.containers import BoundedDict
+from roamcast.node.util.ratelimit import Rate, TokenBucket
+from roamcast.node.wire.options import is_best_effort
+
+# Two heartbeats are at most this many seconds apart. Each one is a flood, so a shorter interval costs airtime, while a
+# longer one delays the discovery of a lost final event.
+HEARTBEAT_INTERVAL = 15.0
+# A node counts as absent after this many seconds without a heartbeat, which allow for the loss of one.
+ABSENCE = 2.5 * HEARTBEAT_INTERVAL
+# A triggered heartbeat waits up to this many seconds, so that causes that come together share one flood.
+TRIGGER_DELAY = 0.5
+# A heartbeat announces filters of up to this many bytes, since it must share a beacon with others. A subscriber with
+# longer filters registers by its requests.
+MAX_ANNOUNCED_BYTES = 256
+# A stopping node waits for requests until it has had none for this many seconds, which allows for two retries.
+LINGER = 3.0
+# Heartbeats are triggered at most at this rate, per second. It allows for the few causes at a start, and in the long
+# run adds at most half to the periodic floods.
+TRIGGERS = Rate(burst=3, per_second=1 / 30)
+# The error for a publisher ends with this advice.
+STORAGE_ADVICE = "free some space on the node's disk if it is full"
+
+Message = wire.Heartbeat | wire.LogRequest | wire.LogReply
+
+
+def fit_heartbeat(filters: tuple[Filter, ...]) -> bool:
+    """Return whether a heartbeat may announce these filters."""
+    return sum(len(one.key) for one in filters) <= MAX_ANNOUNCED_BYTES
+
+
+class DurableParticipant:
+    """Logs the publications of `clients`, and serves their durable subscriptions. Requests raise RequestError.
+
+    `send` takes a message for other nodes, with best effort. For its result, see `FetchScheduler`.
+    """
+
+    def __init__(
+        self,
+        node: LocalNode,
+        database: Database,
+        clients: LocalClients,
+        signatures: Signatures | None,
+        send: Callable[[Message], bool],
+        budget: RecoveryBudget,
+    ) -> None:
+        self._node = node
+        self._env = node.env
+        self._database = database
+        self._clients = clients
+        self._send = send
+        self.log = PublicationLog(database, node.local.epoch, node.config.log_bytes)
+        self._slots = SilenceTable()
+        self._server = LogServer(node.local, database, self.log, self._slots, signatures)
+        self._scheduler = FetchScheduler(
+            node, lambda request: self._send_to(request.publisher, request), budget, self._subscriber_count
+        )
+        self._ctx = Context(
+            node=node,
+            uptime=database.uptime,
+            scheduler=self._scheduler,
+            locator=clients.locator,
+            signatures=signatures,
+            on_filters_changed=self._filters_changed,
+        )
+        self._subscribers: dict[str, Subscriber] = {}
+        self._heartbeats: BoundedDict[NodeId, tuple[wire.Heartbeat, float]] = BoundedDict(capacity.DURABLE_PUBLISHERS)
+        self._subscriber_heard_at = -math.inf  # s
+        self._subscriber_heartbeat: wire.Heartbeat | None = None  # the latest of a node with subscribers
+        self._news_at = -math.inf  # s, when the log last had events of which subscribers may not know
+        self._needed_until = -math.inf  # s
+        self._triggers = TokenBucket(TRIGGERS, self._env.now())
+        self._timer: Timer | None = None
+        self._heartbeat_at = math.inf  # s
+        self._announce_until = -math.inf  # s
+        clients.log_event = self._log_event
+
+    # ---- publishers
+    def _log_event(self, event: wire.Event) -> wire.Event:
+        # A best-effort event gets no row. The silences of the next event cover its number.
+        if is_best_effort(event):
+            return event
+        if self._database.error is not None:
+            raise StorageUnavailableError(f"cannot store the event ({self._database.error}); {STORAGE_ADVICE}")
+        is_first = not self.log.has_published
+        now = self._database.now()
+        self.log.append(event, now)
+        self._news_at = self._env.now()
+        if is_first:
+            self.trigger_heartbeat()
+        return self._slots.stamp(event, now)
+
+    def _answer(self, request: wire.LogRequest, end: int, error: StorageError | None) -> None:
+        if self._database.is_open:
+            with suppress(StorageError):  # the database handles the error, and the subscriber asks again
+                self._send_to(request.subscriber, self._server.reply(request, committed=0 if error else end))
+
+    # ---- subscribers
+    def resume(self, client: str, on_update: OnUpdate) -> None:
+        """Make the future subscriptions of an attached client durable. `on_update` must not re-enter the node."""
+        subscriber = Subscriber(self._ctx, client, on_update)
+        self._clients.make_durable(client, subscriber)
+        self._subscribers[client] = subscriber
+        subscriber.seek(Cursor(self._node.local.node))
+        for publisher, (heartbeat, _) in self._heartbeats.items():
+            if heartbeat.sequence is not None:
+                self._seek(subscriber, Cursor(publisher), must_fetch=self._is_present(publisher, ABSENCE))
+
+    def _seek(self, subscriber: Subscriber, cursor: Cursor, must_fetch: bool = True) -> None:
+        """Open a stream, which learns of the last heartbeat, because the publisher may never send another."""
+        subscriber.seek(cursor, must_fetch)
+        latest = self._heartbeats.get(cursor.publisher)
+        if latest is not None and latest[0].sequence is not None:
+            subscriber.stream(cursor.publisher).end.heartbeat_received(*latest)
+
+    def subscriber(self, client: str) -> Subscriber:
+        """Return a client that has resumed."""
+        if client not in self._subscribers:
+            raise RequestError("found a client that has not resumed; send resume first")
+        return self._subscribers[client]
+
+    def seek(self, client: str, cursor: str) -> None:
+        """Continue from the cursor of an earlier update."""
+        subscriber = self.subscriber(client)
+        try:
+            self._seek(subscriber, Cursor.decode(cursor))
+        except ValueError:
+            raise RequestError(f"cursor: found {cursor!r:.60}; expected a cursor as a node has sent it") from None
+
+    def lags(self) -> dict[str, list[Lag]]:
+        """Return each durable subscriber's lags. This node counts as a publisher once it has published."""
+        hidden = None if self.log.has_published else self._node.local.node
+        return {
+            client: [lag for lag in subscriber.lags() if lag.publisher != hidden]
+            for client, subscriber in self._subscribers.items()
+        }
+
+    def detach(self, client: str) -> None:
+        if client in self._subscribers:
+            self._subscribers.pop(client).close()
+
+    # ---- messages
+    def received(self, message: Message) -> None:
+        """Handle a message for this node."""
+        if isinstance(message, wire.Heartbeat):
+            self._heartbeat_received(message)
+        elif isinstance(message, wire.LogReply):
+            self._scheduler.reply_received(message, self._database.uptime())
+        elif self._node.limiter.allow("log_requests"):
+            if message.subscriber != self._node.local.node:
+                self._needed_until = self._env.now() + LINGER
+            self._database.when_committed(partial(self._answer, message, self.log.end))
+
+    def _send_to(self, destination: NodeId, message: Message) -> bool:
+        if destination != self._node.local.node:
+            return self._send(message)
+        self._env.call_later(0.0, partial(self.received, message))
+        return True
+
+    # ---- a short life, as of a sensor that wakes, publishes and ends
+    def greeting(self) -> list[wire.Message]:
+        """Return the messages that tell a newly attached device whether any node has durable subscribers."""
+        if self._subscriber_heartbeat is None or not self._has_audience():
+            return []
+        return [self._subscriber_heartbeat._replace(filters=(), route=())]
+
+    def greeting_received(self, heartbeat: wire.Heartbeat) -> None:
+        # With an audience, the greeting may be older than a heartbeat that has already arrived.
+        if not self._has_remote_audience():
+            self._heartbeat_received(heartbeat)
+
+    def announce_now(self) -> None:
+        """Send a heartbeat at once if one is about to leave, so that it precedes a device's buffered events."""
+        self.trigger_heartbeat()
+        if self._heartbeat_at <= self._env.now() + TRIGGER_DELAY:
+            self._send_heartbeat()
+
+    def prepare_stop(self) -> None:
+        """Announce the end of a log that has recent events, and let subscribers fetch them; see `is_needed`."""
+        now = self._env.now()
+        if self.log.has_published and self._has_remote_audience() and now - self._news_at < HEARTBEAT_INTERVAL:
+            self._needed_until = now + LINGER
+            self._send_heartbeat()
+
+    def is_needed(self) -> bool:
+        """Return whether a subscriber may be about to send a request."""
+        return self._env.now() < self._needed_until
+
+    # ---- heartbeats
+    def neighbor_up(self, neighbor: NodeId) -> None:
+        """Greet a neighbor that may come from another partition."""
+        if not self._is_present(neighbor, HEARTBEAT_INTERVAL):
+            self.trigger_heartbeat()
+
+    def _is_present(self, node: NodeId, within: float) -> bool:
+        return node in self._heartbeats and self._env.now() - self._heartbeats[node][1] <= within
+
+    def _heartbeat_received(self, heartbeat: wire.Heartbeat) -> None:
+        source = heartbeat.source
+        previous = self._heartbeats[source][0] if self._is_present(source, ABSENCE) else None
+        if source == self._node.local.node or (previous is not None and previous.nonce == heartbeat.nonce):
+            return
+        self._heartbeats.put(source, (heartbeat._replace(filters=()), self._env.now()))
+        if previous is None or previous.epoch != heartbeat.epoch:
+            self._announce_until = self._env.now() + HEARTBEAT_INTERVAL
+        if heartbeat.filters:
+            self._register(heartbeat.filters)
+        if heartbeat.has_subscribers:
+            if not self._has_remote_audience():
+                self._news_at = self._env.now()
+            self._subscriber_heard_at = self._env.now()
+            self._subscriber_heartbeat = heartbeat
+            if previous is None or previous.epoch != heartbeat.epoch or not previous.has_subscribers:
+                self.trigger_heartbeat()
+        self._notify_streams(heartbeat)
+
+    def _register(self, filters: tuple[Filter, ...]) -> None:
+        # Only a request may evict the slot of another subscriber.
+        if filters not in self._slots and not self._slots.is_full():
+            self._slots.register(filters, *self.log.last_match(filters))
+        self._slots.announced(filters)
+
+    def _announcement(self) -> tuple[Filter, ...]:
+        if not self._subscribers or self._env.now() > self._announce_until:
+            return ()
+        filters = self._env.random.choice(list(self._subscribers.values())).filters
+        return filters if fit_heartbeat(filters) else ()
+
+    def _subscriber_count(self) -> int:
+        """Return the number of nodes with durable subscribers, including this one."""
+        present = (one for source, (one, _) in self._heartbeats.items() if self._is_present(source, ABSENCE))
+        return 1 + sum(heartbeat.has_subscribers for heartbeat in present)
+
+    def _filters_changed(self) -> None:
+        self._announce_until = self._env.now() + HEARTBEAT_INTERVAL
+        self.trigger_heartbeat()
+
+    def _notify_streams(self, heartbeat: wire.Heartbeat) -> None:
+        if heartbeat.sequence is not None:
+            for subscriber in self._subscribers.values():
+                stream = subscriber.stream(heartbeat.source)
+                stream.heartbeat_received(heartbeat)
+                self._scheduler.heartbeat_received(stream)
+
+    def trigger_heartbeat(self) -> None:
+        """Send the next heartbeat early, if any subscriber needs heartbeats."""
+        now = self._env.now()
+        if not self._has_audience() or self._heartbeat_at <= now + TRIGGER_DELAY:
+            return
+        if self._triggers.try_consume(1, now) or self._heartbeat_at == math.inf:
+            self._schedule_heartbeat(TRIGGER_DELAY)
+
+    def _has_audience(self) -> bool:
+        return bool(self._subscribers) or self._has_remote_audience()
+
+    def _has_remote_audience(self) -> bool:
+        return self._env.now() - self._subscriber_heard_at <= ABSENCE
+
+    def _schedule_heartbeat(self, max_delay: float) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+        delay = max_delay * self._env.random.uniform(0.8, 1.0)
+        self._heartbeat_at = self._env.now() + delay
+        self._timer = self._env.call_later(delay, self._send_heartbeat)
+
+    def _send_heartbeat(self) -> None:
+        self._heartbeat_at = math.inf
+        if not self._has_audience():
+            return
+        self._schedule_heartbeat(HEARTBEAT_INTERVAL)
+        has_published = self.log.has_published
+        if not has_published and not self._subscribers:
+            return
+        heartbeat = wire.Heartbeat(
+            source=self._node.local.node,
+            epoch=self._node.local.epoch,
+            nonce=self._env.random.getrandbits(32),
+            has_subscribers=bool(self._subscribers),
+            filters=self._announcement(),
+            sequence=self.log.sequence if has_published else None,
+            previous=self.log.previous,
+            first_slot=self._slots.first_slot,
+            silences=self._slots.silences(self.log.sequence),
+            route=(),
+        )
+        if self._subscribers:
+            self._subscriber_heartbeat = heartbeat
+        self._send(heartbeat)
+        self._notify_streams(heartbeat)

@@ -1,0 +1,271 @@
+"""A durable subscriber at its node: its filters, its credit, and a stream for each publisher.
+
+A subscriber is *ready* while it has credit and at least one subscription. It starts without credit, so that all filters
+are in place before the first delivery. While it is not ready, its streams are paused, and the backlog stays in the
+publishers' logs. Every update carries the cursor that follows it. The credit can become negative, because a batch is
+delivered as a whole.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from dataclasses import dataclass
+from hashlib import blake2s
+from typing import NamedTuple, cast
+
+from roamcast.node import wire
+from roamcast.node.base import capacity
+from roamcast.node.base.interfaces import LocalNode
+from roamcast.node.filters import Filter, Index
+from roamcast.node.filters.location.locator import Locator
+from roamcast.node.link.auth.signatures import Signatures
+from roamcast.node.recovery.carry.retained import replaces
+from roamcast.node.recovery.durable.credit import UPDATE_COST
+from roamcast.node.recovery.durable.cursor import Cursor, LogPosition
+from roamcast.node.recovery.durable.gap import Gap
+from roamcast.node.recovery.durable.lag import Lag
+from roamcast.node.recovery.durable.scheduler import FetchScheduler
+from roamcast.node.recovery.durable.sink import Arrival
+from roamcast.node.recovery.durable.stream import Stream
+from roamcast.node.routing.announcements.announced import WILDCARD
+from roamcast.node.routing.table import batches
+from roamcast.node.types import EventId, NodeId
+from roamcast.node.util.containers import BoundedDict
+from roamcast.node.wire.events import MAX_AGE, id_text
+from roamcast.node.wire.options import VERSION, options_of
+
+# The latest delivery is remembered for this many retained keys, which bounds the memory. For a forgotten key, an older
+# value can follow a newer one.
+MAX_VALUES = 8192
+
+
+class Update(NamedTuple):
+    """An event, a gap notice or neither, with the cursor that the program must store after handling the update."""
+
+    publisher: NodeId
+    cursor: str
+    event: wire.Event | None = None
+    gap: Gap | None = None
+    recovered: bool = False
+    late: bool = False  # a later event of the publisher may have been delivered
+    age: float = 0.0  # real s since the publication, at least
+
+
+OnUpdate = Callable[[Update], object]
+
+
+@dataclass(frozen=True, kw_only=True)
+class Context:
+    """The collaborators that a node's subscribers share."""
+
+    node: LocalNode
+    uptime: Callable[[], float]
+    scheduler: FetchScheduler
+    locator: Locator
+    signatures: Signatures | None
+    on_filters_changed: Callable[[], None]
+
+
+class _Value(NamedTuple):
+    event: wire.Event  # without its content
+    published_at: float
+    was_in_order: bool
+
+
+class Subscriber:
+    """Matches the events of its streams against the subscriptions, and passes them to the program as a `sink.Sink`.
+
+    Attributes:
+        filters: The filters for a request, or the wildcard if there are too many.
+        digest: Identifies the subscriptions.
+        room: The bytes that the streams may still hold.
+    """
+
+    def __init__(self, ctx: Context, client: str, on_update: OnUpdate) -> None:
+        self.filters: tuple[Filter, ...] = ()
+        self.digest = ""
+        self.room = max(ctx.node.config.cache_bytes, wire.MAX_MESSAGE)
+        self._ctx = ctx
+        self._env = ctx.node.env
+        self._time_scale = ctx.node.config.time_scale
+        self._client = client
+        self._on_update = on_update
+        self._starts: dict[Filter, float] = {}  # s of the host's uptime
+        self._index = Index()  # matches an event to those times
+        self._streams: BoundedDict[NodeId, Stream] = BoundedDict(capacity.DURABLE_PUBLISHERS)
+        self._values: BoundedDict[str, _Value] = BoundedDict(MAX_VALUES)
+        self._credit = 0.0  # bytes
+        self._paused_at = self._env.now()
+
+    # ---- the program's requests
+    def seek(self, cursor: Cursor, must_fetch: bool = True) -> None:
+        """Continue a publisher's stream from a cursor, by default with a request."""
+        if cursor.publisher in self._streams:
+            self._close_stream(self._streams[cursor.publisher])
+        stream = Stream(self._env, self, self._ctx.scheduler.add, cursor, must_fetch)
+        if evicted := self._streams.put(cursor.publisher, stream):
+            self._ctx.node.limiter.limit_reached("durable_publishers", capacity.DURABLE_PUBLISHERS)
+            self._close_stream(evicted[1])
+
+    def subscribe(self, subscription: Filter, start: float | None) -> None:
+        """Add a subscription that began at `start` (s of the host's uptime), by default now."""
+        was_ready = self.is_ready()
+        self._starts[subscription] = min(self._ctx.uptime(), math.inf if start is None else start)
+        self._index.add(subscription, self._starts[subscription])
+        self._filters_changed()
+        if not was_ready:
+            self._resume_soon()
+
+    def unsubscribe(self, subscription: Filter) -> None:
+        self._index.remove(subscription, self._starts.pop(subscription))
+        self._filters_changed()
+
+    def start_of(self, subscription: Filter) -> float:
+        """Return the value of `start` with which the program can continue a subscription."""
+        return self._starts[subscription]
+
+    def grant(self, credit: float) -> None:
+        """Allow further updates of `credit` bytes."""
+        was_ready = self.is_ready()
+        self._credit += credit
+        if not was_ready:
+            self._resume_soon()
+
+    def lags(self) -> list[Lag]:
+        """Return the lag behind each known publisher."""
+        lags = []
+        for publisher, stream in sorted(self._streams.items()):
+            heard_at = stream.end.heard_at
+            silence = None if heard_at is None else round((self._env.now() - heard_at) * self._time_scale, 3)
+            lags.append(Lag(publisher, stream.end.lag(stream.cursor), silence))
+        return lags
+
+    def close(self) -> None:
+        self._credit = 0
+        for stream in self._streams.values():
+            self._close_stream(stream)
+
+    def _close_stream(self, stream: Stream) -> None:
+        stream.close()
+        self._ctx.scheduler.cancel(stream)
+
+    def _filters_changed(self) -> None:
+        first = next(batches(self._starts), ())
+        self.filters = first if len(first) == len(self._starts) else (WILDCARD,)
+        # With the times, so that a subscription that was withdrawn and made again does not count as continued.
+        keys = sorted(one.hash + repr(start).encode() for one, start in self._starts.items())
+        self.digest = blake2s(b"".join(keys), digest_size=6).hexdigest()
+        self._ctx.on_filters_changed()
+
+    def _resume_soon(self) -> None:
+        for stream in self._streams.values():
+            stream.extend_wait(self._env.now() - self._paused_at)
+        self._paused_at = self._env.now()
+        self._env.call_later(0.0, self._resume)
+
+    def _resume(self) -> None:
+        for publisher, stream in list(self._streams.items()):
+            if self.is_ready():
+                # The streams take turns, in case the credit does not suffice for all.
+                self._streams.move_to_end(publisher)
+                stream.resume()
+
+    # ---- input from the network
+    def stream(self, publisher: NodeId) -> Stream:
+        """Return a publisher's stream, which may be new."""
+        if publisher not in self._streams:
+            self.seek(Cursor(publisher), must_fetch=False)
+        self._streams.move_to_end(publisher)
+        return self._streams[publisher]
+
+    def offer(self, event: wire.Event, published_at: float | None) -> bool:
+        """Take an event from the routing. Return False for a stored retained value, which needs no place in the order.
+
+        `published_at` (s, by the node's clock) is None unless the event is late.
+        """
+        age = 0.0 if published_at is None else (self._env.now() - published_at) * self._time_scale
+        arrival = Arrival(event, self._ctx.uptime() - age, recovered=published_at is not None)
+        is_due = self._start_for(event) <= arrival.published_at
+        stream = self.stream(event.source)
+        if is_due and not stream.cursor.is_handled(LogPosition(event.epoch, event.sequence)):
+            stream.event_received(arrival)
+            return True
+        return options_of(event).key is None or not self._remember_if_newer(arrival, is_in_order=False)
+
+    def _start_for(self, event: wire.Event) -> float:
+        return min(cast("set[float]", self._index.match(event.attributes)), default=math.inf)
+
+    def _remember_if_newer(self, arrival: Arrival, is_in_order: bool) -> bool:
+        """Store a retained value's version, and return whether it is the newest. Any other event counts as new."""
+        event = arrival.event
+        if (key := options_of(event).key) is None:
+            return True
+        if (old := self._values.get(key)) is not None:
+            follows = is_in_order and old.was_in_order and old.event.source == event.source
+            now = self._ctx.uptime()
+            if not follows and not replaces(event, now - arrival.published_at, old.event, now - old.published_at):
+                return False
+        version = event.attributes.get(VERSION)
+        summary = event._replace(attributes={VERSION: version} if type(version) is int else {}, payload=b"")
+        self._values.put(key, _Value(summary, arrival.published_at, is_in_order))
+        return True
+
+    # ---- Sink
+    def is_ready(self) -> bool:
+        """Return whether the program takes updates."""
+        return self._credit > 0 and bool(self._starts)
+
+    def first_start(self) -> float:
+        """Return the start of the oldest subscription, in s of the host's uptime."""
+        return min(self._starts.values())
+
+    def age(self, margin: float) -> int:
+        """Return the real ms that the oldest subscription will have lasted after `margin` (s, by the node's clock)."""
+        seconds = self._ctx.uptime() - self.first_start() + margin * self._time_scale
+        return int(min(seconds * 1000, MAX_AGE))
+
+    def verify(self, event: wire.Event) -> bool:
+        return self._ctx.signatures is None or self._ctx.signatures.verify(event, event.source)
+
+    def deliver(self, cursor: Cursor, arrival: Arrival, is_late: bool, is_due: bool) -> None:
+        """Pass a matching event to the program. Unless `is_due`, skip one that seems older than its subscription."""
+        event = arrival.event
+        start = self._start_for(event)
+        if start == math.inf or (start > arrival.published_at and not is_due):
+            return
+        age = self._ctx.uptime() - arrival.published_at
+        if not self._ctx.locator.is_addressed(event.attributes, self._env.now() - age / self._time_scale):
+            return
+        options = options_of(event)
+        if options.lifetime and age > options.lifetime:
+            self.report(cursor, _gap_of(event, "expired"))
+        elif self._remember_if_newer(arrival, is_in_order=not is_late):
+            recovered = arrival.recovered or is_late
+            self._env.record(
+                "delivered",
+                client=self._client,
+                event=id_text(event),
+                hops=event.hop_count,
+                published=event.published,
+                recovered=recovered,
+            )
+            self._send(Update(event.source, cursor.encode(), event, None, recovered, is_late, age))
+        elif self._values[str(options.key)].event[:3] != event[:3]:
+            self.report(cursor, _gap_of(event, "replaced"))
+
+    def report(self, cursor: Cursor, gap: Gap | None) -> None:
+        """Pass the program a gap notice, or only the cursor."""
+        if gap is not None:
+            self._env.record("gap", client=self._client, **gap._asdict())
+        self._send(Update(cursor.publisher, cursor.encode(), gap=gap))
+
+    def _send(self, update: Update) -> None:
+        self._credit -= UPDATE_COST + (0 if update.event is None else len(update.event.payload))
+        self._paused_at = self._env.now()
+        self._on_update(update)
+
+
+def _gap_of(event: wire.Event, reason: str) -> Gap:
+    after, before = (str(EventId(event.source, event.epoch, event.sequence + step)) for step in (-1, 1))
+    return Gap(event.source, after, before, reason)

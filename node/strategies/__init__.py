@@ -1,0 +1,8 @@
+"""The routing strategies beyond the papers' subscription forwarding in node/routing.
+
+adaptive      the default, which switches between the tree and `shortest_path`
+mesh          routing without a tree
+stabilizing   self-stabilizing routing tables
+baselines     AODV and ODMRP
+strategy      the interface for plug-ins
+"""

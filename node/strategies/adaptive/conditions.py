@@ -1,0 +1,119 @@
+"""Measures how well a tree can work around this node. The measures are the same with and without a tree.
+
+One node sees too few link breaks for a quick and steady estimate. So each update first averages the estimate with those
+of the neighbors, and then adds the node's own sample: diffusion adaptation (Lopes and Sayed, IEEE TSP 2008).
+
+The estimator has no states, only averages. A sample is a *level*: a multiple of the limit at which the tree ceases to
+suit. The averages that decide are capped, so the time until they have decayed does not depend on how bad a disturbance
+was.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Collection
+from typing import Final, NamedTuple
+
+from roamcast.node.base.interfaces import Neighborhood
+from roamcast.node.environment import Runtime
+
+# This rate of breaks per link and second is level 1. Links then last about a minute, as among hosts at about 4 m/s with
+# a range of 150 m, where the tree ceases to keep up.
+BREAK_RATE_LIMIT: Final = 0.016
+# This share of lost beacons is level 1. From there on, the tree takes about twice the airtime.
+LOSS_LIMIT: Final = 0.08
+
+# A break counts twice if the tree takes this share of the time around a node, so that even walkers leave the tree at
+# about twice this load. The weight grows with the square of the load: a break stalls more events, and there is less
+# room to send them again.
+COSTLY_LOAD: Final = 0.1
+# A weighted level counts up to this value, so that a surge of a few seconds cannot decide for minutes.
+MAX_WEIGHTED_LEVEL: Final = 2.5
+# An average counts up to this level. The margin above 1 is small, so that an estimate soon decays after a disturbance.
+MAX_LEVEL: Final = 1.3
+# A node on the tree reports its estimate only from this level on, so that a calm network sends no MODE.
+REPORT_LEVEL = 0.5
+# Samples are averaged over this many seconds, or over the node's uptime if that is shorter. A longer time would give a
+# steadier estimate, but keep fast hosts on the tree for longer.
+TIME_CONSTANT: Final = 12.0
+# The lasting instability is averaged over this many seconds, which span the lulls among fast hosts.
+LASTING_TIME: Final = 30.0
+# The losses of a neighbor do not count once it has been silent for this many beacon intervals. It has then missed two
+# beacons in a row, so it has probably left, and will count as a break.
+MAX_SILENCE: Final = 2.3
+# Losses do not count for this many seconds after a busy moment. The history of 16 beacons shows its collisions for that
+# long, at the default interval.
+BUSY_MEMORY: Final = 8.0
+# A neighborhood is padded with stable links up to this many neighbors. Otherwise a single break would decide.
+MIN_DEGREE = 6
+
+
+class Conditions(NamedTuple):
+    """The measures as levels, which are multiples of their limits."""
+
+    breaks: float  # the rate at which radio links break
+    losses: float  # the share of the neighbors' beacons that are lost
+
+
+# A neighbor without a report counts like this node, up to these levels. Breaks come in spikes, which say little about
+# the neighbors.
+UNREPORTED: Final = Conditions(REPORT_LEVEL / 2, REPORT_LEVEL)
+
+
+class ConditionEstimator:
+    """Keeps moving averages over time and over the nearby nodes.
+
+    Attributes:
+        estimate: The average to report, with this node's latest sample.
+        levels: The average to decide by, in which this node weighs no more than a neighbor.
+        lasting_instability: A slower average of those levels, in which breaks weigh more under load.
+    """
+
+    def __init__(self, env: Runtime, neighbors: Neighborhood, is_busy: Callable[[], bool]) -> None:
+        self._is_busy = is_busy
+        self._env = env
+        self._neighbors = neighbors
+        self._busy_at = -math.inf  # s
+        self._breaks = 0
+        self._started_at = self.updated_at = math.inf  # s
+        self.estimate = self.levels = Conditions(0.0, 0.0)
+        self.lasting_instability = 0.0
+
+    def start(self) -> None:
+        self._started_at = self.updated_at = self._env.now()
+
+    def count_break(self) -> None:
+        self._breaks += 1
+
+    def update(self, reported: Collection[Conditions], load: float) -> None:
+        """Add a sample, given the neighbors' estimates and the share of the time that the tree takes around here."""
+        elapsed = self._env.now() - self.updated_at
+        self.updated_at = self._env.now()
+        gain = 1 - math.exp(-elapsed / min(self.updated_at - self._started_at, TIME_CONSTANT))
+
+        silent = max(len(self._neighbors.two_way) - len(reported), 0)
+        nodes = 1 + len(reported) + silent
+        weight = min(nodes / (1 + MIN_DEGREE), 1.0)
+        means = [
+            min((sum(values) + silent * min(values[0], unreported)) / nodes, MAX_LEVEL / weight)
+            for unreported, *values in zip(UNREPORTED, self.estimate, *reported, strict=True)
+        ]
+        self.levels = Conditions(weight * means[0], weight * means[1])
+        weighted = self.levels.breaks * (1 + (load / COSTLY_LOAD) ** 2)
+        lasting = min(max(weighted, self.levels.losses), MAX_WEIGHTED_LEVEL)
+        self.lasting_instability += (1 - math.exp(-elapsed / LASTING_TIME)) * (lasting - self.lasting_instability)
+        sample = self._sample(elapsed)
+        self.estimate = Conditions(*[mean + gain * (new - mean) for mean, new in zip(means, sample, strict=True)])
+
+    def _sample(self, elapsed: float) -> Conditions:
+        links = self._neighbors.two_way
+        break_rate = self._breaks / max(len(links) + self._breaks, MIN_DEGREE) / elapsed
+        present = [neighbor for neighbor in self._neighbors.heard_within(MAX_SILENCE) if neighbor in links]
+        loss = sum([1 - 1 / math.sqrt(self._neighbors.etx(neighbor)) for neighbor in present]) / max(len(present), 1)
+        if self._is_busy():
+            self._busy_at = self._env.now()
+        # Collisions hide the quality of the links, so the estimate of the losses stays as it is.
+        if self._env.now() - self._busy_at < BUSY_MEMORY:
+            loss = self.estimate.losses * LOSS_LIMIT
+        self._breaks = 0
+        return Conditions(break_rate / BREAK_RATE_LIMIT, loss / LOSS_LIMIT)

@@ -1,0 +1,69 @@
+"""Rates the links to the neighbors as next hops. A cost is a distance in seconds (distances.py)."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from typing import Final
+
+from roamcast.node.base.interfaces import LocalNode, Neighborhood
+from roamcast.node.link.discovery.neighbors import MAX_NEIGHBORS
+from roamcast.node.types import NodeId
+from roamcast.node.util.containers import BoundedDict
+
+# A link without losses adds this many seconds to a distance. A higher cost favors short paths over fresh ones, but a
+# broken path then takes longer to lose, and fewer links fit into the longest distance.
+LINK_COST: Final = 1.5
+# A weak link is slow and needs retries. At `weak_signal`, it costs this many extra hops. The value is empirical: a
+# higher one would choose longer paths over stronger links.
+WEAK_SIGNAL_COST: Final = 2.4
+# That cost falls to 1/e when the signal is this many decibels stronger, as the radio's rate rises and its retries
+# cease.
+SIGNAL_DECAY: Final = 4.0
+# From this many decibels above `weak_signal`, that cost is negligible and counts as zero.
+STRONG_MARGIN: Final = 20.0
+# A neighbor is no next hop after this many beacon intervals of silence. It has then missed two beacons in a row, and a
+# unicast to a departed neighbor is expensive.
+MAX_SILENCE: Final = 2.3
+
+
+class LinkCosts:
+    """Rates each link by its beacons and its signal. `signal` returns a node's signal strength (dBm), if known."""
+
+    def __init__(self, node: LocalNode, neighbors: Neighborhood, signal: Callable[[NodeId], float | None]) -> None:
+        self._env = node.env
+        self._base_rate = node.config.base_rate
+        self._data_rate = node.config.data_rate
+        self._weak_signal = node.config.weak_signal
+        self._neighbors = neighbors
+        self._signal = signal
+        self._failed_at: BoundedDict[NodeId, float] = BoundedDict(MAX_NEIGHBORS)
+
+    def cost(self, neighbor: NodeId) -> float:
+        """Return the cost of a link, by its beacon loss and its signal."""
+        return LINK_COST * (math.sqrt(self._neighbors.etx(neighbor)) + self._signal_cost(neighbor))
+
+    def _signal_cost(self, neighbor: NodeId) -> float:
+        """Return the extra hops that a link costs for its weak signal. A strong or unknown signal costs none."""
+        signal = self._signal(neighbor)
+        if signal is None or signal >= self._weak_signal + STRONG_MARGIN:
+            return 0.0
+        return WEAK_SIGNAL_COST * math.exp(min((self._weak_signal - signal) / SIGNAL_DECAY, 1.0))
+
+    def usable(self) -> dict[NodeId, float]:
+        """Return the possible next hops with their costs."""
+        neighbors = self._neighbors
+        return {
+            neighbor: self.cost(neighbor)
+            for neighbor in neighbors.heard_within(MAX_SILENCE)
+            if neighbors.heard_at(neighbor) > self._failed_at.get(neighbor, -math.inf)
+        }
+
+    def typical_rate(self) -> float:
+        """Return the useful rate (bit/s) of a unicast, which a radio lowers on links with a weak signal."""
+        costs = [self._signal_cost(neighbor) for neighbor in self._neighbors.two_way]
+        return max(self._data_rate / (1.0 + math.fsum(costs) / max(len(costs), 1)), self._base_rate)
+
+    def failed(self, neighbor: NodeId) -> None:
+        """Exclude a neighbor that has not acknowledged a unicast, until it is heard again."""
+        self._failed_at.put(neighbor, self._env.now())

@@ -1,0 +1,48 @@
+"""Divides an event's targets among the neighbors, so that targets share a path where that costs little."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from roamcast.node.strategies.mesh.shortest_path.distances import DistanceTable
+from roamcast.node.types import NodeId
+
+# A target accepts this many seconds of further distance in order to share a hop. That is just under half a good link,
+# so sharing never justifies a whole extra hop.
+SLACK: Final = 0.7
+
+
+def select_branches(
+    table: DistanceTable, link_costs: Mapping[NodeId, float], targets: Sequence[NodeId]
+) -> tuple[dict[NodeId, list[NodeId]], list[NodeId]]:
+    """Return a greedy cover of the targets by the neighbors in `link_costs`, and the targets without a next hop.
+
+    A next hop must be nearer to the target than this node, so no event can circle.
+    """
+    vectors = {neighbor: table.of_neighbors[neighbor] for neighbor in link_costs if neighbor in table.of_neighbors}
+    excess: dict[NodeId, dict[NodeId, float]] = {}  # by neighbor and target: the distance beyond the shortest path
+    unroutable = []
+    for target in targets:
+        own = table.timestamps.get(target, -math.inf)
+        scores = {
+            neighbor: vector[target] - link_costs[neighbor]
+            for neighbor, vector in vectors.items()
+            if vector.get(target, -math.inf) > own
+        }
+        if not scores:
+            unroutable.append(target)
+            continue
+        best = max(scores.values())
+        for neighbor, score in scores.items():
+            if best - score <= SLACK:
+                excess.setdefault(neighbor, {})[target] = best - score
+    branches = {}
+    while any(excess.values()):
+        neighbor = max(excess, key=lambda one: (len(excess[one]), -sum(excess[one].values())))
+        served = branches[neighbor] = list(excess.pop(neighbor))
+        for others in excess.values():
+            for target in served:
+                others.pop(target, None)
+    return branches, unroutable

@@ -1,0 +1,297 @@
+"""The strategy `shortest_path`. Times are in seconds.
+
+A routed event lists its remaining targets, as in Xcast (RFC 5058), so relays keep no state for it. A relay that gets no
+acknowledgement tries another neighbor. At a dead end it floods the event, so that the summaries of `mpl` take the event
+across the next contact. That is speculative recovery (link/recovery_budget.py). If the budget has no room for it, or if
+the event is large or late, the relay holds the event until it has a route and a turn.
+
+A relay may go down with an event. So the previous hop sends its latest events again when that neighbor is gone.
+
+At a node, each target of an event is thus *forwarded* to a neighbor, *held*, or covered by a flood. A next hop is
+nearer to the target than this node, by its latest beacon. Once a flood has brought or taken the event, this node routes
+it no further. A held event is lost if it leaves the store, or if MAX_HELD others displace it.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Sequence
+from functools import partial
+from itertools import islice
+from typing import Final, NamedTuple
+
+from roamcast.node import wire
+from roamcast.node.filters import Filter
+from roamcast.node.routing.strategy import Context
+from roamcast.node.strategies.mesh import node_set
+from roamcast.node.strategies.mesh.event import Event
+from roamcast.node.strategies.mesh.mpl.header import Header
+from roamcast.node.strategies.mesh.mpl.history import tag_of, wire_size
+from roamcast.node.strategies.mesh.mpl.strategy import MAX_FLOODED_BYTES, Deliver, Mpl
+from roamcast.node.strategies.mesh.shortest_path.airtime import COPIES_HEARD, flood_airtime, unicast_airtime
+from roamcast.node.strategies.mesh.shortest_path.distances import MAX_HOSTS, DistanceTable
+from roamcast.node.strategies.mesh.shortest_path.host_filters import HostFilterTable
+from roamcast.node.strategies.mesh.shortest_path.links import LINK_COST, LinkCosts
+from roamcast.node.strategies.mesh.shortest_path.next_hops import select_branches
+from roamcast.node.strategies.mesh.subscribers import Subscribers
+from roamcast.node.types import EventId, NodeId, Peer, SendFailure
+from roamcast.node.util.containers import BoundedDict
+
+# After this many unacknowledged unicasts of an event, a node treats itself as a dead end. Its tables are then probably
+# outdated, and each further failure would cost many retries.
+MAX_FAILURES: Final = 3
+# For this many seconds after the start, the first beacons are still filling the tables. Events are flooded meanwhile if
+# the budget allows.
+LEARNING_TIME: Final = 2.0
+# Unicasts cost this multiple if some targets are out of reach, because those need a flood or late paths besides. A
+# higher factor floods more events during a partition.
+UNREACHABLE_COST: Final = 3.0
+# A fallback flood needs the budget for this many copies of the event, which a neighborhood hears with the repairs.
+FALLBACK_COPIES: Final = 10
+# The targets of this many own events are remembered for subscriptions that are still on their way. The limit bounds the
+# memory, like that of the history.
+MAX_REMEMBERED: Final = 4096
+# At most this many events wait for a route or for room in a queue, which bounds the memory.
+MAX_HELD: Final = 4096
+# One attempt takes this many held events, the latest first. That bounds the work and the burst of one turn.
+RETRY_BATCH: Final = 32
+# Two attempts are at least this many seconds apart. That is well below the beacon interval, so a new route is used
+# soon.
+RETRY_INTERVAL: Final = 0.1
+# A relay usually passes an event on within this many seconds. When a relay goes down, the events that it got from this
+# long before its last datagram are sent again.
+RELAY_TIME: Final = 0.5
+# This many latest unicasts are remembered in case their relay goes down. They must span the seconds until its silence
+# is noticed, but each failure searches them all.
+MAX_RELAYED: Final = 256
+
+
+class _Transfer(NamedTuple):
+    """An event on its way to some of its targets."""
+
+    event: Event
+    targets: Sequence[NodeId]
+    is_late: bool = False
+    failures: int = 0
+
+
+class _Relayed(NamedTuple):
+    """An event that a neighbor was asked to pass on."""
+
+    sent_at: float
+    neighbor: NodeId
+    event_id: EventId
+    targets: Sequence[NodeId]
+
+
+class ShortestPath(Mpl):
+    """Routes each event to its subscribers, or floods it if that is cheaper or a subscriber is out of reach.
+
+    The arguments are those of `Mpl`.
+    """
+
+    def __init__(self, ctx: Context, started_at: float | None = None, deliver: Deliver | None = None) -> None:
+        super().__init__(ctx, started_at, deliver)
+        self._created_at = self._env.now()
+        self._link_costs = LinkCosts(ctx.endpoint, self._neighbors, ctx.signal)
+        self._distances = DistanceTable(self._local, self._env.now)
+        self.subscribers = Subscribers(ctx.endpoint.limiter)
+        self._host_filters = HostFilterTable(
+            ctx.endpoint, self._two_hop, self._distances, self.subscribers, self._filters_changed
+        )
+        self._published: BoundedDict[EventId, list[NodeId]] = BoundedDict(MAX_REMEMBERED)  # with their targets
+        self._unserved: set[NodeId] = set()  # hosts whose new filters may match those events
+        self._held: BoundedDict[EventId, set[NodeId]] = BoundedDict(MAX_HELD)  # with their targets
+        self._is_retry_scheduled = False
+        self._relayed: deque[_Relayed] = deque(maxlen=MAX_RELAYED)
+        self.hop_handlers[wire.Distances] = self._distances_received
+        self.hop_handlers[wire.HostFilters] = self._host_filters.received
+
+    # ---- tables
+    def on_subscriptions_changed(self) -> None:
+        self.announce(self.subscriptions, self._env.now())
+
+    def announce(self, filters: Sequence[Filter], since: float) -> None:
+        """Replace this host's filters. Publishers send the events since the time `since` that match a new one."""
+        self._host_filters.set_filters(filters, since)
+
+    def beacon_status(self) -> tuple[wire.Message, ...]:
+        hosts, distances = self._distances.for_beacon()
+        checksum, hashes = self._host_filters.for_beacon(hosts)
+        vector = wire.Distances(node_set.encode(hosts), distances, checksum, hashes)
+        return (*super().beacon_status(), *self._host_filters.own_for_beacon(), vector)
+
+    def _distances_received(self, sender: Peer, message: wire.Distances) -> None:
+        if not self._neighbors.hears_us(sender.node):
+            return
+        hosts = node_set.decode(message.hosts, MAX_HOSTS)
+        self._distances.received(sender.node, self._link_costs.cost(sender.node), hosts, message.distances)
+        self._host_filters.beacon_received(hosts, message.checksum, message.hashes)
+        if self._unserved:
+            self._serve_new_filters()
+
+    def neighbor_towards(self, host: NodeId) -> NodeId | None:
+        if not self._distances.is_reachable(host):
+            return None
+        branches, _ = select_branches(self._distances, self._link_costs.usable(), [host])
+        return next(iter(branches), None)
+
+    def _was_connected(self, node: NodeId) -> bool:
+        return super()._was_connected(node) or self._distances.is_reachable(node)
+
+    # ---- the publisher
+    def on_event(self, event: Event, sender: int | None, header: Header | None) -> None:
+        if header is None:
+            self._publish(event)
+        elif header.targets:
+            self._routed_event_received(event, header)
+        else:
+            self._flood(event, sender, header)
+
+    def _publish(self, event: Event, is_late: bool = False) -> float:
+        """Send an own event on its way, and return the airtime (s) that a late one takes here."""
+        targets = self.subscribers.matching(event)
+        if self._should_flood(event, targets):
+            self._flood(event, None, None)
+            return COPIES_HEARD * self._budget.load.broadcast_airtime(wire_size(event))
+        is_learning = self._env.now() < self._created_at + LEARNING_TIME
+        if (is_learning or not all(map(self._distances.is_reachable, targets))) and self._try_fallback(event):
+            return 0.0
+        self.store_event(event, self._summaries.window)
+        self._published.put(event.id, targets)
+        return self._forward(_Transfer(event, targets, is_late))
+
+    def _should_flood(self, event: Event, targets: list[NodeId]) -> bool:
+        """Return whether the tables cannot hold the network, or a flood costs less than unicasts."""
+        distances = self._distances
+        if not distances.is_complete() or self._host_filters.is_full():
+            return True
+        size = wire_size(event)
+        # A large event is not flooded, because every host would then fetch it by unicast.
+        if size > MAX_FLOODED_BYTES or not targets:
+            return False
+        reachable = list(filter(distances.is_reachable, targets))
+        hops = distances.mean(reachable) / (LINK_COST + distances.interval / 2) if reachable else 1.0
+        turnover = self._two_hop.turnover if reachable else 0.0
+        base_rate = self._endpoint.config.base_rate
+        unicasts = unicast_airtime(size, len(targets), hops, turnover, base_rate, self._link_costs.typical_rate())
+        # With no target in reach, a flood is only a fallback, which `_publish` decides.
+        if 0 < len(reachable) < len(targets):
+            unicasts *= UNREACHABLE_COST
+        return flood_airtime(size, len(distances.timestamps), self._two_hop.mean_degree(), base_rate) < unicasts
+
+    def _filters_changed(self, host: NodeId) -> None:
+        self._unserved.add(host)
+        self._serve_new_filters()
+
+    def _serve_new_filters(self) -> None:
+        """Send the events that were published while a subscription was on its way here."""
+        announcements = self._host_filters.announcements
+        self._unserved.intersection_update(announcements)
+        hosts = sorted(filter(self._distances.is_reachable, self._unserved))
+        if not hosts:
+            return
+        self._unserved.difference_update(hosts)
+        for event_id, served in list(self._published.items()):
+            event = self.stored_event(event_id)
+            if event is None:
+                del self._published[event_id]
+            elif targets := [host for host in hosts if host not in served and announcements[host].wants(event)]:
+                served += targets
+                self._hold(event, targets)
+
+    # ---- relays
+    def on_duplicate(self, event: Event, sender: int, header: Header) -> None:
+        if header.targets:
+            self._routed_event_received(event, header)
+        elif tag_of(event) in self._history.by_tag:
+            super().on_duplicate(event, sender, header)
+        else:  # the event has come here before, but not by a flood
+            self._flood(event, sender, header)
+
+    def _routed_event_received(self, event: Event, header: Header) -> None:
+        targets = [host for host in dict.fromkeys(header.targets[:MAX_HOSTS]) if host != self._local]
+        self._forward(_Transfer(event, targets, header.is_repair))
+
+    def _forward(self, transfer: _Transfer) -> float:
+        """Send an event towards its targets, and return the airtime (s) that counts as recovery."""
+        event = transfer.event
+        if not transfer.targets or tag_of(event) in self._history.by_tag:  # a flood reaches all targets
+            return 0.0
+        self.store_event(event, self._summaries.window)
+        costs = self._link_costs.usable() if transfer.failures < MAX_FAILURES else {}
+        branches, unroutable = select_branches(self._distances, costs, transfer.targets)
+        if unroutable:
+            if not transfer.is_late and self._try_fallback(event):
+                return 0.0
+            self._hold(event, unroutable)
+        airtime = 0.0
+        for neighbor, targets in branches.items():
+            on_failure = partial(self._unicast_failed, neighbor, transfer._replace(targets=targets))
+            airtime += self._unicast(neighbor, event, Header(transfer.is_late, tuple(targets)), on_failure)
+            if onward := [host for host in targets if host != neighbor]:
+                self._relayed.append(_Relayed(self._env.now(), neighbor, event.id, onward))
+        return airtime
+
+    def _unicast_failed(self, neighbor: NodeId, transfer: _Transfer, failure: SendFailure) -> None:
+        self._take_relayed(lambda one: one.neighbor == neighbor and one.event_id == transfer.event.id)
+        if failure is SendFailure.NO_ACK:
+            self._link_costs.failed(neighbor)
+            self._forward(transfer._replace(failures=transfer.failures + 1))
+        else:
+            self._hold(transfer.event, transfer.targets)
+
+    def neighbor_down(self, peer: Peer, reason: str) -> None:
+        """Send the events again that the neighbor may have gone down with."""
+        since = self._neighbors.heard_at(peer.node) - RELAY_TIME
+        for relayed in self._take_relayed(lambda one: one.neighbor == peer.node):
+            if relayed.sent_at >= since and (event := self.stored_event(relayed.event_id)):
+                self._hold(event, relayed.targets)
+
+    def _take_relayed(self, condition: Callable[[_Relayed], bool]) -> list[_Relayed]:
+        taken = list(filter(condition, self._relayed))
+        for relayed in taken:
+            self._relayed.remove(relayed)
+        return taken
+
+    # ---- dead ends
+    def _try_fallback(self, event: Event) -> bool:
+        """Flood an event that lacks a route and return True, unless the event is large or the budget has no room."""
+        size = wire_size(event)
+        copy = self._budget.load.broadcast_airtime(size)
+        if size > MAX_FLOODED_BYTES or not self._budget.may_flood(FALLBACK_COPIES * copy):
+            return False
+        # The neighbors often lack the same route at the same time, and would overhear this flood too late.
+        self._budget.charge_speculative(len(self._neighbors.two_way) * copy)
+        self._flood(event, None, Header(is_repair=False, is_fallback=True))
+        return True
+
+    def _hold(self, event: Event, targets: Sequence[NodeId]) -> None:
+        if not self._is_retry_scheduled:
+            self._schedule_retry()
+        if self._held.put(event.id, set(sorted({*targets, *self._held.get(event.id, ())})[:MAX_HOSTS])):
+            self._endpoint.limiter.limit_reached("held_events", MAX_HELD)
+
+    def _schedule_retry(self) -> None:
+        self._is_retry_scheduled = True
+        self._env.call_later(RETRY_INTERVAL, lambda: self._budget.request(self._retry_held))
+
+    def _retry_held(self) -> None:
+        if not self._held:
+            self._is_retry_scheduled = False
+            return
+        self._schedule_retry()
+        for event_id, targets in list(islice(reversed(self._held.items()), RETRY_BATCH)):
+            self._held.move_to_end(event_id, last=False)
+            event = self.stored_event(event_id)
+            if event is None:
+                del self._held[event_id]
+                continue
+            due = sorted(filter(self._distances.is_reachable, targets))
+            targets.difference_update(due)
+            if not targets:
+                del self._held[event_id]
+            if airtime := self._forward(_Transfer(event, due, is_late=True)):
+                self._budget.charge(airtime)
+                if not self._budget.has_credit():
+                    return

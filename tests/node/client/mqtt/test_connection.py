@@ -1,0 +1,138 @@
+"""The MQTT 5 connection, against a broker whose packets the test writes. test_mosquitto.py uses a real one."""
+
+import contextlib
+
+import pytest
+import trio
+
+from roamcast.node.client.mqtt.connection import BrokerAddress, Connection, Session
+from roamcast.node.client.mqtt.message import Message
+from roamcast.node.host import DaemonError
+from tests.support.trio_tests import trio_test
+
+CONNECT = 0x10
+CONNACK = 0x20
+PUBLISH = 0x30
+PUBACK = 0x40
+SUBSCRIBE = 0x82
+SUBACK = 0x90
+DISCONNECT = 0xE0
+RETAIN = 1
+QOS_1 = 2
+NOT_AUTHORIZED = b"\x87"
+SERVER_BUSY = b"\x89"
+EVENT_PROPERTY = b"\x26\0\x08roamcast\0\x052.1.1"
+
+
+class ScriptedBroker:
+    """The far end of `connection`, whose callbacks and end appear in `upcalls`. Packets are under 128 bytes."""
+
+    def __init__(self, port):
+        sender, self.upcalls = trio.open_memory_channel(10)
+        self._upcall = sender.send_nowait
+        address = BrokerAddress("127.0.0.1", port, "user", "password")
+        self.dropped = []
+        session = Session("id", ["a/#", "#"], Message("state", b"0", True), lambda *arguments: self._upcall(arguments))
+        self.dropped = []
+        self.connection = Connection(address, self._upcall, lambda *drop: self.dropped.append(drop), session)
+
+    async def run_client(self):
+        try:
+            await self.connection.run()
+        except OSError:
+            self._upcall("closed")
+        except DaemonError as error:
+            self._upcall(str(error))
+
+    async def send(self, header, body):
+        await self.stream.send_all(bytes([header, len(body)]) + body)
+
+    async def expect(self, header):
+        found, size = await self.stream.receive_some(2)
+        assert found == header
+        return await self.stream.receive_some(size) if size else b""
+
+    async def accept(self, properties=b""):
+        """Complete the handshake, and return the subscriptions without their packet ids."""
+        await self.send(CONNACK, bytes([0, 0, len(properties)]) + properties)
+        return [(await self.expect(SUBSCRIBE))[2:] for _ in range(2)]
+
+
+@contextlib.asynccontextmanager
+async def connected():
+    (listener,) = await trio.open_tcp_listeners(0, host="127.0.0.1")
+    broker = ScriptedBroker(listener.socket.getsockname()[1])
+    with trio.fail_after(20):
+        async with listener, trio.open_nursery() as nursery:
+            nursery.start_soon(broker.run_client)
+            async with await listener.accept() as broker.stream:
+                assert (await broker.expect(CONNECT)).endswith(b"user\0\x08password")
+                yield broker
+
+
+@trio_test()
+async def test_overlapping_subscriptions_deliver_each_message_once():
+    async with connected() as broker:
+        assert await broker.accept() == [b"\2\x0b\1\0\3a/#\x2d", b"\2\x0b\2\0\1#\x2d"]  # QoS 1, new, not local
+        for properties, payload in [(b"\x0b\2", b"copy"), (b"\x0b\1\x0b\2", b"both"), (EVENT_PROPERTY, b"bridged")]:
+            await broker.send(PUBLISH | RETAIN, b"\0\1a" + bytes([len(properties)]) + properties + payload)
+        assert await broker.upcalls.receive() == (Message("a", b"both", True), None)
+        assert await broker.upcalls.receive() == (Message("a", b"bridged", True, "2.1.1"), None)
+
+
+@trio_test()
+async def test_messages_are_acknowledged_in_order_once_they_are_handled():
+    async with connected() as broker:
+        await broker.accept()
+        for packet_id in (b"\0\7", b"\0\3"):
+            await broker.send(PUBLISH | QOS_1, b"\0\1a" + packet_id + b"\0")
+        (_, acknowledge_first), (_, acknowledge_second) = [await broker.upcalls.receive() for _ in range(2)]
+        acknowledge_second()
+        broker.connection.publish(Message("a", b"x", False), qos=0)
+        await broker.expect(PUBLISH)
+        acknowledge_first()
+        assert [await broker.expect(PUBACK) for _ in range(2)] == [b"\0\7", b"\0\3"]
+
+
+@trio_test()
+async def test_an_oversize_or_refused_publication_is_reported():
+    async with connected() as broker:
+        await broker.accept(b"\x27\0\0\0\x64")  # Maximum Packet Size
+        for payload in (bytes(90), b"x"):
+            broker.connection.publish(Message("a", payload, False, "2.1.1"))
+        assert "100 bytes" in await broker.upcalls.receive()
+        assert len(broker.connection.in_flight) == 1
+        packet = await broker.expect(PUBLISH | QOS_1)
+        assert packet.endswith(EVENT_PROPERTY + b"x")
+        await broker.send(PUBACK, packet[3:5] + NOT_AUTHORIZED)
+        assert "refuses messages" in await broker.upcalls.receive()
+        assert not broker.connection.in_flight
+        assert [(message.payload, reason) for message, reason in broker.dropped] == [
+            (bytes(90), "too_large"),
+            (b"x", "refused"),
+        ]
+
+
+@trio_test()
+async def test_a_late_message_has_a_second_user_property():
+    async with connected() as broker:
+        await broker.accept()
+        broker.connection.publish(Message("a", b"x", False, "2.1.1", late=True))
+        assert (await broker.expect(PUBLISH | QOS_1)).endswith(EVENT_PROPERTY + b"\x26\0\x0droamcast-late\0\4truex")
+
+
+@pytest.mark.parametrize(("reason", "result"), [(NOT_AUTHORIZED, "refuses the connection"), (SERVER_BUSY, "closed")])
+@trio_test()
+async def test_a_refused_connection_is_an_error_unless_the_broker_is_busy(reason, result):
+    async with connected() as broker:
+        await broker.send(CONNACK, b"\0" + reason + b"\0")
+        assert result in await broker.upcalls.receive()
+
+
+@trio_test()
+async def test_a_refused_subscription_is_an_error_and_disconnects():
+    async with connected() as broker:
+        await broker.accept()
+        await broker.send(SUBACK, b"\0\1\0" + NOT_AUTHORIZED)
+        assert "refuses a subscription" in await broker.upcalls.receive()
+        await broker.expect(DISCONNECT)

@@ -1,0 +1,41 @@
+"""The node's projection, and the parsing of areas."""
+
+import math
+
+import numpy as np
+import pytest
+
+from roamcast.mobility.geo import Origin
+from roamcast.node.filters import FilterError
+from roamcast.node.filters.location.attributes import destination_attributes, destination_of
+from roamcast.node.filters.location.geometry import project
+
+
+@pytest.mark.parametrize("origin", [(48.1, 11.6), (-33.9, -70.7), (0.0, 179.99), (78.2, 15.6)])
+def test_the_projection_matches_the_one_used_for_traces(origin):
+    points = np.array([(7000.0, 7000.0), (-10000.0, 0.0), (3.0, -400.0)])
+    for point, degrees in zip(points, Origin(*origin).to_degrees(points), strict=True):
+        assert math.dist(project(*degrees, origin), point) < 0.01
+
+
+@pytest.mark.parametrize(
+    ("area", "radius", "message"),
+    [
+        ((9, 0, 1, 5.5), None, "found 9,0,1,5.5, which is inverted; .* such as 1,0,9,5.5"),
+        ((0, 5, 1, 0), None, "inverted"),
+        ((0, 0, 1), None, "four numbers"),
+        ((0, 0, math.nan, 1), None, "four numbers"),
+        ((0, 0, 10**400, True), None, "four numbers"),
+        (None, 0, "above 0"),
+        (None, "5", "above 0"),
+        ((0, 0, 1, 1), 5, "only one"),
+    ],
+)
+def test_a_bad_destination_is_refused(area, radius, message):
+    with pytest.raises(FilterError, match=message):
+        destination_attributes(area, radius)
+
+
+@pytest.mark.parametrize("attributes", [{"@area": b"\0\0\1\1"}, {"@area": "nan"}, {"@radius": 5, "@x": "0", "@y": 0}])
+def test_a_malformed_destination_from_the_network_contains_nobody(attributes):
+    assert not destination_of(attributes).contains(0, 0)

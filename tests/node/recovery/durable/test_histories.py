@@ -1,0 +1,265 @@
+"""The guarantee of durable subscriptions under random faults, checked against the list of all publications."""
+
+import random
+from contextlib import suppress
+from copy import deepcopy
+from typing import NamedTuple
+
+import pytest
+
+from roamcast.node.recovery.durable.participant import HEARTBEAT_INTERVAL
+from roamcast.node.recovery.durable.stream import MAX_WAIT
+from roamcast.node.routing.local_clients import StorageUnavailableError
+from tests.node.support.adaptive_world import destabilize
+from tests.node.support.durable_world import DurableWorld
+
+FILTERS = {"n = 1": {1}, "n = 2": {2}, "n > 3": {4, 5}, "n < 3": {0, 1, 2}, "n exists": set(range(6))}
+STEPS = 60
+SETTLING_TIME = 45.0  # s
+SMALL_LOG = 1500  # bytes
+
+
+class Publication(NamedTuple):
+    time: float
+    n: int
+    payload: bytes
+    lifetime: float | None
+
+
+class History:
+    """Three or four brokers and a device. The faults end with all hosts up and in a row."""
+
+    def __init__(self, seed):
+        rng = self.rng = random.Random(seed)
+        self.device = rng.randint(3, 4)
+        options = {"seed": seed, "loss": rng.choice([0.0, 0.0, 0.1])}
+        for chance, setting in (
+            (0.3, {"secret": "emulated"}),
+            (0.3, {"backfill_window": 0.0}),
+            (0.2, {"log_bytes": SMALL_LOG}),
+            (0.1, {"carry": "epidemic", "strategy": "adaptive"}),
+        ):
+            options |= setting if rng.random() < chance else {}
+        self.world = DurableWorld(self.device + 1, [self.device], **options)
+        self.hosts = range(self.device + 1)
+        self.published = {}  # by event id
+        self.subscribed_at = {}  # by host and value of n
+
+    def run(self):
+        world = self.world
+        world.link(*self.hosts[: self.rng.choice([2, 5])])
+        for host in self.rng.sample(self.hosts, 3):
+            self.subscribe(host)
+        weights = self.weights()
+        for _ in range(STEPS):
+            host = self.rng.choice(self.hosts)
+            if host in world.brokers:
+                self.rng.choices(list(weights), weights.values())[0](host)
+            else:
+                self.boot(host)
+            world.run(self.rng.choices([0.002, 0.05, 1.5, 65.0], [60, 60, 80, 1])[0])
+        self.settle()
+
+    def weights(self):
+        return {
+            self.publish: 20,
+            self.move: 8,
+            self.restart: 3,
+            self.disturb_program: 4,
+            self.subscribe: 1,
+            self.broadcast: 1,
+        }
+
+    def boot(self, host):
+        self.world.boot(host)
+
+    def settle(self):
+        world = self.world
+        for host in self.hosts:
+            if host not in world.brokers:
+                self.boot(host)
+        world.link(*self.hosts)
+        for program in world.programs.values():
+            self.continue_program(program)
+        world.run(SETTLING_TIME)
+
+    # ---- steps
+    def publish(self, host):
+        rng = self.rng
+        for _ in range(rng.choice([1, 1, 2, 8])):
+            size = rng.choices([0, 200, 5000], [30, 9, 1])[0]
+            new = Publication(
+                self.world.time, rng.randrange(6), rng.randbytes(size), rng.choices([None, 5], [19, 1])[0]
+            )
+            with suppress(StorageUnavailableError):
+                self.published[self.world.publish(host, new.n, new.payload, lifetime=new.lifetime)] = new
+
+    def move(self, host):
+        for other in self.hosts:
+            self.world.unlink(host, other)
+            if other != host and self.rng.random() < 0.3:
+                self.world.link(host, other)
+
+    def restart(self, host):
+        self.publish(host)
+        self.world.run(self.rng.choice([0.0, 0.004, 0.02]))  # before, during and after the commit
+        self.rng.choice([self.world.crash, self.world.crash, self.world.stop])(host)
+
+    def disturb_program(self, host):
+        if (program := self.world.programs.get(host)) is None:
+            return
+        if program.node is not None and self.rng.random() < 0.5:
+            program.kill()
+        elif program.node is None or program.is_paused:
+            self.continue_program(program)
+        else:
+            program.is_paused = True
+
+    @staticmethod
+    def continue_program(program):
+        program.is_paused = False
+        if program.node is None:
+            program.start()
+        program.read()
+
+    def subscribe(self, host):
+        if host not in self.world.programs or self.world.programs[host].node is not None:
+            text = self.rng.choice(list(FILTERS))
+            self.world.subscribe(host, text)
+            for n in FILTERS[text]:
+                self.subscribed_at.setdefault((host, n), self.world.time)
+
+    def broadcast(self, host):
+        if host != self.device:
+            destabilize(self.world.brokers[host], 10.0)
+
+    # ---- the oracle
+    def is_logged(self, event):
+        host, epoch, sequence = map(int, event.split("."))
+        stored = self.world.brokers[host].durable.log
+        return (epoch, sequence) in [stored.position_of(row.key) for row in self.world.disks[host].tables["log"]]
+
+    def is_gone(self, event):
+        """Return whether the event's log has died, or was replaced by an older copy."""
+        return False
+
+    def check_safety(self, host, program):
+        assert len(set(program.ids)) == len(program.ids), "twice"
+        latest = {}
+        for event in program.events:
+            publication = self.published[event.id]
+            assert event.payload == publication.payload
+            assert (host, publication.n) in self.subscribed_at, "not subscribed"
+            rank = self.world.rank(event.id)
+            if rank < latest.get(rank[0], rank):
+                assert event.late, f"{event.id} is out of order"
+                assert self.world.reasons(program, event.id) or not self.is_due(host, event.id), (
+                    f"{event.id} was not reported"
+                )
+            latest[rank[0]] = max(rank, latest.get(rank[0], rank))
+
+    def is_due(self, host, event):
+        time, n, *_ = self.published[event]
+        return event in self.world.acknowledged and time > self.subscribed_at.get((host, n), time)
+
+    def check_completeness(self, host, program):
+        for event in self.published.keys() - set(program.ids):
+            if self.is_due(host, event) and not self.is_gone(event):
+                allowed = {"expired"} if self.published[event].lifetime else set()
+                if self.world.config.log_bytes == SMALL_LOG and not self.is_logged(event):
+                    allowed.add("overflow")
+                assert allowed & self.world.reasons(program, event), f"host {host} lacks {event}"
+
+    def check_messages(self):
+        world = self.world
+        sent = world.sent()
+        hosts = len(self.hosts)
+        boots = len(world.incarnations)
+        assert sent["HEARTBEAT"] <= 2 * hosts * (hosts * world.time / HEARTBEAT_INTERVAL + 2 * boots)
+        assert sent["PUBLISHER_FOUND"] + sent["PUBLISHER_SEARCH"] <= 2 * hosts * world.time
+        assert sent["LOG_REQUEST"] + sent["LOG_REPLY"] <= 4 * hosts * len(self.published)
+        world.run(HEARTBEAT_INTERVAL)
+        assert not (world.sent() - sent).keys() & {"LOG_REQUEST", "LOG_REPLY", "PUBLISHER_SEARCH"}, "never settles"
+
+
+class PiHistory(History):
+    """Adds failed commits, power cuts that restart the uptime, and restored cards. One host finally stays down."""
+
+    def __init__(self, seed):
+        super().__init__(seed)
+        self.images = {}  # by host: a disk, and the number of starts before it was copied
+        self.forgotten = set()  # the incarnations that a restored card lacks, by host and number
+        self.dead = None
+
+    def weights(self):
+        return super().weights() | {self.restart: 5, self.fail_commits: 3}
+
+    def fail_commits(self, host):
+        self.world.fail_commits(host, self.rng.choice([0.01, 0.5, 5.0]))
+        self.publish(host)
+        self.world.run(0.002)  # the commit is in progress
+        self.publish(host)
+
+    def boot(self, host):
+        world = self.world
+        if host not in self.images:
+            self.images[host] = deepcopy(world.disks[host]), world.epochs[host]
+        elif self.rng.random() < 0.5:
+            disk, starts = self.images[host]
+            world.disks[host] = deepcopy(disk)
+            self.forgotten |= {(host, number + 1) for number in range(starts, world.epochs[host])}
+        self.rng.choice([world.power_on, world.power_on, world.boot])(host)
+
+    def settle(self):
+        world = self.world
+        self.dead = self.rng.choice(list(world.brokers) or [None])
+        if self.dead is not None:
+            self.publish(self.dead)
+            world.run(self.rng.choice([0.0, 2.0, HEARTBEAT_INTERVAL]))
+            world.crash(self.dead)
+            world.programs.pop(self.dead, None)
+        self.hosts = [host for host in self.hosts if host != self.dead]
+        super().settle()
+        world.run(2 * MAX_WAIT - SETTLING_TIME)
+
+    def check_completeness(self, host, program):
+        """Check the events that no log has any more, and then the others."""
+        world = self.world
+        heartbeat, _ = world.brokers[host].durable._heartbeats.get(self.dead, (None, None))
+        announced = () if heartbeat is None else world.rank(f"{self.dead}.{heartbeat.epoch}.{heartbeat.sequence or 0}")
+        received = [world.rank(event) for event in program.ids]
+        for event in self.published.keys() - set(program.ids):
+            rank = world.rank(event)
+            if not self.is_gone(event) or not self.is_due(host, event):
+                continue
+            is_known = any(other[:2] == rank[:2] and other > rank for other in received)
+            if rank[:2] not in self.forgotten:
+                is_known = is_known or rank <= announced
+            elif rank[0] != self.dead:
+                is_known = is_known or any(other[:2] == rank[:2] for other in received)
+            assert not is_known or world.reasons(program, event), f"host {host} has no notice for {event}"
+        super().check_completeness(host, program)
+
+    def is_gone(self, event):
+        rank = self.world.rank(event)
+        return rank[0] == self.dead or rank[:2] in self.forgotten
+
+
+def check_history(seed, kind=History):
+    history = kind(seed)
+    history.run()
+    for host, program in history.world.programs.items():
+        history.check_safety(host, program)
+        history.check_completeness(host, program)
+    history.check_messages()
+
+
+@pytest.mark.seeds(12)
+def test_each_event_is_delivered_or_reported(seed):
+    check_history(seed)
+
+
+@pytest.mark.extended
+@pytest.mark.seeds(24)
+def test_each_event_is_delivered_or_reported_despite_the_faults_of_a_raspberry_pi(seed):
+    check_history(seed, PiHistory)

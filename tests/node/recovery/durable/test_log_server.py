@@ -1,0 +1,148 @@
+"""Replies from a publisher's log, for requests that the tests write."""
+
+import pytest
+
+from roamcast.node import wire
+from roamcast.node.base.group_commit import Database
+from roamcast.node.filters import parse
+from roamcast.node.recovery.durable.log import MAX_RECENT, PublicationLog
+from roamcast.node.recovery.durable.log_server import MAX_BATCH_BYTES, MAX_ENTRIES, LogServer
+from roamcast.node.recovery.durable.reply_entry import Entry, Kind
+from roamcast.node.recovery.durable.silence import SilenceTable
+from roamcast.node.storage import ROW_OVERHEAD, TRUNCATION
+from roamcast.node.wire.events import MAX_AGE
+from tests.node.support.lone_node import LoneNode
+
+A = parse("kind = 'a'")
+
+
+class Publisher(LoneNode):
+    def __init__(self, log_bytes=1 << 20):
+        super().__init__()
+        self.log_bytes = log_bytes
+        self.boot(epoch=1)
+
+    def boot(self, epoch):
+        self.epoch = epoch
+        self.database = Database(self.env, 1)
+        self.log = PublicationLog(self.database, epoch, self.log_bytes)
+        self.server = LogServer(self.local, self.database, self.log, SilenceTable(), None)
+        self.database.open()
+
+    def publish(self, kinds="a", size=0, wait=1.0):
+        """Log an event of each kind, and return the encoding of the last one."""
+        for kind in kinds:
+            event = wire.Event(0, self.epoch, self.log.sequence + 1, 0.0, 1, {"kind": kind}, bytes(size))
+            self.log.append(event, self.time)
+            self.run(wait)
+        return wire.encode_message(event)
+
+    def ask(self, position=None, age=MAX_AGE, held=(), received_bytes=0, max_bytes=1 << 15):
+        """Return the kind and sequence number of each entry of the reply."""
+        request = wire.LogRequest(5, 0, 1, False, (A,), position, age, held, received_bytes, max_bytes)
+        self.reply = self.server.reply(request, self.log.end)
+        self.entries = [Entry(*entry) for entry in self.reply.entries]
+        return [(Kind(entry.kind).name, entry.sequence) for entry in self.entries]
+
+
+def events(*sequences):
+    return [("EVENT", sequence) for sequence in sequences]
+
+
+def test_a_reply_has_the_matching_events_after_the_position_in_all_incarnations():
+    publisher = Publisher()
+    publisher.publish("aaba")
+    publisher.boot(epoch=2)
+    assert publisher.log.previous == (1, 4)
+    publisher.publish("aab")
+    assert publisher.ask((1, 1), held=((2, 1),)) == [*events(2, 4), ("HELD", 1), *events(2)]
+    assert (publisher.reply.position, publisher.reply.is_last) == ((2, 3), True)
+
+
+@pytest.mark.parametrize(("age", "first"), [(1500, 3), (2000, 2), (2999, 2), (3000, 1), (MAX_AGE, 1)])
+def test_a_first_request_starts_at_the_subscription(age, first):
+    publisher = Publisher()
+    publisher.publish("aaa")
+    assert publisher.ask(age=age) == events(*range(first, 4))
+
+
+def test_a_subscription_older_than_the_longest_age_gets_the_whole_log():
+    publisher = Publisher()
+    publisher.publish(wait=2 * MAX_AGE / 1000)
+    assert publisher.ask(age=MAX_AGE) == events(1)
+    assert publisher.entries[0].age == MAX_AGE
+
+
+def test_clock_drift_never_hides_an_event_or_makes_it_seem_older():
+    publisher = Publisher()
+    publisher.publish(wait=10_000.0)
+    assert publisher.ask(age=9_999_500) == events(1)
+    assert publisher.entries[0].age == pytest.approx(9_999_000, abs=1)
+    assert not publisher.ask(age=9_998_500)
+
+
+def test_a_position_beyond_the_log_or_in_an_unknown_incarnation():
+    publisher = Publisher()
+    publisher.publish("aa")
+    assert (publisher.ask((1, 9)), publisher.reply.position) == ([], (1, 2))
+    assert publisher.ask((8, 1)) == [("LOG_LOST", 0), *events(1, 2)]
+
+
+def test_a_full_log_reports_a_gap_only_to_those_who_missed_the_discarded_events():
+    size = len(Publisher().publish()) + ROW_OVERHEAD
+    publisher = Publisher(log_bytes=3 * size)
+    publisher.publish("aaa")
+    assert publisher.ask() == events(1, 2, 3)
+    publisher.publish("aaa")
+    for position, age in [((1, 2), 0), (None, 4100), (None, MAX_AGE)]:
+        assert publisher.ask(position, age) == [("OVERFLOW", 3), *events(4, 5, 6)]
+    assert publisher.ask((1, 3)) == publisher.ask(age=3900) == events(4, 5, 6)
+    assert publisher.log.bytes == 3 * size
+    assert len(publisher.database.read(TRUNCATION, 0, 1 << 20)) == 1
+    publisher.boot(epoch=2)
+    assert publisher.ask((1, 1))[0] == ("OVERFLOW", 3)
+
+
+def test_a_log_discards_a_little_more_than_its_excess_and_nothing_while_it_is_just_full():
+    publisher = Publisher()
+    publisher.publish("a" * 300, wait=0.1)
+    full = Publisher(log_bytes=publisher.log.bytes)
+    full.publish("a" * 300, wait=0.1)
+    assert full.log.truncation is None
+    full.publish()
+    assert full.ask()[0] == ("OVERFLOW", 3)
+
+
+@pytest.mark.parametrize(("spare", "count"), [(0, 2), (-1, 1)])
+def test_a_batch_ends_before_the_event_that_exceeds_the_requested_bytes(spare, count):
+    publisher = Publisher()
+    data = publisher.publish("aaa", size=100)
+    assert publisher.ask(max_bytes=2 * len(data) + 16 + spare) == events(*range(1, count + 1))
+    assert (publisher.reply.position, publisher.reply.is_last) == ((1, count), False)
+
+
+def test_a_batch_is_limited_in_entries_and_bytes():
+    publisher = Publisher()
+    publisher.publish("a" * (MAX_ENTRIES + 1))
+    assert len(publisher.ask()) == MAX_ENTRIES
+    publisher.publish(size=MAX_BATCH_BYTES)
+    assert publisher.ask((1, MAX_ENTRIES + 1)) == [("PART", MAX_ENTRIES + 2)]
+    assert len(publisher.entries[0].data) == MAX_BATCH_BYTES
+
+
+def test_an_event_that_exceeds_the_requested_bytes_comes_in_parts():
+    publisher = Publisher()
+    data = publisher.publish(size=100)
+    assert publisher.ask(max_bytes=len(data)) == events(1)
+    assert publisher.ask(max_bytes=len(data) - 1) == [("PART", 1)]
+    assert (publisher.entries[0].data, publisher.reply.position) == (data[:-1], (1, 0))
+    assert publisher.ask((1, 0), received_bytes=len(data) - 1) == events(1)
+    assert publisher.entries[0].data == data[-1:]
+
+
+@pytest.mark.parametrize(("others", "sequence"), [(MAX_RECENT - 1, 2), (MAX_RECENT + 3, 5)])
+def test_the_last_match_is_exact_among_the_recent_events_and_an_upper_bound_before(others, sequence):
+    publisher = Publisher()
+    start = publisher.time
+    publisher.publish("ba" + "b" * others)
+    assert publisher.log.last_match([A]) == (sequence, start + sequence - 1)

@@ -1,0 +1,101 @@
+"""The samples and averages of one node, against values computed by hand."""
+
+import math
+
+import pytest
+
+from roamcast.node.strategies.adaptive.conditions import ConditionEstimator, Conditions
+from tests.node.support.lone_node import LoneNode
+
+FIRST_GAIN = 1 - 1 / math.e  # of a sample that covers the whole uptime
+
+
+class Node(LoneNode):
+    """Also stands in for the neighbor table."""
+
+    def __init__(self, neighbors=6):
+        super().__init__(base_rate=1e6)
+        self.two_way = dict.fromkeys(range(neighbors), 1.0)  # with their ETX
+        self.silence = {}  # beacon intervals, by node
+        self.is_busy = False
+        self.estimator = ConditionEstimator(self.env, self, lambda: self.is_busy)
+        self.estimator.start()
+
+    def etx(self, neighbor):
+        return self.two_way[neighbor]
+
+    def heard_within(self, intervals):
+        return [node for node in [*self.two_way, 99] if self.silence.get(node, 0) < intervals]
+
+    def update(self, after=2.0, reported=(), load=0.0):
+        self.run(after)
+        self.estimator.update(reported, load)
+        return self.estimator.estimate
+
+
+@pytest.mark.parametrize(("neighbors", "links"), [(9, 10), (2, 6)])
+def test_a_break_counts_once_per_link_and_second_among_at_least_six_links(neighbors, links):
+    node = Node(neighbors)
+    node.estimator.count_break()
+    assert node.update() == pytest.approx((FIRST_GAIN / links / 2 / 0.016, 0))
+    assert node.update(after=1e4) == pytest.approx((0, 0), abs=1e-9)
+
+
+@pytest.mark.parametrize(("silence", "loss"), [(2.0, 0.75 / 2), (2.5, 0.25)])
+def test_the_loss_is_the_mean_over_the_neighbors_that_are_present(silence, loss):
+    node = Node()
+    node.two_way = {1: 1 / 0.75**2, 2: 4.0}
+    node.silence[2] = silence
+    assert node.update().losses == pytest.approx(FIRST_GAIN * loss / 0.08)
+
+
+def test_losses_are_ignored_for_eight_seconds_after_a_busy_moment():
+    node = Node()
+    node.two_way[0] = 4.0
+    node.is_busy = True
+    node.update()
+    node.is_busy = False
+    assert not node.update(after=7.5).losses
+    assert node.update(after=0.5).losses
+
+
+def test_an_estimate_decays_in_twelve_seconds():
+    node = Node()
+    node.estimator.estimate = Conditions(0.2, 0.4)
+    assert node.update(after=12.0) == pytest.approx((0.2 / math.e, 0.4 / math.e))
+
+
+@pytest.mark.parametrize(
+    ("levels", "load", "weighted"),
+    [
+        ((0.4, 0.1), 0.0, 0.4),
+        ((0.4, 0.1), 0.1, 0.8),
+        ((0.4, 0.1), 0.2, 2.0),
+        ((0.4, 0.1), 0.7, 2.5),
+        ((0.0, 0.4), 0.7, 0.4),
+    ],
+)
+def test_the_lasting_instability_weighs_only_breaks_by_the_load_and_averages_over_half_a_minute(levels, load, weighted):
+    node = Node()
+    node.estimator.estimate = Conditions(*levels)
+    node.update(after=30.0, reported=[Conditions(*levels)] * 6, load=load)
+    assert node.estimator.lasting_instability == pytest.approx((1 - 1 / math.e) * weighted)
+    assert node.estimator.levels == pytest.approx(levels)
+
+
+@pytest.mark.parametrize(
+    ("neighbors", "own", "reported", "levels"),
+    [
+        (6, (0, 0), [(0.7, 1.4)] * 6, (0.6, 1.2)),
+        (6, (1, 1), [], (2.5 / 7, 4 / 7)),
+        (9, (2, 2), [(2, 2)] * 9, (1.3, 1.3)),
+        (1, (7, 0.7), [(7, 0.7)], (1.3, 0.2)),
+        (0, (0, 0), [(0.7, 0)] * 6, (0.6, 0)),
+    ],
+    ids=["mean", "silent neighbors", "highest level", "few neighbors", "one-way neighbors"],
+)
+def test_the_levels_average_the_neighborhood(neighbors, own, reported, levels):
+    node = Node(neighbors)
+    node.estimator.estimate = Conditions(*own)
+    node.update(reported=[Conditions(*one) for one in reported])
+    assert node.estimator.levels == pytest.approx(levels)

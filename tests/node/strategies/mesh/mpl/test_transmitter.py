@@ -1,0 +1,175 @@
+"""The delay, order and cancellation of broadcasts."""
+
+import pytest
+
+from roamcast.node import wire
+from roamcast.node.link.airtime import broadcast_cost
+from roamcast.node.strategies.mesh.mpl.transmitter import MAX_BATCH, MAX_QUEUED, Transmitter
+from tests.node.support.lone_node import LoneNode
+
+
+class Node(LoneNode):
+    """Has the neighbors 1 to 10. `reach` holds the nodes that each sender's broadcast reaches."""
+
+    def __init__(self, **config):
+        super().__init__(**config)
+        self.reach = {}
+        self.nearby = frozenset()
+        self.transmitter = Transmitter(self, self, self._send)
+
+    def dependents(self):
+        return frozenset(range(1, 11))
+
+    def not_reached(self, nodes, sender):
+        return nodes.difference(self.reach.get(sender, ()), [sender])
+
+    def _send(self, events, is_repair):
+        self.broadcast([event.id.sequence for event in events], is_repair)
+
+    def originate(self, number, size=100):
+        self.transmitter.originate(b"%d" % number, self.event(number), size)
+
+    def relay(self, number, size=100, sender=1):
+        self.transmitter.relay(b"%d" % number, self.event(number), size, sender)
+
+    def repair(self, number, size=100, age=0.0):
+        self.transmitter.repair(b"%d" % number, self.event(number, age=age), size)
+
+    def batches(self):
+        self.run(5)
+        return [numbers for _, numbers, _ in self.broadcasts]
+
+
+def test_the_random_delay_spans_ten_frames_or_more():
+    transmitter = Node(base_rate=1e6).transmitter
+    assert transmitter.max_jitter(100) == 0.06
+    assert transmitter.max_jitter(1000) == pytest.approx(10 * broadcast_cost(1000, 1e6))
+
+
+@pytest.mark.parametrize(("reached", "delay"), [(1, 0.015), (4, 0.015), (7, 0.045), (9, 0.065)])
+def test_a_relay_waits_longer_the_fewer_neighbors_need_its_copy(reached, delay):
+    node = Node()
+    node.reach[1] = range(1, reached + 1)
+    node.relay(1)
+    node.run(1)
+    assert node.broadcasts == [(delay, [1], False)]
+
+
+@pytest.mark.parametrize("is_delayed", [True, False])
+@pytest.mark.parametrize(("copies", "batches"), [(1, [[1]]), (2, [])])
+def test_the_third_copy_cancels_a_relay(is_delayed, copies, batches):
+    node = Node(base_rate=1e5)
+    if not is_delayed:
+        node.originate(0, size=50_000)  # keeps the radio busy
+    node.relay(1)
+    node.run(0.0 if is_delayed else 0.2)
+    node.broadcasts.clear()
+    for sender in range(2, 2 + copies):
+        node.transmitter.overheard(b"1", sender)
+    node.run(30)
+    assert node.batches() == batches
+
+
+def test_a_copy_that_reaches_the_remaining_neighbors_cancels_a_relay():
+    node = Node()
+    node.reach = {1: range(6), 2: range(6, 11)}
+    node.relay(1)
+    node.transmitter.overheard(b"1", 2)
+    assert not node.batches()
+
+
+def test_a_second_copy_does_not_queue_an_event_again():
+    node = Node()
+    node.reach[1] = range(10)
+    node.relay(1)
+    node.relay(1, sender=2)
+    node.run(1)
+    assert node.broadcasts == [(0.065, [1], False)]
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "batches"), [(400, 400, [[1, 2]]), (401, 400, [[1], [2]]), (400, 401, [[1], [2]])]
+)
+def test_only_small_events_leave_early_together(first, second, batches):
+    node = Node()
+    node.relay(1, first)
+    node.run(0.01)
+    node.relay(2, second)
+    assert node.batches() == batches
+
+
+def test_a_datagram_is_limited_in_events_and_bytes():
+    node = Node()
+    for number in range(MAX_BATCH + 1):
+        node.originate(number, size=10)
+    node.run(1)
+    for number, size in enumerate([wire.MAX_BODY - 100, 100, 1]):
+        node.originate(number, size)
+    assert list(map(len, node.batches())) == [MAX_BATCH, 1, 2, 1]
+
+
+def test_a_frame_waits_for_the_end_of_the_previous_one():
+    node = Node(base_rate=1e6)
+    node.originate(1, size=1000)
+    node.run(0.001)
+    node.originate(2)
+    node.run(1)
+    assert [time for time, *_ in node.broadcasts] == [0.0, round(broadcast_cost(1000, 1e6), 4)]
+
+
+def test_the_pauses_between_fresh_events_shrink_with_the_backlog():
+    node = Node()
+    for number in range(4):
+        node.originate(number, size=wire.MAX_BODY)
+    node.run(1)
+    assert [time for time, *_ in node.broadcasts] == [0.0, 0.01, 0.025, 0.055]
+
+
+def test_repairs_follow_the_fresh_events_with_pauses_and_the_latest_first():
+    node = Node()
+    node.repair(1, size=1000, age=9.0)
+    node.repair(2, size=1000, age=1.0)
+    node.originate(3)
+    node.run(1)
+    assert node.broadcasts == [(0.0, [3], False), (0.03, [2], True), (0.06, [1], True)]
+
+
+@pytest.mark.parametrize("has_backlog", [True, False])
+def test_a_repair_leaves_a_frame_to_each_host_within_two_hops_but_delays_no_fresh_event(has_backlog):
+    node = Node(base_rate=1e6)
+    node.nearby = frozenset(range(1, 41))
+    node.repair(1, size=1000)
+    if not has_backlog:
+        node.run(0.02)
+    node.repair(2, size=1000, age=1.0)
+    node.run(0.1)
+    node.originate(3)
+    assert node.batches() == [[1], [3], [2]]
+    assert node.broadcasts[2][0] == pytest.approx(40 * broadcast_cost(1000, 1e6), abs=1e-3)
+
+
+def test_an_overheard_copy_cancels_a_repair():
+    node = Node()
+    node.repair(1)
+    node.repair(2)
+    node.transmitter.overheard(b"1", 5)
+    node.run(1)
+    assert node.broadcasts == [(0.0, [2], True)]
+
+
+def test_a_fresh_copy_replaces_the_repair_of_the_same_event():
+    node = Node()
+    node.repair(1)
+    node.originate(1)
+    assert node.batches() == [[1]]
+
+
+@pytest.mark.parametrize("add", [Node.originate, Node.relay, Node.repair])
+def test_each_queue_is_bounded(add):
+    node = Node()
+    for number in range(MAX_QUEUED):
+        add(node, number)
+    assert not node.limits
+    add(node, MAX_QUEUED)
+    assert node.limits == ["broadcast_queue"]
+    assert sum(map(len, node.batches())) == MAX_QUEUED
