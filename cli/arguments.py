@@ -56,7 +56,7 @@ def assignments(texts: Iterable[str], example: str, given: Mapping[str, object] 
     """Parse each KEY=VALUE of --set, and add them to the values `given` by other options. Raises UserError."""
     from roamcast.node.schema.secret import PLACEHOLDER
     from roamcast.topologies import ScenarioError
-    from roamcast.topologies.keys import has_secret, parse_value, split_key
+    from roamcast.topologies.scenario.keys import has_secret, parse_value, split_key
 
     values = dict(given)
     for text in texts:

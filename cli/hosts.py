@@ -11,14 +11,14 @@ from roamcast.cli.console import info
 from roamcast.cli.errors import UserError
 
 if TYPE_CHECKING:
-    from roamcast.topologies.hosts import Naming
+    from roamcast.topologies.scenario.hosts import Naming
 
 CONTROL_VARIABLE = "ROAMCAST_CONTROL_SOCKET"
 
 
 def host_of(run: Path, text: str) -> int:
     """Return the id of the run's host with this name or id. Raises UserError."""
-    from roamcast.topologies.hosts import HostError
+    from roamcast.topologies.scenario.hosts import HostError
 
     naming = _read_naming(run)
     if naming is None:
@@ -56,7 +56,7 @@ def _read_naming(run: Path) -> Naming | None:
         hosts = tomllib.loads((run / "scenario.toml").read_text(encoding="utf-8"))["hosts"]
     except (OSError, ValueError, KeyError, RecursionError):
         return None
-    from roamcast.topologies.defaults import naming_of  # not in a node-only install
+    from roamcast.topologies.scenario.defaults import naming_of  # not in a node-only install
 
     naming = naming_of(hosts if isinstance(hosts, dict) else {})
     return naming if naming.count else None

@@ -48,7 +48,7 @@ def load(args: SelectionArguments, paths: Sequence[str]) -> Results:
     """Return the selected runs. Raises UserError or AnalysisError."""
     from roamcast import analysis
     from roamcast.analysis.stats.groups import format_value
-    from roamcast.topologies.keys import parse_value
+    from roamcast.topologies.scenario.keys import parse_value
 
     wanted: dict[str, set[str]] = {}
     for condition in args.where:

@@ -15,7 +15,7 @@ from roamcast.cli.bootstrap import extras
 from roamcast.cli.errors import UserError
 
 if TYPE_CHECKING:
-    from roamcast.topologies.scenario import Scenario
+    from roamcast.topologies.scenario.scenario import Scenario
 
 MAX_LINES = 20  # of errors or commands
 MAX_LISTED_HOSTS = 8
@@ -66,8 +66,8 @@ def load(path: Path, values: Sequence[str] = (), options: Mapping[str, object] =
     from roamcast import topologies
     from roamcast.emulation import runner
     from roamcast.emulation.workload.validation import WorkloadError
-    from roamcast.topologies import examples, study
-    from roamcast.topologies.keys import duplicate_key
+    from roamcast.topologies.scenario import examples, study
+    from roamcast.topologies.scenario.keys import duplicate_key
 
     overrides = assignments(values, "node.reconcile=path", options)
     if duplicate := duplicate_key(list(overrides.items())):
@@ -108,7 +108,7 @@ def prepare(path: Path, scenarios: Sequence[Scenario], allow_commands: bool) -> 
 
 def describe_commands(scenario: Scenario) -> list[str]:
     """Return one line for each program that a run would start on this machine."""
-    from roamcast.topologies.errors import one_line
+    from roamcast.topologies.scenario.errors import one_line
 
     lines = []
     would_run = f"would run, as {_user_name()} on this machine"

@@ -15,8 +15,8 @@ from roamcast.emulation.scheduler import Clock
 from roamcast.node.broker.broker import Broker
 from roamcast.node.broker.faults import Injection, SavedTable, save_table
 from roamcast.topologies import Scenario
-from roamcast.topologies.churn import is_down
-from roamcast.topologies.schema.faults import Corruption, HostFault, damaging
+from roamcast.topologies.scenario.inputs.churn import is_down
+from roamcast.topologies.scenario.schema.faults import Corruption, HostFault, damaging
 
 WATCH_LEAD_TIME = 1.0  # s before the first fault at which brokers start recording their tables
 

@@ -12,9 +12,9 @@ from roamcast.emulation.radio.medium import propagation_of
 from roamcast.emulation.radio.neighborhood import Neighborhood
 from roamcast.emulation.scheduler import Clock
 from roamcast.mobility import Movement
-from roamcast.topologies.churn import is_down
-from roamcast.topologies.scenario import Scenario
-from roamcast.topologies.schema.mobility import Trace
+from roamcast.topologies.scenario.inputs.churn import is_down
+from roamcast.topologies.scenario.scenario import Scenario
+from roamcast.topologies.scenario.schema.mobility import Trace
 
 # The connected parts are counted at this many moments, spread evenly over the run.
 MAX_SNAPSHOTS = 10

@@ -33,13 +33,15 @@ from roamcast.node.broker import plugins as node_plugins
 from roamcast.node.config import NodeConfig
 from roamcast.node.schema import config
 from roamcast.node.schema.plugins import PARTS
-from roamcast.topologies import Scenario, lint, publications
-from roamcast.topologies.churn import churn
-from roamcast.topologies.schema.churn import SESSIONS
-from roamcast.topologies.schema.mobility import NoPositions, PluginModel, Trace
-from roamcast.topologies.schema.obstacles import FOOTPRINTS
-from roamcast.topologies.schema.radio import LINK_EXISTS
-from roamcast.topologies.schema.worlds import TOPOLOGY
+from roamcast.topologies import Scenario
+from roamcast.topologies.scenario import lint
+from roamcast.topologies.scenario.inputs import publications
+from roamcast.topologies.scenario.inputs.churn import churn
+from roamcast.topologies.scenario.schema.churn import SESSIONS
+from roamcast.topologies.scenario.schema.mobility import NoPositions, PluginModel, Trace
+from roamcast.topologies.scenario.schema.obstacles import FOOTPRINTS
+from roamcast.topologies.scenario.schema.radio import LINK_EXISTS
+from roamcast.topologies.scenario.schema.worlds import TOPOLOGY
 from roamcast.util.stages import stage
 
 

@@ -15,7 +15,7 @@ from roamcast.analysis.network.forest import Forest, Hop, TreeStates
 from roamcast.analysis.network.intervals import Intervals, Tables, iter_rows
 from roamcast.analysis.network.modes import BroadcastTimes, mode_intervals
 from roamcast.node.schema.record_values import RESUMING_CLIENT_PREFIX
-from roamcast.topologies.validation.stabilization import floods
+from roamcast.topologies.scenario.validation.stabilization import floods
 
 if TYPE_CHECKING:
     from roamcast.analysis.io.ingest import RecordSummary

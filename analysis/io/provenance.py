@@ -15,9 +15,9 @@ from roamcast.analysis.io.run import Run
 from roamcast.mobility.io.tables.links import LINKS
 from roamcast.mobility.io.trace import CONTACTS, MOVEMENTS
 from roamcast.mobility.models import MODELS
-from roamcast.topologies.schema.churn import SESSIONS
-from roamcast.topologies.schema.obstacles import FOOTPRINTS
-from roamcast.topologies.schema.worlds import TOPOLOGY
+from roamcast.topologies.scenario.schema.churn import SESSIONS
+from roamcast.topologies.scenario.schema.obstacles import FOOTPRINTS
+from roamcast.topologies.scenario.schema.worlds import TOPOLOGY
 
 DIGEST_LENGTH = 12
 

@@ -32,7 +32,7 @@ from roamcast.analysis.quality.checks import check_measurement
 
 if TYPE_CHECKING:
     from roamcast.diagnostics import Diagnostic
-    from roamcast.topologies.scenario import Scenario
+    from roamcast.topologies.scenario.scenario import Scenario
 
 BATCH_RECORDS = 4096  # of one kind, after which they are reduced to sums
 _SUMMED = {*COUNTED, *SUMMED_KINDS}

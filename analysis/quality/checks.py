@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
     from roamcast.analysis.delivery.ordering import Order
     from roamcast.analysis.result import RunResult
-    from roamcast.topologies.scenario import Scenario
+    from roamcast.topologies.scenario.scenario import Scenario
 
 MIN_RATIO_BIAS = 0.005  # excluded pairs are mentioned if they would change the delivery ratio by this much
 MAX_EPISODES = 10  # corruptions that get a diagnostic each

@@ -21,7 +21,7 @@ from roamcast.analysis.report.text import notes_cell
 from roamcast.analysis.stats.compare import Comparison, MetricDifference
 from roamcast.analysis.stats.confidence import CONFIDENCE, estimate
 from roamcast.diagnostics import Diagnostic
-from roamcast.topologies.errors import one_line
+from roamcast.topologies.scenario.errors import one_line
 
 FORMATS = (*means.FORMATS, ".tex")
 PIPE_WIDTH = 200  # A line may have this many characters if the output is not a terminal.

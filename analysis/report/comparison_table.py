@@ -14,7 +14,7 @@ from roamcast.analysis.stats import compare
 from roamcast.analysis.stats.compare import Comparison, MetricDifference
 from roamcast.analysis.stats.confidence import estimate
 from roamcast.analysis.stats.groups import HASH_KEYS, RunGroup
-from roamcast.topologies.errors import one_line
+from roamcast.topologies.scenario.errors import one_line
 
 MAX_KEYS = 6  # The notes name this many of the keys in which settings differ.
 MAX_COLUMNS = 12  # More metrics than this become the rows of the table, and the settings its columns.

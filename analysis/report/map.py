@@ -182,7 +182,7 @@ def _leader_changes(states: pd.DataFrame) -> pd.DataFrame:
 
 
 def _footprints(run: Run, table: dict[str, Any], origin: Origin | None, view: np.ndarray) -> dict[str, Any]:
-    from roamcast.topologies.schema.obstacles import FOOTPRINTS, Obstacles  # slow to import, and rarely needed
+    from roamcast.topologies.scenario.schema.obstacles import FOOTPRINTS, Obstacles  # slow to import, and rarely needed
 
     with local_copy(run.path / FOOTPRINTS) as file:
         site = Obstacles.model_validate(table).model_copy(update={"file": str(file)}).site(origin)

@@ -12,7 +12,7 @@ from roamcast.analysis.metrics.registry import BUILTIN_METRICS, FORMS, METRICS, 
 from roamcast.analysis.report.setup_labels import setup_labels
 from roamcast.analysis.stats.confidence import Estimate, estimate
 from roamcast.diagnostics import Diagnostic
-from roamcast.topologies.errors import one_line
+from roamcast.topologies.scenario.errors import one_line
 
 if TYPE_CHECKING:
     from roamcast.analysis.io.run import Run

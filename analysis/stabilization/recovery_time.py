@@ -23,7 +23,7 @@ from roamcast.analysis.stabilization.routing import Routing
 from roamcast.analysis.stabilization.table_audit import MissingRoutes, TableError, find_errors
 from roamcast.node.schema import config, stabilization
 from roamcast.node.schema.record_values import TABLE_POLL
-from roamcast.topologies.validation.stabilization import why_unmeasurable
+from roamcast.topologies.scenario.validation.stabilization import why_unmeasurable
 
 EPISODE_GAP = 1.0  # s; faults that follow each other this closely form one episode
 MAX_FILTERS = 2000  # distinct ones in a run; comparing them takes quadratic time

@@ -9,7 +9,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
 
-from roamcast.topologies.validation.stabilization import floods
+from roamcast.topologies.scenario.validation.stabilization import floods
 
 
 class TableHop(NamedTuple):

@@ -15,7 +15,7 @@ from roamcast.analysis.sql.bins import AXIS_LABELS
 from roamcast.analysis.stats.groups import Runs, factors, group_runs, partition, resolve_keys
 from roamcast.analysis.stats.points import Chart, summarize
 from roamcast.topologies import Scenario
-from roamcast.topologies.errors import describe_key
+from roamcast.topologies.scenario.errors import describe_key
 
 # The usual names of keys whose last part is too terse for an axis.
 _AXIS_NAMES = {

@@ -40,7 +40,7 @@ def run(args: Arguments) -> int:
 def _check(path: Path, args: Arguments) -> None:
     from roamcast.emulation import overview, runner
     from roamcast.emulation.workload import plan
-    from roamcast.topologies.summary import derived_values
+    from roamcast.topologies.scenario.summary import derived_values
 
     scenario = scenarios.load(path, args.values, {"run.world": args.world} if args.world else {})
     print(

@@ -24,7 +24,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
-    from roamcast.topologies import examples
+    from roamcast.topologies.scenario import examples
 
     if args.name is None:
         for title, files in (

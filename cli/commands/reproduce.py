@@ -190,7 +190,7 @@ def _run_overlay(args: Arguments) -> int:
 
 
 def _parse_assignments(parameters: list[str]) -> dict[str, object]:
-    from roamcast.topologies.keys import parse_value
+    from roamcast.topologies.scenario.keys import parse_value
 
     values: dict[str, object] = {}
     for assignment in parameters:

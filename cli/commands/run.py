@@ -27,7 +27,7 @@ from roamcast.cli.errors import FAILED, INTERRUPTED, INVALID, Restart, UserError
 
 if TYPE_CHECKING:
     from roamcast.emulation.worlds.base import Progress, Report
-    from roamcast.topologies.scenario import Scenario
+    from roamcast.topologies.scenario.scenario import Scenario
 
 HELP = "run a scenario, analyse it and print the results"
 MIN_FREE_BYTES = 1 << 26  # for the analysis after a full disk
@@ -160,7 +160,7 @@ def _load(args: Arguments, seed: int | None) -> Scenario:
     """Load the scenario with the options applied, and print its trace's summary and its warnings."""
     from roamcast.cli.compiler import automatic
     from roamcast.emulation import overview, runner
-    from roamcast.topologies import summary
+    from roamcast.topologies.scenario import summary
 
     options = {
         "run.world": args.world,
@@ -233,7 +233,7 @@ def _run_seeds(args: Arguments, text: str) -> int:
     from roamcast import api
     from roamcast.cli.compiler import automatic
     from roamcast.emulation import rundir
-    from roamcast.topologies.study import parse_seeds
+    from roamcast.topologies.scenario.study import parse_seeds
 
     if args.no_analysis:
         raise UserError("--no-analysis: found together with --seeds, which analyses each run as it ends; leave it out")

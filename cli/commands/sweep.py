@@ -16,7 +16,7 @@ from roamcast.cli.progress import for_runs
 
 if TYPE_CHECKING:
     from roamcast.emulation.studies.study import Outcome
-    from roamcast.topologies.study import Study
+    from roamcast.topologies.scenario.study import Study
 
 HELP = "run a study: every setting with every seed, into one table of metrics"
 MAX_JOBS = 4096
@@ -99,7 +99,7 @@ def run(args: Arguments) -> int:
 def _load(path: Path, keep: str) -> Study:
     """Load and validate a study, and print its warnings. Raises RoamcastError."""
     from roamcast.emulation.studies.study import check, side_effects
-    from roamcast.topologies import study
+    from roamcast.topologies.scenario import study
 
     loaded = study.load(path)
     for summary in dict.fromkeys(filter(None, (setting.scenario.trace_summary() for setting in loaded.settings))):

@@ -15,7 +15,7 @@ from roamcast.cli.compiler import build
 from roamcast.cli.console import info
 
 if TYPE_CHECKING:
-    from roamcast.topologies.scenario import Scenario
+    from roamcast.topologies.scenario.scenario import Scenario
 
 Progress = Callable[[int, int, int], None]  # numbers of finished, planned and failed runs
 

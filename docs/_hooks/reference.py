@@ -33,9 +33,9 @@ from roamcast.node.host.settings import RADIO_KEYS, TOP_LEVEL_KEYS
 from roamcast.node.schema import config, record_values
 from roamcast.node.schema.key import Key
 from roamcast.node.strategies.mesh.forwarding import MeshForwarding
-from roamcast.topologies.schema import churn, faults, groups, obstacles, radio, run, workload, worlds
-from roamcast.topologies.schema.middleware import Middleware
-from roamcast.topologies.schema.mobility import NoPositions, PluginModel, Static, Trace
+from roamcast.topologies.scenario.schema import churn, faults, groups, obstacles, radio, run, workload, worlds
+from roamcast.topologies.scenario.schema.middleware import Middleware
+from roamcast.topologies.scenario.schema.mobility import NoPositions, PluginModel, Static, Trace
 
 DOCS = Path(__file__).resolve().parents[1]
 BLOCK = re.compile(r"<!-- generated: ([\w-]+) -->\n.*?<!-- end -->", re.DOTALL)

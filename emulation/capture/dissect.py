@@ -35,7 +35,7 @@ from roamcast.node import schema
 from roamcast.node.filters import Filter, FilterError
 from roamcast.node.filters.language import value_text
 from roamcast.node.schema import canonical, encryption
-from roamcast.topologies.errors import one_line
+from roamcast.topologies.scenario.errors import one_line
 
 _HEADER = schema.header()
 _DEFAULTS = {

@@ -39,8 +39,8 @@ from roamcast.node.schema.duplicate_records import LOG_WRITER_KINDS
 from roamcast.node.schema.secret import PLACEHOLDER
 from roamcast.node.types import NodeId
 from roamcast.topologies import Scenario, ScenarioError
-from roamcast.topologies.keys import Tables
-from roamcast.topologies.schema.run import NAME, Run
+from roamcast.topologies.scenario.keys import Tables
+from roamcast.topologies.scenario.schema.run import NAME, Run
 from roamcast.util.stages import stage
 
 _HINT = "give files that roamcast node --records wrote"

@@ -25,8 +25,8 @@ from roamcast.errors import RoamcastError
 from roamcast.node.host.schedule import ContactSchedule
 from roamcast.node.types import NodeId
 from roamcast.topologies import Scenario
-from roamcast.topologies.schema.faults import LinkFault
-from roamcast.topologies.schema.radio import UnitDiskRadio
+from roamcast.topologies.scenario.schema.faults import LinkFault
+from roamcast.topologies.scenario.schema.radio import UnitDiskRadio
 
 MAX_SKEW = 0.1  # s between any two nodes of a valid run
 SKEW_SAMPLES = 100  # instants at which the nodes are compared, because their clocks drift

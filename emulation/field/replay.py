@@ -18,8 +18,8 @@ from roamcast.emulation.field.logs import Record
 from roamcast.mobility.io.tables.links import LINKS
 from roamcast.node.filters.location.attributes import AREA, RADIUS
 from roamcast.node.types import NodeId
-from roamcast.topologies import loader
-from roamcast.topologies.keys import Tables
+from roamcast.topologies.scenario import loader
+from roamcast.topologies.scenario.keys import Tables
 
 PUBLICATIONS = "publications.jsonl"
 MIN_DOWNTIME = 1e-3  # s; clock errors can make two incarnations of a node overlap

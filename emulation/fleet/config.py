@@ -15,9 +15,10 @@ from roamcast.emulation.workload.validation import WorkloadError
 from roamcast.node.client.mqtt.topics import is_pattern
 from roamcast.node.host import settings
 from roamcast.node.host.schedule import ContactSchedule
-from roamcast.topologies import Scenario, ScenarioError, inheritance, loader
-from roamcast.topologies.errors import from_validation
-from roamcast.topologies.schema.base import AsTuple, Section
+from roamcast.topologies import Scenario, ScenarioError
+from roamcast.topologies.scenario import inheritance, loader
+from roamcast.topologies.scenario.errors import from_validation
+from roamcast.topologies.scenario.schema.base import AsTuple, Section
 
 MANAGED_KEYS = ("id", *settings.PATHS)  # of the node file; the fleet sets these itself
 Topics = Annotated[tuple[str, ...], AsTuple]

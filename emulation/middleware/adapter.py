@@ -13,8 +13,8 @@ from pydantic import BeforeValidator, ValidationInfo
 from pydantic_core import PydanticCustomError
 
 from roamcast.emulation.linux import programs
-from roamcast.topologies.hosts import HostError
-from roamcast.topologies.schema.base import Section
+from roamcast.topologies.scenario.hosts import HostError
+from roamcast.topologies.scenario.schema.base import Section
 
 
 class Settings(Section):

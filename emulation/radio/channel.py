@@ -9,7 +9,7 @@ from roamcast.emulation.radio.backoff import ROUNDING, Backoff
 from roamcast.emulation.radio.busy_time import BusyTime
 from roamcast.emulation.radio.frame import Frame, Transmission
 from roamcast.emulation.radio.neighborhood import Neighborhood
-from roamcast.topologies.schema.radio import AnyRadio
+from roamcast.topologies.scenario.schema.radio import AnyRadio
 
 
 class Channel(ABC):

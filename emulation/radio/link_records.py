@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from roamcast.topologies.schema.radio import link_exists, link_is_weak
+from roamcast.topologies.scenario.schema.radio import link_exists, link_is_weak
 
 
 class LinkRecords:

@@ -24,7 +24,7 @@ from roamcast.emulation.radio.sinr import SinrChannel
 from roamcast.emulation.scheduler import Scheduler
 from roamcast.mobility import Movement
 from roamcast.node.schema.ieee80211 import OVERHEAD_BYTES
-from roamcast.topologies.schema.radio import LogDistanceRadio, UnitDiskRadio
+from roamcast.topologies.scenario.schema.radio import LogDistanceRadio, UnitDiskRadio
 
 CONGESTED_WAIT = 0.05  # s in the queue, from which a host is recorded as congested
 

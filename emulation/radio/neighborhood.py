@@ -19,7 +19,7 @@ from roamcast.emulation.radio.propagation import TRUTH_INTERVAL, LogDistance, Un
 from roamcast.emulation.scheduler import Scheduler
 from roamcast.mobility import Movement
 from roamcast.mobility.link_table import LinkRow
-from roamcast.topologies.schema.radio import LINK_EXISTS, LINK_STRONG
+from roamcast.topologies.scenario.schema.radio import LINK_EXISTS, LINK_STRONG
 
 Change = tuple[float, bool, int, int]  # time in s, whether the contact begins, and its two hosts
 

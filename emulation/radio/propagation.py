@@ -18,7 +18,7 @@ import numpy as np
 
 from roamcast.emulation.radio import keyed_random
 from roamcast.mobility import Trajectory
-from roamcast.topologies.schema.radio import TAIL, LogDistanceRadio
+from roamcast.topologies.scenario.schema.radio import TAIL, LogDistanceRadio
 
 if TYPE_CHECKING:
     from roamcast.mobility.obstacles.attenuation import WallIndex

@@ -20,7 +20,7 @@ from roamcast.emulation.radio.channel import Channel
 from roamcast.emulation.radio.frame import NOISE, Transmission
 from roamcast.emulation.radio.neighborhood import Neighborhood
 from roamcast.emulation.radio.propagation import LogDistance
-from roamcast.topologies.schema.radio import LogDistanceRadio
+from roamcast.topologies.scenario.schema.radio import LogDistanceRadio
 
 PREAMBLE_SINR: Final = 10**0.4  # 4 dB, needed to synchronize to a frame
 DETECTION_TIME: Final = 4e-6  # s; frames that start closer together compete for a receiver

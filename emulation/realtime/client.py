@@ -14,7 +14,7 @@ from roamcast.node.broker.broker import Broker
 from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.roaming.device import Device
 from roamcast.node.storage.memory import Disk
-from roamcast.topologies.churn import Spans
+from roamcast.topologies.scenario.inputs.churn import Spans
 
 
 class SharedCounts:

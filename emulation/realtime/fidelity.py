@@ -11,7 +11,7 @@ import mmap
 from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
 
-from roamcast.topologies.schema.worlds import Fidelity
+from roamcast.topologies.scenario.schema.worlds import Fidelity
 
 RESOLUTION = 1e-6  # s
 GROWTH = 1.1

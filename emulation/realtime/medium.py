@@ -20,8 +20,8 @@ from roamcast.emulation.realtime.plan import CarrierContext, Plan
 from roamcast.emulation.realtime.stations import Stations
 from roamcast.emulation.record_writer import RecordWriter
 from roamcast.emulation.records import DiskFull, Flushable, flush_all
-from roamcast.topologies.churn import absence_records
-from roamcast.topologies.schema.faults import LinkFault
+from roamcast.topologies.scenario.inputs.churn import absence_records
+from roamcast.topologies.scenario.schema.faults import LinkFault
 
 MAX_SLEEP = 0.5  # s
 # In a large run, one wake-up serves several timers. Frames still wake the medium at once, and keep their airtimes.

@@ -16,7 +16,7 @@ from roamcast.emulation.realtime.stations import Stations
 from roamcast.emulation.records import AppendOnlyFile
 from roamcast.mobility import Movement
 from roamcast.topologies import Scenario
-from roamcast.topologies.churn import Schedule, churn
+from roamcast.topologies.scenario.inputs.churn import Schedule, churn
 
 
 class Interface(NamedTuple):

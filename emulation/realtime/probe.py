@@ -16,7 +16,7 @@ import numpy as np
 from roamcast import mobility
 from roamcast.emulation import addresses
 from roamcast.emulation.radio.propagation import LogDistance, UnitDisk
-from roamcast.topologies.schema.radio import LogDistanceRadio, UnitDiskRadio
+from roamcast.topologies.scenario.schema.radio import LogDistanceRadio, UnitDiskRadio
 
 PORT = 4711  # UDP; nothing else runs yet
 MAGIC = b"roamcast probe "

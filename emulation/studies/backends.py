@@ -33,7 +33,7 @@ from roamcast.emulation.worlds.base import WorldError
 from roamcast.emulation.worlds.sim.involvement import Involvement
 from roamcast.node.schema.plugins import PluginCrash
 from roamcast.topologies import Scenario
-from roamcast.topologies.keys import split_key
+from roamcast.topologies.scenario.keys import split_key
 from roamcast.util.source_digest import RESULT_PACKAGES, source_digest
 
 TIMEOUT = 4 * 3600  # s per run; enough for the classic 900 s with 50 busy hosts on a slow machine

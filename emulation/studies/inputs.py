@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from roamcast.mobility.io.detect import files_of
-from roamcast.topologies.keys import PATH_KEYS, Tables, split_key
+from roamcast.topologies.scenario.keys import PATH_KEYS, Tables, split_key
 
 
 class Inputs:

@@ -1,4 +1,4 @@
-"""Execution of a study (topologies/study.py): its runs, its stopping rule and its table.
+"""Execution of a study (topologies/scenario/study.py): its runs, its stopping rule and its table.
 
 The output folder holds `study` (the name), results/ (one file per run), the warehouse tables/, the table of metrics
 (analysis/io/study_table.py) and, on request, the run directories in runs/. A run is identified by the content of its
@@ -35,12 +35,12 @@ from roamcast.emulation.workload.validation import WorkloadError
 from roamcast.mobility import plugins
 from roamcast.mobility.io.detect import files_of
 from roamcast.node.schema import config
-from roamcast.topologies.errors import ScenarioError, describe_key, one_line, show
-from roamcast.topologies.hosts import HostError
-from roamcast.topologies.keys import split_key
-from roamcast.topologies.scenario import Scenario
-from roamcast.topologies.schema.aliases import PAIRS
-from roamcast.topologies.study import Setting, Stop, Study
+from roamcast.topologies.scenario.errors import ScenarioError, describe_key, one_line, show
+from roamcast.topologies.scenario.hosts import HostError
+from roamcast.topologies.scenario.keys import split_key
+from roamcast.topologies.scenario.scenario import Scenario
+from roamcast.topologies.scenario.schema.aliases import PAIRS
+from roamcast.topologies.scenario.study import Setting, Stop, Study
 from roamcast.util.atomic_write import check_destination, write_atomic
 from roamcast.util.operating_system import require_linux
 from roamcast.util.stages import stage

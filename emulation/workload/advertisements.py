@@ -10,9 +10,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 
 from roamcast.node.filters import Constraint, Filter, FilterError
-from roamcast.topologies.publications import Publication
-from roamcast.topologies.schema.distributions import Choice, Distribution, Scalar, Zipf
-from roamcast.topologies.schema.workload import DESTINATION
+from roamcast.topologies.scenario.inputs.publications import Publication
+from roamcast.topologies.scenario.schema.distributions import Choice, Distribution, Scalar, Zipf
+from roamcast.topologies.scenario.schema.workload import DESTINATION
 
 
 def for_table(event: Mapping[str, Scalar | Distribution]) -> Filter:

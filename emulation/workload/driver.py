@@ -20,9 +20,9 @@ from roamcast.node.recovery.durable.subscriber import Update
 from roamcast.node.types import EventId
 from roamcast.node.wire.codec import AnyEvent
 from roamcast.node.wire.options import NO_OPTIONS
-from roamcast.topologies.churn import Spans, is_down
-from roamcast.topologies.publications import Publication
-from roamcast.topologies.schema.workload import Workload
+from roamcast.topologies.scenario.inputs.churn import Spans, is_down
+from roamcast.topologies.scenario.inputs.publications import Publication
+from roamcast.topologies.scenario.schema.workload import Workload
 
 CLIENT = "app"
 UNLIMITED_CREDIT = 2**53  # Bytes; the client handles each event at once.

@@ -9,8 +9,8 @@ from itertools import cycle, islice
 from typing import NamedTuple
 
 from roamcast.emulation.radio import keyed_random
-from roamcast.topologies.publications import Publication
-from roamcast.topologies.schema.workload import DESTINATION, Flows
+from roamcast.topologies.scenario.inputs.publications import Publication
+from roamcast.topologies.scenario.schema.workload import DESTINATION, Flows
 
 
 class Flow(NamedTuple):

@@ -20,9 +20,9 @@ from roamcast.node.schema.config import FLOODING_STRATEGIES
 from roamcast.node.strategies.mesh.flooding import rebroadcast_rate
 from roamcast.node.util.ratelimit import TokenBucket
 from roamcast.node.wire.events import size_of
-from roamcast.topologies.churn import Spans, is_down
-from roamcast.topologies.scenario import Scenario
-from roamcast.topologies.schema.distributions import Scalar
+from roamcast.topologies.scenario.inputs.churn import Spans, is_down
+from roamcast.topologies.scenario.scenario import Scenario
+from roamcast.topologies.scenario.schema.distributions import Scalar
 
 MAX_EVENTS = 50_000  # larger workloads take too long to draw
 MAX_COMPARISONS = 1_000_000  # of filters with events, and of subscription periods with events

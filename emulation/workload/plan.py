@@ -16,9 +16,9 @@ from roamcast.emulation.workload import flows, sampling, schedule
 from roamcast.node.filters.location.attributes import destination_attributes
 from roamcast.node.wire.options import NO_OPTIONS, EventOptions
 from roamcast.topologies import Scenario
-from roamcast.topologies.publications import Publication
-from roamcast.topologies.schema.distributions import Scalar
-from roamcast.topologies.schema.workload import DESTINATION, MAX_PAYLOAD, Publish, Workload
+from roamcast.topologies.scenario.inputs.publications import Publication
+from roamcast.topologies.scenario.schema.distributions import Scalar
+from roamcast.topologies.scenario.schema.workload import DESTINATION, MAX_PAYLOAD, Publish, Workload
 
 MAX_COUNTED_EVENTS = 200_000  # `describe` estimates larger workloads instead of drawing them
 

@@ -6,7 +6,7 @@ import random
 from bisect import bisect_right
 from collections.abc import Callable, Mapping
 
-from roamcast.topologies.schema.distributions import (
+from roamcast.topologies.scenario.schema.distributions import (
     Choice,
     Distribution,
     Exponential,

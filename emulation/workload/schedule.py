@@ -13,8 +13,8 @@ from typing import NamedTuple
 
 from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.workload import sampling
-from roamcast.topologies.schema.distributions import Amount, Exponential, Normal, Walk, bounds
-from roamcast.topologies.schema.workload import MAX_PAYLOAD, MIN_INTERVAL, Source, Subscribe, snap_time
+from roamcast.topologies.scenario.schema.distributions import Amount, Exponential, Normal, Walk, bounds
+from roamcast.topologies.scenario.schema.workload import MAX_PAYLOAD, MIN_INTERVAL, Source, Subscribe, snap_time
 
 BISECTION_STEPS = 60
 MAX_REJECTIONS = 10_000

@@ -13,10 +13,10 @@ from roamcast.node.filters.language import check_attributes
 from roamcast.node.filters.location.attributes import X, Y, destination_attributes, restrict
 from roamcast.node.wire.options import EventOptions
 from roamcast.topologies import Scenario
-from roamcast.topologies.errors import one_line
-from roamcast.topologies.schema.distributions import Choice, Distribution, Scalar, Zipf
-from roamcast.topologies.schema.mobility import NoPositions
-from roamcast.topologies.schema.workload import Subscribe, Workload
+from roamcast.topologies.scenario.errors import one_line
+from roamcast.topologies.scenario.schema.distributions import Choice, Distribution, Scalar, Zipf
+from roamcast.topologies.scenario.schema.mobility import NoPositions
+from roamcast.topologies.scenario.schema.workload import Subscribe, Workload
 
 
 class WorkloadError(RoamcastError):

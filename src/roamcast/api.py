@@ -15,8 +15,9 @@ from roamcast import analysis, topologies
 from roamcast.analysis.spark import versions
 from roamcast.emulation import rundir, runner
 from roamcast.emulation.workload.validation import WorkloadError
-from roamcast.topologies import ScenarioError, examples, inheritance, loader
-from roamcast.topologies import study as studies
+from roamcast.topologies import ScenarioError
+from roamcast.topologies.scenario import examples, inheritance, loader
+from roamcast.topologies.scenario import study as studies
 from roamcast.util.operating_system import require_linux
 
 if TYPE_CHECKING:

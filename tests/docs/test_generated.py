@@ -6,8 +6,8 @@ import pytest
 
 import roamcast
 from roamcast.cli import main
-from roamcast.topologies.scenario import Scenario
-from roamcast.topologies.schema import distributions
+from roamcast.topologies.scenario.scenario import Scenario
+from roamcast.topologies.scenario.schema import distributions
 from tests.support import pages
 
 SCRIPT = runpy.run_path(str(pages.DOCS / "_hooks/reference.py"))

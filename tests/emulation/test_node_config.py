@@ -19,7 +19,7 @@ from roamcast.node.filters import FilterError, parse
 from roamcast.node.host import settings
 from roamcast.node.schema import config
 from roamcast.node.schema.key import quote
-from roamcast.topologies.schema.node import Node
+from roamcast.topologies.scenario.schema.node import Node
 
 EXACT = {  # decimal literal -> whether a double preserves its digits
     "0.1": True,

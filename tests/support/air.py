@@ -8,7 +8,7 @@ from roamcast.emulation.radio.frame import Frame
 from roamcast.emulation.radio.medium import Medium
 from roamcast.emulation.scheduler import Clock
 from roamcast.mobility import LinkTable, Movement, Trajectory
-from roamcast.topologies.schema.radio import LogDistanceRadio, TwoRayGroundRadio, UnitDiskRadio
+from roamcast.topologies.scenario.schema.radio import LogDistanceRadio, TwoRayGroundRadio, UnitDiskRadio
 
 MODELS = {"unit_disk": UnitDiskRadio, "log_distance": LogDistanceRadio, "two_ray_ground": TwoRayGroundRadio}
 

@@ -4,7 +4,7 @@ from pathlib import Path
 
 from roamcast import topologies
 from roamcast.emulation import runner
-from roamcast.topologies.inheritance import merge, override_layer
+from roamcast.topologies.scenario.inheritance import merge, override_layer
 
 SCENARIOS = Path(__file__).parents[1] / "data" / "scenarios"
 CHAIN = {"run": {"duration": 60}, "mobility": {"positions": [[0, 0], [100, 0], [200, 0]]}}

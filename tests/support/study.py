@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from roamcast.topologies import study as studies
+from roamcast.topologies.scenario import study as studies
 
 BASE = """
 [run]

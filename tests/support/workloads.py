@@ -2,7 +2,7 @@
 
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.workload.driver import Driver
-from roamcast.topologies.schema.workload import Workload
+from roamcast.topologies.scenario.schema.workload import Workload
 
 
 def table(**keys) -> Workload:

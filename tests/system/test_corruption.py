@@ -19,7 +19,7 @@ from roamcast.emulation import records, runner
 from roamcast.node.host.recording import journal_replay
 from roamcast.node.host.recording.record_kinds import is_host_record
 from roamcast.node.schema import config
-from roamcast.topologies.validation.stabilization import corruptible_state
+from roamcast.topologies.scenario.validation.stabilization import corruptible_state
 from tests.analysis.support.injected_runs import LIMITS
 from tests.support import runs
 from tests.support.netns import NETNS_MARKS

@@ -18,7 +18,7 @@ from roamcast.emulation.studies import study
 from roamcast.emulation.studies.backends import measure_scenario
 from roamcast.mobility import Movement, Trajectory
 from roamcast.mobility.geo import Origin
-from roamcast.topologies.schema.obstacles import Obstacles
+from roamcast.topologies.scenario.schema.obstacles import Obstacles
 from tests.support import netns, runs
 from tests.support.air import Air, standing
 from tests.support.maps import HOUSE_GEOJSON

@@ -10,8 +10,8 @@ from scipy.sparse.csgraph import connected_components
 
 from roamcast import topologies
 from roamcast.emulation import runner
-from roamcast.topologies import study
-from roamcast.topologies.lint.radio import max_range
+from roamcast.topologies.scenario import study
+from roamcast.topologies.scenario.lint.radio import max_range
 from tests.support.scenarios import codes
 
 FOLDER = Path(__file__).resolve().parents[2] / "topologies"

@@ -96,7 +96,7 @@ def _format_frame(packet: Packet, link: int, reassembler: Reassembler, secrets: 
     from roamcast.analysis.captures import datagrams, headers
     from roamcast.analysis.captures.decode import extract_datagram
     from roamcast.emulation.capture import dissect
-    from roamcast.topologies.errors import one_line
+    from roamcast.topologies.scenario.errors import one_line
 
     timestamp = "(no time)"
     if packet.time is not None:

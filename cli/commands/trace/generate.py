@@ -25,8 +25,8 @@ class Arguments(argparse.Namespace):
 def add_model(parser: argparse.ArgumentParser) -> None:
     """Add the arguments that select a model and its parameters."""
     from roamcast.mobility.models import MODELS
-    from roamcast.topologies.schema.run import MAX_HOSTS
-    from roamcast.topologies.study import MAX_SEED
+    from roamcast.topologies.scenario.schema.run import MAX_HOSTS
+    from roamcast.topologies.scenario.study import MAX_SEED
 
     parser.add_argument("model", choices=list(MODELS), metavar="MODEL", help="%(choices)s")
     parser.add_argument(
@@ -55,7 +55,7 @@ def build_movement(args: Arguments) -> Movement:
     """Return the model's movement, with the warnings about its parameters. Raises UserError."""
     from roamcast.mobility.geo import Origin
     from roamcast.topologies import ScenarioError, build
-    from roamcast.topologies.lint.mobility import check
+    from roamcast.topologies.scenario.lint.mobility import check
 
     parameters = assignments(args.parameters, "x=600")
     for key, hint in {"model": "give it as MODEL only", "trace": "use `roamcast trace convert` for a file"}.items():

@@ -20,7 +20,7 @@ from roamcast.emulation.linux import genetlink, kernel, netlink, programs
 from roamcast.emulation.realtime.plan import Plan
 from roamcast.emulation.worlds.hwsim import frames
 from roamcast.node.host.network.netlink import attribute
-from roamcast.topologies.schema.radio import LogDistanceRadio, UnitDiskRadio
+from roamcast.topologies.scenario.schema.radio import LogDistanceRadio, UnitDiskRadio
 
 MODULE = "mac80211_hwsim"
 HWSIM, NL80211 = "MAC80211_HWSIM", "nl80211"  # families of generic netlink

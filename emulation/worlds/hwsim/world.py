@@ -7,7 +7,7 @@ from roamcast.emulation.realtime.plan import Backend, PathLoss
 from roamcast.emulation.worlds.hwsim import radio
 from roamcast.emulation.worlds.hwsim.devices import carrier
 from roamcast.topologies import Scenario
-from roamcast.topologies.schema.radio import LogDistanceRadio
+from roamcast.topologies.scenario.schema.radio import LogDistanceRadio
 
 
 def _path_loss(scenario: Scenario) -> PathLoss | None:

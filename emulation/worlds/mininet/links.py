@@ -13,7 +13,7 @@ import numpy as np
 
 from roamcast.emulation.radio.link_records import LinkRecords
 from roamcast.emulation.worlds.mininet.wmediumd import MIN_SNR, REFERENCE_LOSS
-from roamcast.topologies.schema.radio import LINK_EXISTS
+from roamcast.topologies.scenario.schema.radio import LINK_EXISTS
 
 CHANNEL_1 = 2.412  # GHz
 LINGER = 1.0  # s after a link has ended in which its frames may still be read

@@ -25,7 +25,7 @@ from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.worlds.mininet import snr
 from roamcast.emulation.worlds.mininet.traffic import Traffic
 from roamcast.topologies import Scenario
-from roamcast.topologies.schema.radio import LogDistanceRadio
+from roamcast.topologies.scenario.schema.radio import LogDistanceRadio
 
 INTERFACE = "air0"
 ACCESS_POINT = -1  # in place of a host's id

@@ -20,7 +20,7 @@ from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.worlds.hwsim import radio
 from roamcast.emulation.worlds.mininet import driver, installation, prompt, real_devices, snr
 from roamcast.emulation.worlds.mininet.wmediumd import PositionUpdates, path_loss, supported_rate
-from roamcast.topologies.schema.radio import UnitDiskRadio
+from roamcast.topologies.scenario.schema.radio import UnitDiskRadio
 
 LOCK = Path("/run/lock/roamcast-mininet")
 DRIVER = Path(__file__).with_name("driver.py")

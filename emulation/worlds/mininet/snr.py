@@ -20,8 +20,8 @@ from roamcast.emulation.scheduler import Scheduler
 from roamcast.emulation.worlds.mininet.wmediumd import MIN_SNR, NOISE, supported_rate
 from roamcast.mobility import LinkTable
 from roamcast.node.schema.ieee80211 import DSSS, OFDM
-from roamcast.topologies.schema.radio import LINK_EXISTS, LogDistanceRadio, UnitDiskRadio
-from roamcast.topologies.schema.worlds import LOSS_STEP, MAX_LOSS_RATES
+from roamcast.topologies.scenario.schema.radio import LINK_EXISTS, LogDistanceRadio, UnitDiskRadio
+from roamcast.topologies.scenario.schema.worlds import LOSS_STEP, MAX_LOSS_RATES
 
 SIGNALS = range(-120, 0)  # dBm: the rows of the error table
 NO_LINK = SIGNALS[0] - 1 - NOISE  # dB; wmediumd loses every frame below its table

@@ -24,7 +24,7 @@ from roamcast.node.environment import Environment
 from roamcast.node.roaming.device import Device
 from roamcast.node.storage.memory import Disk, MemoryStorage
 from roamcast.node.types import SendFailure
-from roamcast.topologies.schema.radio import LogDistanceRadio, UnitDiskRadio
+from roamcast.topologies.scenario.schema.radio import LogDistanceRadio, UnitDiskRadio
 
 
 class SimEnvironment(Environment):

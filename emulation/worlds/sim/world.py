@@ -26,8 +26,8 @@ from roamcast.node.broker.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.host.recording.journal import JournaledBroker
 from roamcast.topologies import Scenario
-from roamcast.topologies.churn import Schedule, absence_records, churn
-from roamcast.topologies.schema.faults import HostFault, LinkFault
+from roamcast.topologies.scenario.inputs.churn import Schedule, absence_records, churn
+from roamcast.topologies.scenario.schema.faults import HostFault, LinkFault
 
 EPOCH = 1_767_225_600.0  # 2026-01-01T00:00:00Z: the wall clock of virtual time 0, in captures
 TICK = 1.0  # s between two records of the medium's traffic, and two reports of progress

@@ -16,7 +16,7 @@ from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.quality.checks import check_order
 from roamcast.analysis.report import html
 from roamcast.analysis.report.text import Summary
-from roamcast.topologies import lint
+from roamcast.topologies.scenario import lint
 from tests.analysis.support.rundirs import Log
 
 A, B, C = ((node, 1, "app") for node in range(3))

@@ -10,7 +10,7 @@ from roamcast import topologies
 from roamcast.analysis.driver import analyse_run
 from roamcast.cli.main import main
 from roamcast.emulation import runner
-from roamcast.topologies.churn import is_down
+from roamcast.topologies.scenario.inputs.churn import is_down
 from tests.support import netns, runs
 
 HOSTS = 5

@@ -14,7 +14,7 @@ import pytest
 
 from roamcast import compiled, topologies
 from roamcast.cli.compiler import automatic, build
-from roamcast.topologies import study
+from roamcast.topologies.scenario import study
 from tests.cli.compiler.commands import environment, is_compiled, roamcast
 from tests.support.checkout import ROOT, copy_checkout
 from tests.support.netns import until

@@ -13,7 +13,7 @@ def test_a_build_depends_on_its_modules_and_their_imports():
         "node/strategies/mesh/mpl/header.py",
         "node/wire/__init__.py",
         "node/schema/config.py",
-        "topologies/schema/radio.py",
+        "topologies/scenario/schema/radio.py",
     }
     assert names(build.source_files()) >= names(build.compiled_files()) | imported | {build.MODULE_LIST}
 

@@ -16,7 +16,7 @@ from roamcast.emulation.radio.neighborhood import contact_changes
 from roamcast.mobility import Movement, Trajectory, random_waypoint
 from roamcast.node.schema import ieee80211
 from roamcast.node.schema.ieee80211 import Phy
-from roamcast.topologies.schema.radio import LINK_EXISTS
+from roamcast.topologies.scenario.schema.radio import LINK_EXISTS
 from tests.support.air import Air, line, standing
 from tests.support.examples import examples
 

@@ -6,7 +6,7 @@ import pytest
 from scipy import stats
 
 from roamcast.emulation.radio.medium import propagation_of
-from roamcast.topologies.lint.radio import half_range
+from roamcast.topologies.scenario.lint.radio import half_range
 from tests.support.air import Air, standing
 from tests.support.scenarios import chain
 

@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcast.emulation.realtime import fidelity
-from roamcast.topologies.schema.worlds import Fidelity
+from roamcast.topologies.scenario.schema.worlds import Fidelity
 
 
 @given(st.lists(st.floats(2e-6, 100.0), min_size=1, max_size=200))

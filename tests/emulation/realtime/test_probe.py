@@ -8,7 +8,7 @@ import pytest
 from roamcast.emulation.radio.medium import propagation_of
 from roamcast.emulation.realtime import probe
 from roamcast.mobility import LinkTable, Movement
-from roamcast.topologies.schema.radio import LogDistanceRadio, UnitDiskRadio
+from roamcast.topologies.scenario.schema.radio import LogDistanceRadio, UnitDiskRadio
 from tests.support.air import Air, line, standing
 
 

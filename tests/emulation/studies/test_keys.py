@@ -11,7 +11,8 @@ from roamcast import topologies
 from roamcast.cli import scenarios
 from roamcast.emulation.studies import backends
 from roamcast.emulation.studies import study as sweep
-from roamcast.topologies import ScenarioError, study
+from roamcast.topologies import ScenarioError
+from roamcast.topologies.scenario import study
 
 STILL = "run.duration = 60\nmobility.positions = [[0, 0], [90, 5], [170, 40]]\n"
 CARS = 'run.duration = 60\nmobility.trace = "mobility.tcl"\nmobility.unplaced = "origin"\n'

@@ -8,7 +8,7 @@ from roamcast import topologies
 from roamcast.emulation.studies import backends
 from roamcast.emulation.studies import study as sweep
 from roamcast.emulation.studies.study import _key, _tables, _values
-from roamcast.topologies import study
+from roamcast.topologies.scenario import study
 from tests.support.scenario_files import cbr, load_with_files
 
 RUN = "[run]\nduration = 60\n"

@@ -16,7 +16,7 @@ from roamcast.cli.commands import sweep as sweep_command
 from roamcast.emulation import runner
 from roamcast.emulation.studies import backends, store, study
 from roamcast.mobility import plugins
-from roamcast.topologies import study as studies
+from roamcast.topologies.scenario import study as studies
 from tests.support.command import here, roamcast, start
 from tests.support.study import BASE, STUDY, write_study
 

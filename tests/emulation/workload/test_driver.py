@@ -6,7 +6,7 @@ import pytest
 
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.workload.driver import Driver
-from roamcast.topologies.schema.workload import Publish, Subscribe
+from roamcast.topologies.scenario.schema.workload import Publish, Subscribe
 from tests.support.workloads import client_calls, table
 
 

@@ -8,8 +8,8 @@ import pytest
 from roamcast import topologies
 from roamcast.emulation.studies.backends import measure_scenario
 from roamcast.emulation.workload import flows, plan
-from roamcast.topologies.errors import ScenarioError
-from roamcast.topologies.schema.workload import Flows
+from roamcast.topologies.scenario.errors import ScenarioError
+from roamcast.topologies.scenario.schema.workload import Flows
 from tests.support.scenarios import chain, codes, flow
 
 

@@ -15,7 +15,7 @@ from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.workload import plan
 from roamcast.emulation.worlds.sim.world import ScenarioSimulation
 from roamcast.node.filters import parse
-from roamcast.topologies.churn import is_down
+from roamcast.topologies.scenario.inputs.churn import is_down
 
 SEEDS = 40
 END = 6.3

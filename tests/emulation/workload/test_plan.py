@@ -12,7 +12,7 @@ from roamcast import topologies
 from roamcast.emulation import runner
 from roamcast.emulation.workload import plan
 from roamcast.emulation.workload.plan import table_events
-from roamcast.topologies.schema.workload import Publish
+from roamcast.topologies.scenario.schema.workload import Publish
 from tests.support.scenario_files import load_with_files
 from tests.support.scenarios import chain, codes, flow
 from tests.support.workloads import client_calls, table

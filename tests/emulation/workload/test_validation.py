@@ -10,7 +10,7 @@ from roamcast.emulation.workload.validation import WorkloadError, check_tables
 from roamcast.node.base import capacity
 from roamcast.node.routing.local_clients import MAX_PAYLOAD
 from roamcast.topologies import ScenarioError
-from roamcast.topologies.schema.workload import MAX_FILTERS, Publish, Subscribe
+from roamcast.topologies.scenario.schema.workload import MAX_FILTERS, Publish, Subscribe
 from tests.support.workloads import table
 
 

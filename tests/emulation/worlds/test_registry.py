@@ -9,7 +9,7 @@ from typing import get_args
 import pytest
 
 from roamcast.emulation import worlds
-from roamcast.topologies.schema.run import Run
+from roamcast.topologies.scenario.schema.run import Run
 from tests.support.command import ENVIRONMENT
 
 

@@ -14,7 +14,7 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.host import settings
 from roamcast.node.schema import config
 from roamcast.node.schema.key import quote
-from roamcast.topologies.lint import unused
+from roamcast.topologies.scenario.lint import unused
 from tests.node.support.radio_world import RadioWorld
 from tests.support.command import here
 from tests.support.study import BASE, STUDY, write_study

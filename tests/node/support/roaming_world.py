@@ -19,7 +19,7 @@ from roamcast.node.broker.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.roaming.session import Session
 from roamcast.node.types import EventId
-from roamcast.topologies.schema.radio import UnitDiskRadio
+from roamcast.topologies.scenario.schema.radio import UnitDiskRadio
 
 APP = "app"
 

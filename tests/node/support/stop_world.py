@@ -12,7 +12,7 @@ from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.worlds.sim.simulation import Simulation
 from roamcast.node.broker.planned_stop import DEADLINE
 from roamcast.node.config import NodeConfig
-from roamcast.topologies.schema.radio import UnitDiskRadio
+from roamcast.topologies.scenario.schema.radio import UnitDiskRadio
 
 
 def grid(side, spacing=90.0):

@@ -14,7 +14,7 @@ from roamcast.emulation.radio.medium import propagation_of
 from roamcast.emulation.realtime import probe
 from roamcast.emulation.worlds.mininet import wmediumd
 from roamcast.mobility import Movement, Trajectory
-from roamcast.topologies.schema.radio import UnitDiskRadio
+from roamcast.topologies.scenario.schema.radio import UnitDiskRadio
 from tests.support import runs
 
 

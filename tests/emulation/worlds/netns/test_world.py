@@ -25,7 +25,7 @@ from roamcast.emulation.realtime import probe
 from roamcast.emulation.worlds.base import WorldError
 from roamcast.node import schema, wire
 from roamcast.node.schema.ieee80211 import DIFS, ETHERNET_BYTES, EXTRA_HEADER_BYTES, Phy
-from roamcast.topologies.schema.radio import UnitDiskRadio
+from roamcast.topologies.scenario.schema.radio import UnitDiskRadio
 from tests.support import runs
 from tests.support.netns import CHAIN, LIMITS, NETNS_MARKS, TIMEOUT, environment, family, running, supervisor, until
 from tests.support.real_time import safety

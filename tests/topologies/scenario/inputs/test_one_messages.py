@@ -1,0 +1,37 @@
+"""The ONE's message files as workload.log."""
+
+import pytest
+
+from roamcast.topologies.scenario.errors import ScenarioError
+from tests.support.scenarios import chain, codes
+
+
+def load(tmp_path, text, overrides=()):
+    (tmp_path / "events.txt").write_text(text)
+    return chain({"workload.log": str(tmp_path / "events.txt")} | dict(overrides))
+
+
+@pytest.mark.parametrize("names", [{}, {"hosts.names": ["p0", "p1", "c2"]}])
+def test_prefixes_units_comments_and_other_events(tmp_path, names):
+    text = "# mail\n0 CONN 0 1 up\n30.5\tC\tM2\tp1\t0\t2kiB 10\n20 C M1 0 c2 5k\n\n31 DE M1 0 2\n"
+    scenario = load(tmp_path, text, names)
+    assert [row[:4] for row in scenario.logged_publications()] == [
+        (20, 0, {"to": 2, "id": "M1"}, 5000),
+        (30.5, 1, {"to": 0, "id": "M2"}, 2048),
+    ]
+    assert codes(scenario) == []
+
+
+@pytest.mark.parametrize(
+    "line, message",
+    [("21 C M2 0 9 10", 'host "9" in line 2; expected an id'), ("21 C M2 0 1", "line 2; expected TIME")],
+)
+def test_an_invalid_line_is_refused(tmp_path, line, message):
+    with pytest.raises(ScenarioError, match=message):
+        load(tmp_path, f"20 C M1 0 2 10\n{line}\n")
+
+
+def test_a_shifted_trace_is_reported(tmp_path):
+    (tmp_path / "a.conn").write_text("0 CONN 0 1 up\n99 CONN 0 1 down\n")
+    mobility = {"trace": str(tmp_path / "a.conn"), "start": 10}
+    assert "shifted-trace" in codes(load(tmp_path, "20 C M1 0 1 10\n", {"mobility": mobility}))

@@ -1,0 +1,313 @@
+"""Applies the defaults that depend on other values, and resolves paths and host names.
+
+This runs before the schema, so the tables may contain anything. Invalid values are left for the schema to report.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from roamcast import mobility
+from roamcast.mobility.io.detect import by_name, side_files
+from roamcast.node.schema import config, seeds
+from roamcast.node.schema.ieee80211 import default_rates
+from roamcast.topologies.scenario.errors import HOST_LISTS, MAX_REPORTED, format_problem, key_text, one_line, show
+from roamcast.topologies.scenario.groups import add_hosts, names_beside_trace, subtables
+from roamcast.topologies.scenario.hosts import HostError, Naming
+from roamcast.topologies.scenario.inputs import link_table
+from roamcast.topologies.scenario.schema.mobility import kind_of
+from roamcast.topologies.scenario.schema.run import NAME
+
+Tables = dict[str, Any]
+DEFAULT_SEEDS = 3  # hosts
+MAX_NUMBER = 1e15  # a TOML integer can be too large to convert to float
+_FLOW_LIST_DEPTHS = {"hosts": 1, "to": 1, "pairs": 2}  # the keys of [workload.flows] that name hosts
+
+
+def apply(path: Path, tables: Tables, read_trace: Callable[[Tables], mobility.Movement]) -> tuple[list[str], set[str]]:
+    """Complete `tables` in place. Return the problems that the schema cannot see, and the names of their tables."""
+    run = _table(tables, "run")
+    run.setdefault("name", one_line(path.stem)[:64] or "scenario")
+    if run.get("world") == "field" and "mobility" in tables:  # a collected walk, which is replayed
+        run["world"] = "sim"
+    duration: Any = run.get("duration")
+    warm_up = run.get("warm_up", 0.0)
+    deadline = run.get("deadline", 10.0)
+    if "window" not in run:
+        numbers = all(
+            type(value) in (int, float) and abs(value) <= MAX_NUMBER for value in (duration, warm_up, deadline)
+        )
+        run["window"] = [float(warm_up), float(duration - deadline)] if numbers else [0.0, 0.0]
+    radio = _table(tables, "radio")
+    node = _table(tables, "node")
+    rates = default_rates(radio.get("standard")) | radio
+    for rate in ("base_rate", "data_rate"):
+        if rate in rates:
+            node.setdefault(rate, rates[rate])
+    workload = _table(tables, "workload")
+    strategy = config.keys()["strategy"].choices.get(str(node.get("strategy")))
+    if strategy and "force_beacons" in strategy.keys:
+        # The analysis needs no beacons, because the world records the radio links.
+        node.setdefault("force_beacons", bool(workload.get("roam") or workload.get("catch_up")))
+    if strategy and "positions" in strategy.supplies:
+        workload.setdefault("positions", True)
+    if strategy:
+        node.setdefault("tree", config.suitable_trees(strategy.name)[0])
+    for name, parameter in config.declared_parameters(node).items():
+        _table(node, "parameters").setdefault(name, parameter.default)
+    workload.setdefault("kinds", 0 if _is_explicit(workload) else 20)
+    workload.setdefault("subscriptions", 0 if workload["kinds"] == 0 else 2)
+    _inherit_payload(workload)
+    for table, key in (
+        (workload, "log"),
+        (radio, "links"),
+        (radio.get("obstacles"), "file"),
+        (tables.get("mininet"), "topology"),
+        (tables.get("churn"), "trace"),
+    ):
+        if isinstance(table, dict) and isinstance(table.get(key), str):
+            # The file's reader reports an invalid path.
+            with suppress(OSError, RuntimeError, ValueError):
+                table[key] = str((path.parent / table[key]).resolve())
+    explicit = set(_table(tables, "hosts"))
+    problems = _complete_hosts(path, tables, read_trace)
+    link_problems = _complete_from_links(path, tables)
+    add_hosts(_table(tables, "hosts"), tables.get("groups"), explicit)
+    broken = {"mobility", "hosts"} if problems else set()  # the hosts may be those of the trace
+    if link_problems:
+        problems += link_problems
+        broken |= {"radio", "hosts"}
+    unknown, unresolved = _resolve_host_names(path, tables)
+    return problems + unknown, broken | unresolved
+
+
+def _is_explicit(workload: Tables) -> bool:
+    """Return whether [workload] has explicit events or subscriptions, which switch the generator off by default."""
+    return workload.get("flows") == {} or any(workload.get(key) for key in ("subscribe", "publish", "flows", "log"))
+
+
+def _flow_tables(workload: Tables) -> list[tuple[tuple[Any, ...], Tables]]:
+    """Return (location, table) for [workload.flows], or for each of [[workload.flows]]."""
+    flows = workload.get("flows")
+    rows = flows if isinstance(flows, list) else [flows]
+    return [(("workload", "flows", k), row) for k, row in enumerate(rows) if isinstance(row, dict)]
+
+
+def _inherit_payload(workload: Tables) -> None:
+    """Give workload.payload to the tables without a payload of their own."""
+    payload = workload.get("payload")
+    publish = workload.get("publish")
+    for table in (*dict(_flow_tables(workload)).values(), *(publish if isinstance(publish, list) else ())):
+        if isinstance(table, dict) and type(payload) is int:
+            table.setdefault("payload", payload)
+
+
+def _table(tables: Tables, name: str) -> Tables:
+    """Return the named table, creating it if necessary, or a throwaway table if the value has another type."""
+    table = tables.setdefault(name, {})
+    return table if isinstance(table, dict) else {}
+
+
+def _complete_hosts(path: Path, tables: Tables, read_trace: Callable[[dict[str, Any]], mobility.Movement]) -> list[str]:
+    """Take the number and names of the hosts from the positions or the trace, unless given. Return any problems."""
+    hosts = _table(tables, "hosts")
+    table = _table(tables, "mobility")
+    host_tables = [key for key, value in hosts.items() if isinstance(value, dict)]
+    if host_tables:  # [hosts.N]: the schema knows them as hosts.each
+        hosts.setdefault("each", {key: hosts.pop(key) for key in host_tables})  # a stray `each` stays, to be refused
+    if isinstance(hosts.get("names"), list) and hosts.get("count") == len(hosts["names"]):
+        del hosts["count"]
+    given = "count" in hosts or "names" in hosts
+    if isinstance(table.get("positions"), list) and not given:
+        hosts["count"] = len(table["positions"])
+    if not isinstance(table.get("trace"), str):
+        return []
+    if not given:
+        hosts["count"] = 1  # a placeholder, so that an unreadable trace is the only error
+    if problem := _resolve_trace(path, table):
+        return [problem]
+    if not isinstance(table["format"], str) or table["format"] not in mobility.FORMATS:
+        return []  # reported by the schema
+    try:
+        trace = read_trace(table)
+    except mobility.TraceError as error:
+        return [_trace_problem(path, error)]
+    _name_hosts(hosts, trace, len(trace) if not given else hosts.get("count"))
+    _choose_radio_model(tables, trace)
+    return []
+
+
+def _complete_from_links(path: Path, tables: Tables) -> list[str]:
+    """Let the file radio.links stand in for a missing [mobility] and [hosts]. Return any problems."""
+    file = _table(tables, "radio").get("links")
+    if not isinstance(file, str):
+        return []
+    hosts = _table(tables, "hosts")
+    if tables["mobility"] == {}:
+        tables["mobility"]["model"] = "none"
+    names_hosts = kind_of(tables["mobility"]) == "none" and not hosts.keys() & {"count", "names"}
+    try:
+        links = link_table.read(file)
+    except mobility.TraceError as error:
+        if names_hosts:
+            hosts["count"] = 1  # a placeholder, so that the file is the only error
+        return [f"{path}: radio.links: {error}"]
+    if names_hosts:
+        _name_hosts(hosts, links, len(links))
+    _choose_radio_model(tables, links)
+    return []
+
+
+def _choose_radio_model(tables: Tables, movement: mobility.Movement) -> None:
+    """Default to a model with a transmit power if the movement's links are given by their path loss."""
+    if movement.link_table is not None and movement.link_table.has_path_loss:
+        _table(tables, "radio").setdefault("model", "log_distance")
+
+
+def _resolve_trace(path: Path, table: Tables) -> str | None:
+    """Make the trace's path absolute and detect its format. Return the problem, if any."""
+    name = table["trace"]
+    try:
+        given = path.parent / name
+        keep_link = os.path.islink(given) and side_files(given)  # side files are next to the link, not its target
+        table["trace"] = str(given.parent.resolve() / given.name if keep_link else given.resolve())
+    except mobility.TraceError as error:
+        return f"{path}: mobility.trace: {error}"
+    except (OSError, RuntimeError, ValueError):  # a symlink loop, too long a name, or a NUL byte
+        return format_problem(path, "mobility.trace", show(table["trace"]), "expected the name of a file")
+    if "format" in table:
+        return None
+    table["format"] = "bonnmotion"  # so that the schema does not report it as missing too
+    if not name or (not os.path.exists(table["trace"]) and not by_name(given, mobility.FORMATS.values())):
+        return format_problem(
+            path,
+            "mobility.trace",
+            f"{show(name)}, which is not a file",
+            "give the path of a trace, relative to the scenario",
+        )
+    try:
+        table["format"] = mobility.format_of(table["trace"])
+    except mobility.TraceError as error:
+        return _trace_problem(path, error)
+    return None
+
+
+def _trace_problem(path: Path, error: mobility.TraceError) -> str:
+    missing = error.problem.startswith("no such file")
+    return f"{path}: mobility.trace: {error}{'; the path is relative to the scenario' if missing else ''}"
+
+
+def _name_hosts(hosts: Tables, trace: mobility.Movement, count: object) -> None:
+    """Set hosts.names if the trace has valid names, and hosts.count otherwise."""
+    if type(count) is not int or "names" in hosts:
+        return
+    names = names_beside_trace(hosts, trace.names, count)[:count]
+    if 0 < count == len(names):
+        hosts.pop("count", None)
+        if names == [str(k) for k in range(count)] or not all(re.match(NAME, name) for name in names):
+            hosts["count"] = count
+        else:
+            hosts["names"] = names
+
+
+def _resolve_host_names(path: Path, tables: Tables) -> tuple[list[str], set[str]]:
+    """Replace every reference to a host by its id. Return the problems and the names of their tables."""
+    hosts = _table(tables, "hosts")
+    naming = naming_of(hosts)
+    problems: list[str] = []
+    broken: set[str] = set()
+
+    def resolve(value: Any, location: tuple[Any, ...], lookup: Callable[[Any], object] = naming.host) -> Any:
+        if not isinstance(value, str) and type(value) is not int:
+            return value
+        if len(problems) >= MAX_REPORTED:  # each further hint would search all names
+            broken.add(location[0])
+            return 0
+        try:
+            return lookup(value)
+        except HostError as error:
+            broken.add(location[0])
+            problems.append(format_problem(path, key_text(location), error.found, error.hint))
+            return 0
+
+    def resolve_lists(value: Any, location: tuple[Any, ...], depth: int) -> Any:
+        if depth == 0:
+            return resolve(value, location)
+        if not isinstance(value, list):  # the schema reports other types
+            return value
+        return [resolve_lists(item, (*location, k), depth - 1) for k, item in enumerate(value)]
+
+    for location, table, keys in _host_references(tables):
+        for key in keys:
+            if key in table:
+                depth = _FLOW_LIST_DEPTHS[key] if location[:2] == ("workload", "flows") else int(key in HOST_LISTS)
+                table[key] = resolve_lists(table[key], (*location, key), depth)
+    node = _table(tables, "node")
+    if node.get("tree") == "fixed" and node.get("seeds", "") in ("", []):
+        node["seeds"] = seeds.join(seeds.FIRST_HOST + host for host in range(min(naming.count, DEFAULT_SEEDS)))
+    elif isinstance(node.get("seeds"), list):
+        lookup = partial(_seed_address, naming)
+        node["seeds"] = seeds.join(resolve(seed, ("node", "seeds", k), lookup) for k, seed in enumerate(node["seeds"]))
+    each: Tables = {}
+    for key, table in (_table(hosts, "each") if "each" in hosts else {}).items():
+        before = len(problems)
+        host = str(resolve(key, ("hosts", key), naming.table_host))
+        if len(problems) > before:  # do not attribute an unknown host's table to host 0
+            continue
+        if host in each and "hosts" not in broken:
+            broken.add("hosts")
+            found = f"a second table for {naming.describe(int(host))}"
+            problems.append(format_problem(path, f"hosts.{key}", found, "give one table per host"))
+        each[host] = table
+    if isinstance(hosts.get("each"), dict):
+        hosts["each"] = each
+    if hosts.get("numbers") == "names" or ("numbers" not in hosts and naming.is_ambiguous):
+        hosts["numbers"] = "ids"  # all references are ids now
+    return problems, broken
+
+
+def _seed_address(naming: Naming, seed: int | str) -> str:
+    """Return the address of a seed that is given as a host or as an address. Raises HostError."""
+    if isinstance(seed, str) and re.fullmatch(r"[0-9]+\.[0-9.:]+", seed):
+        return seed
+    if not 0 <= (host := naming.host(seed)) < naming.count:
+        raise HostError(f"{host}, which is not a host", f"expected an id from 0 to {naming.count - 1}")
+    return str(seeds.FIRST_HOST + host)
+
+
+def naming_of(hosts: Tables) -> Naming:
+    """Return the naming of an unvalidated table [hosts]."""
+    names = hosts.get("names")
+    count = hosts.get("count")
+    numbers = hosts.get("numbers")
+    valid = isinstance(names, list) and all(isinstance(name, str) for name in names)
+    return Naming(
+        names if valid else None, count if type(count) is int else 0, numbers if isinstance(numbers, str) else None
+    )
+
+
+def _host_references(tables: Tables) -> list[tuple[tuple[Any, ...], Tables, tuple[str, ...]]]:
+    """Return (location, table, keys) for every table with keys that refer to hosts."""
+    workload = _table(tables, "workload")
+    radio = _table(tables, "radio")
+    references: list[tuple[tuple[Any, ...], Tables, tuple[str, ...]]] = [(("workload",), workload, ("roam", "hosts"))]
+    references.append((("node",), _table(tables, "node"), ("root",)))
+    references += [(location, table, tuple(_FLOW_LIST_DEPTHS)) for location, table in _flow_tables(workload)]
+    if "churn" in tables:
+        references.append((("churn",), _table(tables, "churn"), ("hosts",)))
+    references += [(("groups", name), group, ("hosts",)) for name, group in subtables(tables.get("groups")).items()]
+    for location, rows, keys in (
+        (("workload", "subscribe"), workload.get("subscribe"), ("hosts",)),
+        (("workload", "publish"), workload.get("publish"), ("hosts",)),
+        (("radio", "links"), radio.get("links"), ("from", "to")),
+        (("faults",), tables.get("faults"), ("host", "link", "hosts")),
+    ):
+        if isinstance(rows, list):
+            references += [((*location, k), row, keys) for k, row in enumerate(rows) if isinstance(row, dict)]
+    return references

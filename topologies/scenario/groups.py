@@ -1,0 +1,112 @@
+"""Fixed hosts and groups: adding them to a scenario's hosts, and combining their movement with that of [mobility].
+
+A "follower" is a host that moves according to [mobility], because it has neither a position nor a group's model.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from random import Random
+from typing import Any
+
+import numpy as np
+
+from roamcast.mobility import Movement, Trajectory
+from roamcast.mobility.models import MODELS
+from roamcast.topologies.scenario.schema.groups import MAX_GROUP_SIZE, Group
+from roamcast.topologies.scenario.schema.mobility import Static, kind_of
+from roamcast.topologies.scenario.schema.run import Hosts
+
+Table = dict[str, Any]
+
+
+def subtables(table: object) -> dict[str, Table]:
+    """Return the tables inside an unvalidated value, by name."""
+    return {name: inner for name, inner in table.items() if isinstance(inner, dict)} if isinstance(table, dict) else {}
+
+
+def add_hosts(hosts: Table, groups: object, explicit: set[str]) -> None:
+    """Append fixed hosts with new names, and the members of groups with a `count`, to an unvalidated [hosts].
+
+    `explicit` has the keys that the user wrote in [hosts]. An explicit list of names is complete, so a table under
+    another name remains an error, and so does an id beyond an explicit count.
+    """
+    count = hosts.get("count", 0)
+    if type(count) is not int or not 0 <= count <= MAX_GROUP_SIZE or not isinstance(hosts.get("names", []), list):
+        return  # the schema reports these
+    names = list(hosts.get("names", map(str, range(count))))
+    before = len(names)
+    for name, table in subtables(hosts.get("each")).items():
+        is_new = name == str(len(names)) and "count" not in explicit if name.isdecimal() else True
+        if is_new and name not in names and "names" not in explicit and table.keys() & {"position", "location"}:
+            names.append(name)
+    for name, group in subtables(groups).items():
+        if "hosts" not in group and type(size := group.get("count")) is int and 0 < size <= MAX_GROUP_SIZE:
+            prefix = name if "names" in hosts else ""
+            group["hosts"] = [f"{prefix}{host}" for host in range(len(names), len(names) + size)]
+            names += group["hosts"]
+    if len(names) > before:
+        hosts.pop("count", None)
+        is_named = "names" in hosts or names != [str(host) for host in range(len(names))]
+        hosts.update({"names": names} if is_named else {"count": len(names)})
+
+
+def names_beside_trace(hosts: Table, trace_names: Sequence[str], count: int) -> list[str]:
+    """Return a trace's names, with the ids of fixed hosts inserted if `count` exceeds the size of the trace."""
+    names = list(trace_names)
+    if count > len(names) and names != [str(host) for host in range(len(names))]:
+        fixed = [key for key, table in subtables(hosts.get("each")).items() if table.keys() & {"position", "location"}]
+        for key in sorted(filter(str.isdecimal, fixed), key=int):
+            names.insert(min(int(key), len(names)), f"host{key}" if key in names else key)
+    return names
+
+
+def inherit_area(groups: object, mobility: object) -> None:
+    """Give the area of [mobility] to each group's model that has none. Both tables are unvalidated."""
+    if isinstance(mobility, dict) and "area" in mobility:
+        for group in subtables(groups).values():
+            if kind_of(group.get("mobility")) in MODELS:
+                group["mobility"].setdefault("area", mobility["area"])
+
+
+def followers(count: int, hosts: Hosts, groups: Mapping[str, Group]) -> list[int]:
+    """Return the ids of the hosts that move according to [mobility], in ascending order."""
+    others = {int(host) for host, table in hosts.each.items() if table.position or table.location}
+    others.update(*(group.hosts for group in groups.values() if group.mobility))
+    return [host for host in range(count) if host not in others]
+
+
+def assign_nodes(followers: Sequence[int], nodes: int) -> dict[int, int]:
+    """Map each follower to one of the `nodes` of a trace, a model or a list of positions.
+
+    Host k follows node k, so fixing one host does not move the others. If there are too few nodes for that, the
+    followers take the nodes in order.
+    """
+    return dict(zip(followers, followers if max(followers, default=0) < nodes else range(nodes)))
+
+
+def combine(base: Movement, names: Sequence[str], hosts: Hosts, groups: Mapping[str, Group], seed: int) -> Movement:
+    """Return the movement of all hosts of a valid scenario, given the movement `base` of its [mobility].
+
+    If any host has a height, the hosts without one are at z = 0.
+    """
+    nodes = assign_nodes(followers(len(names), hosts, groups), len(base))
+    if len(nodes) == len(names):
+        return base.first(len(names), names)
+    paths = {host: base.trajectories[node] for host, node in nodes.items()}
+    for name, group in groups.items():
+        if isinstance(group.mobility, Static):
+            paths.update(zip(group.hosts, map(Trajectory.fixed, group.mobility.positions)))
+        elif group.mobility:
+            group_seed = Random(f"{seed}/group/{name}").getrandbits(63)
+            movement = group.mobility.movement(len(group.hosts), base.duration, group_seed)
+            paths.update(zip(group.hosts, movement.trajectories))
+    for host, table in hosts.each.items():
+        if table.position:
+            paths[int(host)] = Trajectory.fixed(table.position)
+        elif table.location and base.origin:
+            paths[int(host)] = Trajectory.fixed(base.origin.to_meters(*np.array([table.location]).T)[0])
+    dimensions = max(path.points.shape[1] for path in paths.values())
+    trajectories = [paths[host].padded(dimensions) for host in range(len(names))]
+    links = base.link_table and base.link_table.renumbered({node: host for host, node in nodes.items()})
+    return base.replace(names=names, trajectories=trajectories, link_table=links)

@@ -1,0 +1,79 @@
+"""The faults of [churn] from a measured availability trace, which `mobility.io.tables.availability` reads."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from functools import lru_cache
+from pathlib import Path
+from random import Random
+from typing import NamedTuple
+
+from roamcast.mobility import Options, TraceError
+from roamcast.mobility.io.tables import availability
+from roamcast.mobility.io.tables.availability import MIN_UNIX_TIME, Availability, Period
+from roamcast.topologies.scenario.errors import show
+from roamcast.topologies.scenario.hosts import HostError, Naming
+from roamcast.topologies.scenario.schema.churn import Churn
+from roamcast.topologies.scenario.schema.faults import HostFault
+
+
+class Replay(NamedTuple):
+    """An availability trace, applied to a scenario's hosts."""
+
+    trace: Availability
+    sessions: dict[int, Sequence[Period]]  # by host that the trace covers
+    start: float  # s: the trace's own time at which the run begins
+    time_scale: float
+
+    def uptime(self, host: int, duration: float) -> list[tuple[float, float]]:
+        """Return the start and end (s of the run, to the microsecond) of a host's sessions that overlap the run."""
+
+        def run_time(time: float) -> float:
+            return min(max(round((time - self.start) * self.time_scale, 6), 0.0), duration)
+
+        periods = ((run_time(session.start), run_time(session.end)) for session in self.sessions[host])
+        return [(start, end) for start, end in periods if start < end]
+
+    def faults(self, duration: float, crash_share: float, seed: int) -> Iterator[HostFault]:
+        """Yield the stops, crashes and starts before `duration` (s), as `churn_model.draw_faults` does for one host."""
+        for host in self.sessions:
+            rng = Random(f"{seed}/churn/{host}")
+            periods = self.uptime(host, duration)
+            if not periods or periods[0][0] > 0:
+                yield HostFault(at=0.0, host=host, action="stop")
+            for start, end in periods:
+                if start > 0:
+                    yield HostFault(at=start, host=host, action="start")
+                if end < duration:
+                    yield HostFault(at=end, host=host, action="crash" if rng.random() < crash_share else "stop")
+
+
+def read(churn: Churn, naming: Naming, hosts: Sequence[int]) -> Replay:
+    """Read churn.trace for those `hosts` that it covers. Raises TraceError."""
+    assert churn.trace is not None
+    path = Path(churn.trace)
+    try:
+        stamp = path.stat().st_mtime_ns
+    except (OSError, ValueError):  # the reader reports it
+        stamp = 0
+    trace = _read_cached(path, Options(columns=churn.columns, time_unit=churn.time_unit), stamp)
+    start = churn.start + (trace.first if trace.is_dated and churn.start < MIN_UNIX_TIME else 0.0)
+    if churn.assign == "order":
+        return Replay(trace, dict(zip(hosts, trace.sessions.values())), start, churn.time_scale)
+    by_id = {_host(path, trace.lines[name], name, naming): sessions for name, sessions in trace.sessions.items()}
+    return Replay(trace, {host: by_id[host] for host in hosts if host in by_id}, start, churn.time_scale)
+
+
+def _host(path: Path, line: int, name: str, naming: Naming) -> int:
+    try:
+        if (host := naming.host(name)) < naming.count:
+            return host
+        problem = f"{show(name)}; expected an id from 0 to {naming.count - 1}"
+    except HostError as error:
+        problem = str(error)
+    raise TraceError(path, line, f'found host {problem} (churn.assign = "order" ignores the names)')
+
+
+@lru_cache(maxsize=4)
+def _read_cached(path: Path, options: Options, stamp: int) -> Availability:
+    return availability.read(path, options)

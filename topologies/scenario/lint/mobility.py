@@ -1,0 +1,50 @@
+"""Warnings about the movement of the hosts, including those of its trace or model."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+
+import numpy as np
+
+from roamcast.diagnostics import Diagnostic
+from roamcast.mobility import Movement, Trajectory
+from roamcast.mobility.lint import check_tail
+from roamcast.mobility.models import Model
+from roamcast.topologies.scenario.scenario import Scenario
+from roamcast.topologies.scenario.schema.mobility import PluginModel, Trace
+
+
+def check(scenario: Scenario) -> Iterator[Diagnostic]:
+    """Yield the warnings about [mobility]. Raises mobility.TraceError."""
+    table = scenario.mobility
+    run = scenario.run
+    count = max(scenario.followers, default=0) + 1
+    if scenario.mininet and scenario.mininet.attached:  # the script moves the stations
+        return
+    for name, group in scenario.groups.items():
+        if isinstance(group.mobility, Model):
+            yield from group.mobility.warnings(f"groups.{name}.mobility")
+    if isinstance(table, Model):
+        yield from table.warnings()
+    elif isinstance(table, PluginModel):
+        yield from table.movement(count, run.duration, run.seed).warnings
+    elif isinstance(table, Trace) and (trace := scenario.trace()) is not None:
+        yield from trace.warnings
+        yield from check_tail(trace, "run.duration", table.start, table.start + run.duration)
+        if not run.is_short:
+            yield from _check_replayed_part(scenario, trace)
+
+
+def _check_replayed_part(scenario: Scenario, trace: Movement) -> Iterator[Diagnostic]:
+    """Warn if the run misses all movement of the trace. A trace without any movement is a valid placement."""
+    start = min(map(_first_move, trace.trajectories[: len(scenario.names)]))
+    if start < math.inf and min(map(_first_move, scenario.movement().trajectories)) == math.inf:
+        hint = f"use mobility.start = {start:.15g}, where the movement begins"
+        yield Diagnostic("no-movement", "mobility.start", "no host moves in the replayed part of the trace", hint)
+
+
+def _first_move(trajectory: Trajectory) -> float:
+    """Return the time (s) at which a host starts to move, or infinity."""
+    moves = np.flatnonzero((trajectory.points[1:] != trajectory.points[:-1]).any(axis=1))
+    return float(trajectory.times[moves[0]]) if len(moves) else math.inf

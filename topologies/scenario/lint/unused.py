@@ -1,0 +1,67 @@
+"""Warnings about keys and inherited tables that have no effect."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from roamcast.diagnostics import Diagnostic
+from roamcast.node.schema import config
+from roamcast.topologies.scenario.scenario import Scenario
+
+_ROAMING_CLIENT = ("roam_margin", "roam_dwell")
+_ROAMING_BROKER = ("max_devices", "client_buffer", "client_age", "handoff_wait")
+_GENERATED_EVENTS = ("publish_jitter", "until", "radius", "event")
+
+
+def check(scenario: Scenario) -> Iterator[Diagnostic]:
+    """Yield a warning for each unused key that the user gave, and for each list that replaces the base's."""
+    for table, names, requirement in _unused_keys(scenario):
+        section = getattr(scenario, table)
+        fields = type(section).model_fields
+        preset = config.preset_defaults(vars(section)) if table == "node" else {}
+        explicit = () if scenario.generated else section.model_fields_set
+        for name in names:
+            if name in explicit or getattr(section, name) != preset.get(name, fields[name].default):
+                yield Diagnostic("unused-key", f"{table}.{name}", f"has no effect without {requirement}")
+    requirements = {
+        name: needed for table, names, needed in _unused_keys(scenario) if table == "node" for name in names
+    }
+    for table, (given, _) in scenario.node_tables.items():
+        for name in filter(requirements.get, given):
+            yield Diagnostic("unused-key", f"{table}.{name}", f"has no effect without {requirements[name]}")
+    for key in scenario.replaced_lists:
+        message = "this list replaces that of the base scenario"
+        yield Diagnostic("replaced-list", key, message, "repeat the tables that you want to keep")
+
+
+def _unused_keys(scenario: Scenario) -> Iterator[tuple[str, tuple[str, ...], str]]:
+    """Yield (table, keys, missing requirement) for the keys that this scenario does not use."""
+    workload = scenario.workload
+    for names, requirement in config.unused_keys(scenario.node.model_dump()):
+        yield "node", names, requirement
+    if not workload.roam:
+        # An external program may roam, but brings its own client settings.
+        names = _ROAMING_CLIENT if scenario.has_external_programs else _ROAMING_CLIENT + _ROAMING_BROKER
+        yield "node", names, "roaming hosts (workload.roam)"
+    is_inherited = any(table.payload == workload.payload for table in workload.sources.values())
+    generated = _GENERATED_EVENTS if is_inherited else (*_GENERATED_EVENTS, "payload")
+    if not workload.kinds:
+        requirement = "the generator, which explicit tables switch off unless workload.kinds is set"
+        yield "workload", ("publish_interval", "start", "hosts", *generated), requirement
+    elif not workload.publish_interval:
+        yield "workload", generated, "generated events (workload.publish_interval = 0)"
+    if getattr(scenario.radio, "shadowing", None) == 0:
+        yield "radio", ("coherence",), "shadowing (radio.shadowing = 0)"
+    if getattr(scenario.radio, "nakagami_m", None):
+        yield "radio", ("fading",), "log-normal fading, which radio.nakagami_m replaces"
+    if scenario.radio.loss and (links := scenario.link_table()) and links.complete and not links.has_path_loss:
+        yield "radio", ("loss",), "links that have no delivery ratio of their own"
+    if scenario.run.world == "mininet":
+        names = ("retries", "queue", "carrier_sense")
+        yield "radio", names, "Roamcast's medium, which Mininet-WiFi replaces with wmediumd"
+    if scenario.churn and scenario.churn.trace:
+        yield "churn", ("uptime", "downtime", "distribution", "shape"), "random churn, which churn.trace replaces"
+    elif scenario.churn:
+        yield "churn", ("columns", "time_unit", "start", "time_scale", "assign"), "churn.trace"
+    if not scenario.run.capture:
+        yield "run", ("capture_limit",), "captures (run.capture = false)"

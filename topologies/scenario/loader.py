@@ -1,0 +1,274 @@
+"""Loads a scenario: reads its files, merges them, applies the defaults and validates the result."""
+
+from __future__ import annotations
+
+import difflib
+import re
+import tomllib
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Annotated, Any
+
+from pydantic import TypeAdapter, ValidationError
+
+from roamcast.mobility import TraceError
+from roamcast.mobility.io.detect import format_of
+from roamcast.topologies.scenario import defaults, examples, inheritance
+from roamcast.topologies.scenario.errors import InputError, ScenarioError, format_problem, from_validation, show
+from roamcast.topologies.scenario.groups import inherit_area, subtables
+from roamcast.topologies.scenario.inputs import ns2_traffic
+from roamcast.topologies.scenario.keys import (
+    MAX_KEY_PARTS,
+    PATH_KEYS,
+    Tables,
+    split_key,
+)
+from roamcast.topologies.scenario.scenario import Scenario, read_trace
+from roamcast.topologies.scenario.schema.aliases import Aliases
+from roamcast.topologies.scenario.validation.scenario import find_obstacle_problems, find_problems
+
+MAX_BYTES = 12 << 20  # 100,000 positions take 10 MiB in a run's scenario.toml
+MAX_BASES = 16
+MAX_ERRORS = 10_000  # with more schema errors, only the first MAX_ROWS items of each list are reported
+MAX_ROWS = 1000
+BASE = "base"
+_PART = r"""(?:[\w-]++|"(?:[^"\\\n]|\\.)*+"|'[^'\n]*+')[ \t]*+\.[ \t]*+"""
+_DEEP_KEY = re.compile(rf"""(?<![\w'"-])(?:{_PART}){{{MAX_KEY_PARTS}}}""")
+
+
+def load(path: str | Path, overrides: Mapping[str, Any] = {}) -> Scenario:
+    """Return the validated scenario of a TOML file and its bases, or of a shipped example (`examples.locate`).
+
+    `overrides` replace the file's values, under dotted keys (`{"run.seed": 3}`) or as tables. Raises ScenarioError with
+    one line per problem.
+    """
+    path = Path(path)
+    return extend(path, read_layers(path), overrides)
+
+
+def extend(
+    path: Path, files: Sequence[tuple[Path, Tables]], values: Mapping[str, Any], source: str = "override"
+) -> Scenario:
+    """Return the scenario of the layers `files`, overridden by `values`. Raises ScenarioError.
+
+    Paths in `values` are relative to `path`, and errors in their keys name `source`.
+    """
+    layers = [(path, inheritance.override_layer(values, inheritance.merge_layers(files), source)), *files]
+    try:
+        scenario = build(inheritance.merge_layers(layers), path)
+    except ScenarioError as error:
+        raise inheritance.locate_problems(error, layers) from None
+    scenario.set_replaced_lists(inheritance.replaced_lists(files))
+    return scenario
+
+
+def build(tables: dict[str, Any], path: Path = Path("scenario"), replaced_lists: Sequence[str] = ()) -> Scenario:
+    """Return the validated scenario of `tables`, which are completed in place. Raises ScenarioError.
+
+    Errors name `path`, and other files are relative to it. `replaced_lists` carries that property over from a scenario
+    that was serialized.
+    """
+    if "devices" in tables and "scenario" in tables:
+        raise ScenarioError([f"{path}: a fleet file; use `roamcast fleet`, or give its scenario, {tables['scenario']}"])
+    problems, broken = defaults.apply(path, tables, read_trace)
+    traffic = None
+    try:
+        traffic = _expand_traffic_file(path, tables, hosts_known="hosts" not in broken)
+    except InputError as error:
+        problems.append(format_problem(path, "workload.flows", error.found, error.hint))
+        broken.add("workload")
+    aliases = Aliases(tables["mobility"])
+    if aliases.conflicts:
+        problems += [format_problem(path, *conflict) for conflict in aliases.conflicts]
+        broken.add("mobility")
+    for name, group in subtables(tables.get("groups")).items():
+        conflicts = Aliases(group.get("mobility")).conflicts
+        problems += [format_problem(path, f"groups.{name}.{key}", found, hint) for key, found, hint in conflicts]
+    inherit_area(tables.get("groups"), tables["mobility"])
+    more = 0
+    try:
+        scenario = Scenario.model_validate(tables)
+    except ValidationError as error:
+        schema_problems, invalid, more = from_validation(path, _limit_errors(error, tables), Scenario)
+        problems = schema_problems + problems
+        broken = broken | invalid
+        scenario = _partial_scenario(tables, broken)
+    problems += find_problems(path, scenario, lambda: read_trace(tables["mobility"]), broken)
+    if problems := problems or find_obstacle_problems(path, scenario):
+        raise ScenarioError((_without_single_index(aliases.as_written(line), tables) for line in problems), more)
+    scenario.set_replaced_lists(tuple(replaced_lists))
+    scenario.set_traffic_file(traffic)
+    return scenario
+
+
+def _expand_traffic_file(path: Path, tables: Tables, hosts_known: bool) -> ns2_traffic.TrafficFile | None:
+    """Replace a file name in workload.flows by the file's flows, and return the file. Raises InputError.
+
+    The scenario then holds the flows itself, so runs, workers and a sweep's cache do not need the file.
+    """
+    workload = tables["workload"]
+    if not isinstance(workload, dict) or not isinstance(name := workload.get("flows"), str):
+        return None
+    workload["flows"] = []
+    if not hosts_known or not isinstance(tables["hosts"], dict):
+        return None
+    traffic = ns2_traffic.read(path.parent / name, defaults.naming_of(tables["hosts"]))
+    workload["flows"] = traffic.flows
+    return traffic
+
+
+def _without_single_index(problem: str, tables: Tables) -> str:
+    """Name a single table of flows as it is written, although the schema holds it in a list."""
+    is_single = isinstance(tables["workload"], dict) and not isinstance(tables["workload"].get("flows"), list)
+    return problem.replace("workload.flows[0]", "workload.flows") if is_single else problem
+
+
+def _limit_errors(error: ValidationError, tables: dict[str, Any]) -> ValidationError:
+    """Revalidate with truncated lists if there are very many errors, because each takes a kilobyte to inspect."""
+    if error.error_count() <= MAX_ERRORS:
+        return error
+
+    def truncate(value: Any) -> Any:
+        if isinstance(value, dict):
+            return {key: truncate(item) for key, item in value.items()}
+        return [truncate(item) for item in value[:MAX_ROWS]] if isinstance(value, list) else value
+
+    try:
+        Scenario.model_validate(truncate(tables))
+    except ValidationError as shorter:
+        return shorter
+    return error  # all errors are beyond MAX_ROWS
+
+
+def _partial_scenario(tables: Mapping[str, Any], broken: set[str]) -> Scenario:
+    """Return a scenario without the broken tables, so that the others can still be checked."""
+    valid = {}
+    for name, field in Scenario.model_fields.items():
+        if name in broken:
+            continue
+        if name in tables:
+            kind: Any = Annotated[(field.annotation, *field.metadata)] if field.metadata else field.annotation
+            valid[name] = TypeAdapter(kind).validate_python(tables[name])
+        else:
+            valid[name] = field.get_default(call_default_factory=True)
+    return Scenario.model_construct(**valid)
+
+
+def read(path: Path) -> Tables:
+    """Return the tables of one TOML file. Raises ScenarioError."""
+    try:
+        if path.exists() and not path.is_file() and not path.is_dir():  # a pipe or device could block
+            raise ScenarioError([f"{path}: not a file; give a scenario file"])
+        with path.open("rb") as file:
+            data = file.read(MAX_BYTES + 1)
+        if len(data) > MAX_BYTES:
+            raise ScenarioError([f"{path}: more than {MAX_BYTES >> 20} MiB; give a scenario, with movement in a trace"])
+        text = data.decode("utf-8-sig").replace("\r\n", "\n").replace("\r", "\n")
+        if deep := _DEEP_KEY.search(text):
+            number = text.count("\n", 0, deep.start()) + 1
+            raise ScenarioError(
+                [
+                    f"{path}: line {number}: found a key of more than {MAX_KEY_PARTS} parts; give a "
+                    "scenario, whose keys have fewer"
+                ]
+            )
+        tables = tomllib.loads(text)
+    except FileNotFoundError:
+        raise ScenarioError([f"{path}: no such file; {_missing_file_hint(path)}"]) from None
+    except OSError as error:
+        raise ScenarioError([f"{path}: cannot be read: {error.strerror}; give a scenario file"]) from None
+    except UnicodeDecodeError:
+        raise ScenarioError([_trace_problem(path) or f"{path}: not a text file; give a scenario in TOML"]) from None
+    except tomllib.TOMLDecodeError as error:
+        hint = "correct that line" + (" (text needs quotes)" if str(error).startswith("Invalid value") else "")
+        raise ScenarioError([_trace_problem(path) or f"{path}: not TOML: {error}; {hint}"]) from None
+    except RecursionError:
+        raise ScenarioError([f"{path}: lists or tables nested too deeply; give a scenario"]) from None
+    except ValueError as error:  # a number of thousands of digits, a name with a zero byte
+        raise ScenarioError([f"{path}: cannot be read: {error}; give a scenario in TOML"]) from None
+    return tables
+
+
+def _trace_problem(path: Path) -> str | None:
+    """Return the error message for a trace that was given as a scenario, or None for other files."""
+    with suppress(TraceError):
+        if path.suffix != ".toml" and format_of(path):
+            return f"{path}: looks like a trace, not a scenario; `roamcast trace inspect {path}` shows how to use it"
+    return None
+
+
+def _missing_file_hint(path: Path) -> str:
+    """Suggest a file with a similar name in the same folder, or else an example."""
+    try:
+        names = sorted(file.name for file in path.parent.glob("*.toml") if file.name != path.name)
+    except (OSError, ValueError):
+        names = []
+    near = difflib.get_close_matches(path.name, names, 1, 0.8)
+    if (name := path.name + ".toml") in names:
+        near = [name]
+    if near:
+        return f"did you mean {path.with_name(near[0])}?"
+    if near := difflib.get_close_matches(path.stem, examples.scenarios() | examples.studies(), 1, 0.8):
+        return f"did you mean the example {near[0]}?"
+    return "give a scenario or a study: a file, or a name that `roamcast example` lists"
+
+
+def read_layers(path: Path) -> list[tuple[Path, Tables]]:
+    """Return (path, tables) for a file and then for each of its bases. Raises ScenarioError."""
+    file = examples.locate(path)
+    tables = read(file)
+    if file != path:  # the paths in overrides stay relative to the user's folder
+        make_paths_absolute(tables, file)
+    base = tables.pop(BASE, None)
+    return [(path, tables), *(read_bases(file, base) if base is not None else ())]
+
+
+def read_bases(path: Path, base: object) -> list[tuple[Path, Tables]]:
+    """Return the layers of `base`, which the file `path` extends, with absolute paths. Raises ScenarioError."""
+    layers: list[tuple[Path, Tables]] = []
+    child = path
+    visited = [path.resolve()]
+    while base is not None:
+        current = _resolve_base(child, base)
+        if current.resolve() in visited:
+            cycle = [file.name for file in visited[visited.index(current.resolve()) :]]
+            raise ScenarioError.at(
+                child, BASE, f"a cycle: {' extends '.join([*cycle, cycle[0]])}", "leave out base in one of them"
+            )
+        if len(visited) > MAX_BASES:
+            raise ScenarioError.at(child, BASE, f"more than {MAX_BASES} levels of bases", "give fewer")
+        tables = read(current)
+        base = tables.pop(BASE, None)
+        make_paths_absolute(tables, current)
+        layers.append((current, tables))
+        visited.append(current.resolve())
+        child = current
+    return layers
+
+
+def _resolve_base(child: Path, base: object) -> Path:
+    """Return the path of the base that `child` names. Raises ScenarioError."""
+    hint = "give the path of a scenario, relative to this file"
+    if not isinstance(base, str) or not base or "\0" in base:
+        raise ScenarioError.at(child, BASE, show(base), hint)
+    path = examples.locate(base, child.parent)
+    try:
+        if path.resolve().is_file():
+            return path
+    except (OSError, RuntimeError):  # a symlink loop, or too long a name
+        pass
+    near = _missing_file_hint(path)
+    raise ScenarioError.at(
+        child, BASE, f"{show(base)}, which is not a file", near if near.startswith("did you mean") else hint
+    )
+
+
+def make_paths_absolute(tables: Tables, path: Path) -> None:
+    """Resolve the paths in `tables`, which are relative to the file `path`, in place."""
+    for *sections, key in map(split_key, PATH_KEYS):
+        table: object = tables
+        for section in sections:
+            table = table.get(section) if isinstance(table, dict) else None
+        if isinstance(table, dict) and isinstance(table.get(key), str):
+            table[key] = str(path.parent.absolute() / table[key])

@@ -1,0 +1,60 @@
+"""[churn]: hosts that go down and return at random, or as in a measured trace."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from datetime import date
+from pathlib import Path
+from typing import Annotated, Literal
+
+from pydantic import BeforeValidator, Field
+
+from roamcast.mobility import TraceError
+from roamcast.mobility.io.values import timestamp
+from roamcast.topologies.scenario.schema.base import Hosts, NotNegative, Positive, Section, Share
+
+SESSIONS = "sessions.csv"  # the copy of churn.trace in a run directory
+
+
+def _unix_time(value: object) -> object:
+    """Convert a date, from TOML or as text, to s since 1970. Without a zone, it is UTC."""
+    if isinstance(value, date | str):
+        with suppress(TraceError):
+            return timestamp(Path(), 0, str(value))
+    return value
+
+
+class Churn(Section):
+    """[churn]: each host alternates between uptime and downtime, drawn at random or read from a trace."""
+
+    uptime: Positive | None = Field(None, description="s: mean time that a host stays up; required without a trace")
+    downtime: Positive | None = Field(None, description="s: mean time that a host stays down; required without a trace")
+    distribution: Literal["exponential", "weibull", "pareto"] = Field(
+        "exponential", description="the distribution of both times"
+    )
+    shape: float | None = Field(
+        None,
+        ge=0.2,
+        description="the distribution's shape, where less means a heavier tail; by default 0.5 (weibull) or 3 (pareto)",
+    )
+    trace: str | None = Field(
+        None, min_length=1, description="a table of sessions, outages or up/down rows, relative to the scenario"
+    )
+    columns: str | None = Field(
+        None, max_length=1000, description='the trace\'s columns, such as `"time,node,state"`; `-` skips one'
+    )
+    time_unit: Literal["s", "ms", "us", "ns", "min", "h"] | None = Field(
+        None, description="unit of the trace's times, if the file does not state it"
+    )
+    start: Annotated[NotNegative, BeforeValidator(_unix_time)] = Field(
+        0.0,
+        description="s: the time in the trace at which the run begins; with dates, a date or the time since the first",
+    )
+    time_scale: Positive = Field(1.0, description="seconds of the run for each second of the trace")
+    assign: Literal["name", "order"] = Field(
+        "name", description="match the trace's hosts to the scenario's by name or id, or in order of appearance"
+    )
+    crash_share: Share = Field(1.0, description="the probability that a host crashes instead of stopping cleanly")
+    hosts: Hosts | None = Field(
+        None, description="the affected hosts, by id or name; by default all that are not the `host` of a fault"
+    )

@@ -1,0 +1,83 @@
+"""[[faults]]: hosts that stop, crash and return, links that are cut and restored, and corrupted routing state."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Annotated, Literal
+
+from pydantic import Discriminator, Field, Tag
+
+from roamcast.topologies.scenario.schema.base import AsTuple, Host, Hosts, NotNegative, Positive, Section
+
+
+class HostFault(Section):
+    """[[faults]] with `host`: a host changes its state."""
+
+    at: NotNegative = Field(description="s: time of the fault")
+    host: Host = Field(description="the affected host, by id or name")
+    action: Literal["stop", "crash", "start", "freeze", "thaw"] = Field(
+        description="hand over and shut down, crash, restart; suspend and resume (not in sim)"
+    )
+    state_from: NotNegative | None = Field(
+        None, description='s: with "start", the node comes back with the routing table that it had at this time'
+    )
+
+
+class LinkFault(Section):
+    """[[faults]] with `link`: a link is cut or restored."""
+
+    at: NotNegative = Field(description="s: time of the fault")
+    link: Annotated[tuple[Host, Host], AsTuple] = Field(description="the two hosts, by id or name")
+    action: Literal["cut", "restore"] = Field(description="block all frames in both directions, or restore the link")
+
+
+class Corruption(Section):
+    """[[faults]] with `action = "corrupt"`: routing state is damaged."""
+
+    at: NotNegative = Field(description="s: time of the fault")
+    action: Literal["corrupt"] = Field(description="damage routing state at random")
+    what: Annotated[tuple[Literal["tables", "clients", "flags", "clocks", "messages"], ...], AsTuple] = Field(
+        ("tables",), min_length=1, description="the kinds of state to damage"
+    )
+    hosts: Hosts | None = Field(None, description="hosts that may be hit, by id or name; by default all brokers")
+    chance: float = Field(1.0, gt=0, le=1, description="the probability that each of these hosts is hit")
+    share: float = Field(0.5, gt=0, le=1, description="the probability that each entry, flag or message there is hit")
+    duration: Positive = Field(1.0, description='s: how long "messages" are corrupted')
+
+
+AnyFault = HostFault | LinkFault | Corruption
+
+
+def damaging(faults: Iterable[AnyFault]) -> dict[int, Corruption | HostFault]:
+    """Return the corruptions and the restarts with old state, by their index among the faults."""
+    return {
+        index: fault
+        for index, fault in enumerate(faults)
+        if isinstance(fault, Corruption) or (isinstance(fault, HostFault) and fault.state_from is not None)
+    }
+
+
+def hosts_of(fault: AnyFault) -> tuple[int, ...]:
+    """Return the hosts that a fault names."""
+    if isinstance(fault, Corruption):
+        return fault.hosts or ()
+    return (fault.host,) if isinstance(fault, HostFault) else fault.link
+
+
+def _tag(table: object) -> str | None:
+    if isinstance(table, Corruption):
+        return "<what>"
+    if isinstance(table, Section):
+        return "<link>" if isinstance(table, LinkFault) else "<host>"
+    if not isinstance(table, dict):
+        return None
+    if str(table.get("action")).lower().startswith("cor") or "what" in table:  # even if misspelled
+        return "<what>"
+    return "<link>" if "link" in table and "host" not in table else "<host>"
+
+
+Fault = Annotated[
+    Annotated[HostFault, Tag("<host>")] | Annotated[LinkFault, Tag("<link>")] | Annotated[Corruption, Tag("<what>")],
+    Discriminator(_tag),
+]
+Faults = Annotated[tuple[Fault, ...], AsTuple]

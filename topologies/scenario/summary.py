@@ -1,0 +1,155 @@
+"""Values that follow from a scenario's keys, for `roamcast check` to show."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from datetime import UTC, datetime
+
+from roamcast.mobility.io.tables.availability import MIN_UNIX_TIME
+from roamcast.node.schema import config, stabilization
+from roamcast.topologies.scenario.inputs import churn_trace, link_table
+from roamcast.topologies.scenario.lint.radio import half_range
+from roamcast.topologies.scenario.scenario import Scenario
+from roamcast.topologies.scenario.schema.distributions import mean
+from roamcast.topologies.scenario.schema.radio import LogDistanceRadio
+from roamcast.topologies.scenario.schema.worlds import LOSS_STEP, MAX_LOSS_RATES
+
+MAX_UNIX_TIME = 1e11  # s; a later time is shown as a number, because dates end with the year 9999
+
+
+def derived_values(scenario: Scenario) -> Iterator[str]:
+    """Yield lines on the radio's range, unexpected host ids, overridden defaults and the stabilization time."""
+    table = scenario.link_table()
+    yield from link_file_summary(scenario)
+    yield from wmediumd_approximations(scenario)
+    if table is not None and not table.complete:
+        yield "a link follows the movement and the radio model until its first row in the link table"
+    if isinstance(radio := scenario.radio, LogDistanceRadio) and table is not None and table.has_path_loss:
+        budget = radio.tx_power + radio.fading_model.quantile(0.5) - radio.broadcast_sensitivity
+        yield f"half of the broadcasts cross a path loss of {budget:.0f} dB"
+    if isinstance(radio, LogDistanceRadio) and not (table is not None and table.complete):
+        if radio.range is not None:
+            yield f"a range of {radio.range:g} m needs radio.tx_power = {radio.tx_power:.2f} dBm"
+        broadcast = half_range(radio, radio.broadcast_sensitivity)
+        unicast = half_range(radio, radio.unicast_sensitivity)
+        yield f"in the open, half of the broadcasts reach {broadcast:.0f} m and half of the unicasts {unicast:.0f} m"
+    if scenario.naming.is_ambiguous:
+        yield f"records and captures use ids, not names: {scenario.naming.example()}"
+    yield from traffic_file_summary(scenario)
+    yield from unmeasured_flow_events(scenario)
+    yield from churn_trace_summary(scenario)
+    yield from overridden_defaults(scenario)
+    yield from _stabilization_time(scenario)
+
+
+def link_file_summary(scenario: Scenario) -> Iterator[str]:
+    """Yield a line on the content of radio.links, if that is a file."""
+    if isinstance(file := scenario.radio.links, str) and (read := link_table.read(file)).link_table is not None:
+        yield "; ".join((f"radio.links: {read.link_table.summary()}", *read.assumptions))
+
+
+def wmediumd_approximations(scenario: Scenario) -> Iterator[str]:
+    """Yield a line on the changes that Mininet-WiFi's medium needs in the link table, if it needs any."""
+    if scenario.run.world != "mininet" or (table := scenario.link_table()) is None:
+        return
+    changes = []
+    if not table.is_symmetric:
+        changes.append("both directions of a link get the quality of the weaker one")
+    if len(table.ratios) > MAX_LOSS_RATES:
+        changes.append(f"delivery ratios are rounded to multiples of {LOSS_STEP:g}")
+    if changes:
+        yield f'in "mininet", {", and ".join(changes)}; "hwsim" applies the links exactly'
+
+
+def traffic_file_summary(scenario: Scenario) -> Iterator[str]:
+    """Yield a line on the flows of an ns-2 traffic file, if the scenario names one."""
+    if (file := scenario.traffic_file) is None:
+        return
+    tables = scenario.workload.flows
+    starts = [table.at for table in tables]
+    rate = sum(8 * mean(table.payload) / table.every for table in tables)
+    yield (
+        f"{file.name}: {len(tables):,} flow{'s' * (len(tables) != 1)} of {rate / 1000:,.4g} kbit/s in all, starting "
+        f"from {min(starts):.4g} to {max(starts):.4g} s"
+    )
+
+
+def unmeasured_flow_events(scenario: Scenario) -> Iterator[str]:
+    """Yield a line on the first events of the flows, with their route discovery, if the results leave them out."""
+    run = scenario.run
+    start = max(run.window[0], run.grace)
+    if early := round(sum(table.expected_events(len(scenario.names), start) for table in scenario.workload.flows)):
+        keys = " and ".join(key for key, value in (("run.warm_up", run.window[0]), ("run.grace", run.grace)) if value)
+        yield f"workload.flows: the first {early:,} events, before {start:g} s, are not measured because of {keys}"
+
+
+def churn_trace_summary(scenario: Scenario) -> Iterator[str]:
+    """Yield a line on the content of churn.trace and on the part that the run replays, if there is such a trace."""
+    if (churn := scenario.churn) is None or churn.trace is None:
+        return
+    replay = churn_trace.read(churn, scenario.naming, scenario.churning_hosts)
+    trace = replay.trace
+    duration = scenario.run.duration
+    departures = sum(end < duration for host in replay.sessions for _, end in replay.uptime(host, duration))
+
+    def span(start: float, end: float) -> str:
+        if not MIN_UNIX_TIME <= start <= end <= MAX_UNIX_TIME:
+            return f"{start:.12g} to {end:.12g} s"
+        return " to ".join(f"{datetime.fromtimestamp(time, UTC):%Y-%m-%d %H:%M:%S}" for time in (start, end)) + " UTC"
+
+    content = (
+        f"churn.trace: {sum(map(len, replay.sessions.values())):,} sessions of {len(replay.sessions)} of the "
+        f"{len(scenario.names)} hosts, from {span(trace.first, trace.last)}"
+    )
+    replayed = f"the run replays {span(replay.start, replay.start + duration / churn.time_scale)}"
+    yield "; ".join([content, f"{replayed}, with {departures:,} departure{'s' * (departures != 1)}", *trace.notes])
+
+
+def overridden_defaults(scenario: Scenario) -> Iterator[str]:
+    """Yield a line on node.preset, and one for each key that is on by default but that another switches off."""
+    return config.overridden_defaults(scenario.node.model_dump(), scenario.node.model_fields_set, scenario.generated)
+
+
+def _stabilization_time(scenario: Scenario) -> Iterator[str]:
+    """Yield the stabilization time and its assumptions, if the routing strategy has such a bound."""
+    node = scenario.node
+    count = len(scenario.brokers)
+    values = node.model_dump()
+    bound = stabilization.bound(values, count)
+    times = stabilization.timing(values, count)
+    if bound is None:
+        return
+    yield f"routing heals within {bound.seconds:g} s of the last fault or tree change (equation {bound.equation})"
+    if not node.diameter:
+        origin = f"the most that {count} brokers can have"
+    elif node.diameter < count - 1:
+        origin = f"node.diameter; the tree does not enforce it, and {count} brokers can reach {count - 1}"
+    else:
+        origin = "node.diameter"
+    yield (
+        f"this assumes a diameter of at most {times.diameter} ({origin}) and {times.hop_delay_min:g} to "
+        f"{times.hop_delay_max:g} s per hop (node.hop_delay_min, node.hop_delay_max)"
+    )
+    if node.tree == "colored":
+        root = scenario.naming.describe(node.root)
+        yield f"only brokers that can reach the root, {root}, are in the tree (node.root)"
+    if node.strategy == "leased":
+        yield from _all_bounds(times)
+    else:
+        rebuild = stabilization.rebuild_time(times, node.advertisements == "on")
+        source = "equation 4.2" if node.strategy == "colored" else "theorem 1"
+        yield f"a table is rebuilt within {rebuild.seconds:g} s ({source}); the lease is {times.lease:g} s"
+
+
+def _all_bounds(times: stabilization.Timing) -> Iterator[str]:
+    bounds = {
+        **{name: stabilization.leased_bound(times, name) for name in ("flooding", "simple", "identity", "covering")},
+        "merging": stabilization.leased_bound(times, "merging"),
+        **{f"{name} variant 2": stabilization.leased_bound(times, name, 2) for name in ("covering", "merging")},
+        "general bound": stabilization.general_bound(times),
+    }
+    yield "time to heal (and equation) by node.forwarding: " + ", ".join(
+        f"{name} {bound.seconds:g} s ({bound.equation})" for name, bound in bounds.items()
+    )
+    gap = stabilization.renewal_gap(times)
+    yield f"forwarded renewals are at most {gap.seconds:g} s apart ({gap.equation}); the lease is {times.lease:g} s"

@@ -1,0 +1,64 @@
+"""Checks of [churn]."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from roamcast.mobility import TraceError
+from roamcast.topologies.scenario.errors import Finding, show
+from roamcast.topologies.scenario.inputs import churn_trace
+from roamcast.topologies.scenario.scenario import Scenario
+from roamcast.topologies.scenario.schema.churn import Churn
+from roamcast.topologies.scenario.schema.faults import HostFault
+from roamcast.topologies.scenario.validation.hosts import check_id
+
+MIN_PARETO_SHAPE = 1.1  # the mean is infinite at 1, and residual times overflow close to 1
+MAX_RESTARTS = 100_000  # expected in one run; the schedule is held in memory
+
+
+def check(scenario: Scenario) -> Iterator[Finding]:
+    """Check the shape, the hosts and the size of the schedule."""
+    if (churn := scenario.churn) is None:
+        return
+    if churn.shape is not None and churn.distribution == "exponential":
+        hint = 'leave it out, or set churn.distribution to "weibull" or "pareto"'
+        yield "churn.shape", f"{churn.shape:g} for the exponential distribution", hint
+    if churn.shape is not None and churn.distribution == "pareto" and churn.shape < MIN_PARETO_SHAPE:
+        yield "churn.shape", f"{churn.shape:g} for the Pareto distribution", f"expected at least {MIN_PARETO_SHAPE}"
+    scripted = {fault.host for fault in scenario.faults if isinstance(fault, HostFault)}
+    for host in churn.hosts or ():
+        yield from check_id("churn.hosts", host, len(scenario.names))
+        if host in scripted:
+            found = f"{scenario.naming.describe(host)}, which also has [[faults]]"
+            yield "churn.hosts", found, "remove the host here, or remove its faults"
+    yield from _check_means(scenario, churn) if churn.trace is None else _check_trace(scenario, churn)
+
+
+def _check_trace(scenario: Scenario, churn: Churn) -> Iterator[Finding]:
+    try:
+        replay = churn_trace.read(churn, scenario.naming, scenario.churning_hosts)
+    except TraceError as error:
+        found, _, hint = error.problem.partition("; ")
+        name = error.path.name
+        if found.startswith("found "):
+            found = f"{found.removeprefix('found ')} in {f'line {error.line} of ' if error.line else ''}{name}"
+        else:
+            found = f"{show(name)}: {found}"
+        yield "churn.trace", found, hint
+        return
+    if not replay.sessions:
+        yield "churn.trace", "no session of a host under [churn]", "add rows for these hosts, or change churn.hosts"
+    elif not any(replay.uptime(host, scenario.run.duration) for host in replay.sessions):
+        span = f"{replay.trace.first:.15g} to {replay.trace.last:.15g} s"
+        yield "churn.trace", "no session within the run", f"set churn.start or time_scale; the trace lasts from {span}"
+
+
+def _check_means(scenario: Scenario, churn: Churn) -> Iterator[Finding]:
+    if churn.uptime is None or churn.downtime is None:
+        key = "churn.uptime" if churn.uptime is None else "churn.downtime"
+        yield key, "nothing", "give the mean uptime and downtime in s, or churn.trace"
+        return
+    restarts = len(scenario.churning_hosts) * scenario.run.duration / (churn.uptime + churn.downtime)
+    if restarts > MAX_RESTARTS:
+        hint = f"expected at most {MAX_RESTARTS:,}; raise uptime or downtime, which are in seconds"
+        yield "churn", f"about {restarts:,.0f} restarts", hint

@@ -1,0 +1,171 @@
+"""Runs all checks that involve several keys, and defines those of [run], [radio] and [parts]."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator
+from itertools import islice
+from pathlib import Path
+
+from roamcast.mobility import LinkTable, Movement, TraceError
+from roamcast.mobility.models import Model
+from roamcast.node.schema import config
+from roamcast.node.schema.plugins import PARTS
+from roamcast.topologies.scenario.errors import Finding, format_problem, show
+from roamcast.topologies.scenario.scenario import Scenario
+from roamcast.topologies.scenario.schema.mobility import NoPositions, PluginModel, Trace
+from roamcast.topologies.scenario.validation import (
+    churn,
+    faults,
+    groups,
+    hosts,
+    mobility,
+    node,
+    stabilization,
+    workload,
+    worlds,
+)
+from roamcast.topologies.scenario.validation.hosts import check_id
+
+MAX_FINDINGS = 1000  # per check, to bound time and memory
+
+
+def find_problems(
+    path: Path, scenario: Scenario, read_trace: Callable[[], Movement], broken: Collection[str] = ()
+) -> list[str]:
+    """Return one line per problem. Checks that need one of the `broken` tables are skipped."""
+    findings = [
+        finding
+        for check, needed in _CHECKS
+        if not needed & set(broken)
+        for finding in islice(check(scenario), MAX_FINDINGS)
+    ]
+    if "mobility" not in broken and {"hosts", "run"} & set(broken):
+        if isinstance(scenario.mobility, Model) and scenario.mobility.speeds():
+            findings += mobility.check_model(scenario.mobility, 0, 0.0)  # errors independent of hosts and duration
+    if not {"mobility", "hosts", "groups", "run"} & set(broken) and isinstance(scenario.mobility, Trace):
+        findings += mobility.check_trace(scenario, read_trace())
+    if not findings and not broken:
+        is_computed = isinstance(scenario.mobility, PluginModel | NoPositions)
+        source = scenario.base_movement() if is_computed else scenario.trace()
+        findings += groups.check_overrides(scenario, source)
+        try:
+            table = None if findings else scenario.link_table()
+        except TraceError as error:
+            return [f"{path}: radio.links: {error}"]
+        if source is not None and not findings:
+            findings += mobility.check_contact_trace(scenario, source, table)
+        if table is not None:
+            findings += _check_link_table(scenario, table)
+            findings += worlds.check_wmediumd_links(scenario, table)
+    return [format_problem(path, *finding) for finding in findings]
+
+
+def find_obstacle_problems(path: Path, scenario: Scenario) -> list[str]:
+    """Return the problems of [radio.obstacles]. This needs the movement, so the other tables must be valid."""
+    if scenario.obstacles is None:
+        return []
+    try:
+        problem = scenario.obstacles.problem(scenario.movement())
+    except TraceError as error:
+        problem = str(error)
+    return [f"{path}: radio.obstacles: {problem}"] if problem else []
+
+
+def _check_run(scenario: Scenario) -> Iterator[Finding]:
+    run = scenario.run
+    low, high = run.window
+    if run.warm_up >= run.duration:
+        yield "run.warm_up", f"{run.warm_up:g} in a run of {run.duration:g} s", "expected less than run.duration"
+    elif not low < high and (low, high) != (run.warm_up, run.duration - run.deadline):
+        yield "run.window", f"[{low:g}, {high:g}], which is empty", "expected the start first, then the end"
+    elif run.deadline >= run.duration and (low, high) == (run.warm_up, run.duration - run.deadline):
+        yield (
+            "run.deadline",
+            f"{run.deadline:g} in a run of {run.duration:g} s",
+            "expected less than run.duration; both are in s",
+        )
+    elif not low < high:
+        yield (
+            "run.window",
+            f"[{low:g}, {high:g}], which is empty",
+            "use a run longer than warm_up + deadline, or give a window",
+        )
+    elif low < 0 or high > run.duration:
+        yield "run.window", f"[{low:g}, {high:g}]", f"expected a span within the run, [0, {run.duration:g}]"
+    elif low >= run.duration - run.deadline:
+        found = (
+            f"[{low:g}, {high:g}], where nothing is measured: the run ends before "
+            f"the deadline ({run.deadline:g} s) of an event published then"
+        )
+        yield (
+            "run.window",
+            found,
+            f"use a start before {run.duration - run.deadline:g}, a shorter run.deadline or a longer run",
+        )
+
+
+def _check_radio(scenario: Scenario) -> Iterator[Finding]:
+    if getattr(scenario.radio, "range", None) and "tx_power" in scenario.radio.model_fields_set:
+        yield "radio.tx_power", "radio.range as well, which sets the power", "give one of the two"
+    count = len(scenario.names)
+    seen = set()
+    for k, link in enumerate(() if isinstance(scenario.radio.links, str) else scenario.radio.links):
+        yield from check_id(f"radio.links[{k}].from", link.from_, count)
+        yield from check_id(f"radio.links[{k}].to", link.to, count)
+        if link.from_ == link.to:
+            yield (
+                f"radio.links[{k}]",
+                f"{scenario.naming.describe(link.to)} at both ends",
+                "expected two different hosts",
+            )
+        if (link.from_, link.to) in seen:
+            pair = " to ".join(scenario.naming.describe(host).removeprefix("host ") for host in (link.from_, link.to))
+            yield f"radio.links[{k}]", f"{pair} a second time", "give each direction once"
+        seen.add((link.from_, link.to))
+
+
+def _check_link_table(scenario: Scenario, table: LinkTable) -> Iterator[Finding]:
+    if table.has_path_loss and scenario.radio.model == "unit_disk":
+        hint = (
+            'leave it out to use "log_distance", or drop the path loss (`roamcast trace convert` keeps only positions)'
+        )
+        yield "radio.model", '"unit_disk", which cannot apply the path loss of the links', hint
+
+
+def _check_plugins(scenario: Scenario) -> Iterator[Finding]:
+    """Check that the installed plug-ins have the SHA-256 that the scenario records."""
+    known = {name: choice for key in config.PLUGIN_KEYS for name, choice in config.keys()[key].choices.items()}
+    for name, digest in scenario.parts.items():
+        part = known[name].plugin if name in known else None
+        hint = f"name the copy in the run's parts folder, or that file, in {PARTS[1]}"
+        if name in known and part is None:
+            yield f"parts.{name}", "a built-in part", "list only plug-ins here"
+        elif part is None:
+            yield f"parts.{name}", "a plug-in that is not installed", hint
+        elif part.sha256 != digest:
+            yield (
+                f"parts.{name}",
+                f"the SHA-256 {show(digest[:12])}, but that of {part.source} begins with {part.sha256[:12]}",
+                hint,
+            )
+
+
+_CHECKS = (  # each check with the tables that it reads
+    (_check_run, {"run"}),
+    (hosts.check, {"hosts", "run", "netns"}),
+    (groups.check_groups, {"groups", "hosts", "run"}),
+    (mobility.check, {"mobility", "hosts", "groups", "run"}),
+    (_check_radio, {"radio", "hosts"}),
+    (node.check, {"node", "radio"}),
+    (node.check_overrides, {"node", "hosts", "groups"}),
+    (stabilization.check_lease, {"node", "hosts", "workload", "mobility", "groups", "radio"}),
+    (_check_plugins, {"parts"}),
+    (workload.check, {"workload", "hosts", "run", "node"}),
+    (faults.check, {"faults", "hosts", "run"}),
+    (churn.check, {"churn", "faults", "hosts", "run"}),
+    (stabilization.check_corruptions, {"faults", "hosts", "node", "workload"}),
+    (worlds.check_batteries, {"groups", "hosts", "run"}),
+    (worlds.check_wmediumd, {"faults", "mininet", "radio", "run"}),
+    (worlds.check_middleware, {"middleware", "faults", "groups", "hosts", "run", "workload"}),
+    (worlds.check_mininet_table, {"mininet", "hosts", "netns", "run"}),
+)

@@ -1,0 +1,116 @@
+"""Checks of the settings that only some worlds support."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+
+from roamcast.mobility import LinkTable
+from roamcast.node.schema.ieee80211 import OFDM
+from roamcast.topologies.scenario.errors import Finding, show
+from roamcast.topologies.scenario.scenario import Scenario
+from roamcast.topologies.scenario.schema.faults import Corruption, LinkFault
+from roamcast.topologies.scenario.schema.worlds import (
+    MAX_SCRIPT_BYTES,
+    MAX_STATIONS,
+    OWN_LINKS,
+    REDUCED_RANGE_RATE,
+)
+
+USE_HWSIM = 'use run.world = "hwsim", which has our own medium'
+
+
+def check_batteries(scenario: Scenario) -> Iterator[Finding]:
+    """Refuse batteries in Mininet-WiFi, whose medium does not report how long a radio sends and receives."""
+    if scenario.run.world == "mininet" and scenario.batteries:
+        yield "run.world", '"mininet" with batteries, but wmediumd does not report what radios use', USE_HWSIM
+
+
+def check_wmediumd(scenario: Scenario) -> Iterator[Finding]:
+    """Refuse radio settings and faults that wmediumd, the medium of Mininet-WiFi, cannot model."""
+    if scenario.run.world != "mininet":
+        return
+    radio = scenario.radio
+    if (rate := radio.base_rate) > max(OFDM):
+        yield "radio.base_rate", f'{rate:g} in world "mininet", whose wmediumd has no rate above 54e6', USE_HWSIM
+    if scenario.mininet:
+        yield from _check_wmediumd_path_loss(scenario)
+
+
+def check_wmediumd_links(scenario: Scenario, table: LinkTable) -> Iterator[Finding]:
+    """Refuse a link table that wmediumd cannot apply."""
+    if scenario.run.world != "mininet":
+        return
+    radio = scenario.radio
+    key = "radio.links" if radio.links else "mobility.trace"
+    if scenario.mininet:
+        yield key, f"a setting {OWN_LINKS}", "leave out one of the two"
+    elif table.ratios and radio.model != "unit_disk":
+        by_signal = 'in world "mininet", whose wmediumd loses frames by their signal alone'
+        yield key, f"losses on top of {show(radio.model)} {by_signal}", USE_HWSIM
+
+
+def _check_wmediumd_path_loss(scenario: Scenario) -> Iterator[Finding]:
+    """Refuse the settings that need an SNR per link, which wmediumd overwrites whenever the user moves a station."""
+    assert scenario.mininet is not None
+    radio = scenario.radio
+    used = {
+        "radio.model": radio.model != "unit_disk",
+        "radio.loss": bool(radio.loss),
+        "radio.delay": bool(radio.delay and scenario.mininet.script),
+        "radio.base_rate": radio.base_rate >= REDUCED_RANGE_RATE and not scenario.mininet.script,
+    }
+    used |= {f"faults[{k}].action": isinstance(fault, LinkFault) for k, fault in enumerate(scenario.faults)}
+    for key in filter(used.get, used):
+        yield key, f"a setting {OWN_LINKS}", "leave out one of the two"
+
+
+def check_mininet_table(scenario: Scenario) -> Iterator[Finding]:
+    """Check the table [mininet] against the world and the hosts."""
+    table = scenario.mininet
+    path = scenario.topology
+    if table is None:
+        return
+    if scenario.run.world != "mininet":
+        yield "mininet", f'this table or its prompt in world "{scenario.run.world}"', 'use the world "mininet"'
+    if path is not None:
+        if not os.path.isfile(path) or not os.access(path, os.R_OK):
+            yield (
+                "mininet.topology",
+                f"{show(path)}, which is not a readable file",
+                "give its path relative to the scenario",
+            )
+        elif os.path.getsize(path) > MAX_SCRIPT_BYTES:
+            yield "mininet.topology", f"a file of more than {MAX_SCRIPT_BYTES >> 20} MiB", "give a Python script"
+    if table.attached and (path or table.cli):
+        yield "mininet", "topology or cli in a scenario for attach", "leave them out, since the script has the network"
+    if len(scenario.names) > MAX_STATIONS:
+        yield "hosts", f"{len(scenario.names):,} hosts with [mininet]", f"use at most {MAX_STATIONS}"
+    if table.script and scenario.netns.neighbors == "permanent":
+        yield "netns.neighbors", '"permanent" in your own network', "call net.staticArp() in the script instead"
+    for host, settings in scenario.hosts.each.items():
+        if table.script and settings.interface is not None:
+            yield f"hosts.{host}.interface", "a real device in your own network", "leave out one of the two"
+
+
+def check_middleware(scenario: Scenario) -> Iterator[Finding]:
+    """Refuse the simulator, and the features that only Roamcast's nodes have, together with [middleware]."""
+    if scenario.middleware is None:
+        return
+    system = show(scenario.middleware.system)
+    if scenario.run.world not in ("netns", "hwsim", "mininet"):
+        found = f'{system} in world "{scenario.run.world}"'
+        yield "middleware.system", found, 'use the world "netns", "hwsim" or "mininet"'
+    used = {
+        "workload.roam": bool(scenario.workload.roam),
+        "workload.catch_up": scenario.workload.catch_up,
+        "run.journal": scenario.run.journal,
+    }
+    used |= dict.fromkeys(scenario.node_tables, True)
+    used |= {f"faults[{k}]": isinstance(fault, Corruption) for k, fault in enumerate(scenario.faults)}
+    for source, table in scenario.workload.sources.items():
+        used |= {f"{source}.{key}": bool(getattr(table, key, None)) for key in ("lifetime", "retain", "clear")}
+    for key in filter(used.get, used):
+        yield key, f"a feature of Roamcast's nodes with middleware.system = {system}", "leave it out"
+    if scenario.workload.uses_areas:
+        yield "workload", f"an area or a radius with middleware.system = {system}", "leave it out"
