@@ -36,7 +36,7 @@ IO_MODULES = {
 }
 RECONCILER_VARIANTS = (
     "node/reconcile/*.py",
-    "emulation/reproduction/**/*.py",
+    "emulation/experiments/reproduction/**/*.py",
     "tests/node/reconcile/*.py",
     "tests/node/support/faulty_reconcilers.py",
 )

@@ -15,7 +15,7 @@ from roamcast.cli.errors import FAILED
 from roamcast.cli.progress import for_runs
 
 if TYPE_CHECKING:
-    from roamcast.emulation.studies.study import Outcome
+    from roamcast.emulation.experiments.studies.study import Outcome
     from roamcast.topologies.scenario.study import Study
 
 HELP = "run a study: every setting with every seed, into one table of metrics"
@@ -98,7 +98,7 @@ def run(args: Arguments) -> int:
 
 def _load(path: Path, keep: str) -> Study:
     """Load and validate a study, and print its warnings. Raises RoamcastError."""
-    from roamcast.emulation.studies.study import check, side_effects
+    from roamcast.emulation.experiments.studies.study import check, side_effects
     from roamcast.topologies.scenario import study
 
     loaded = study.load(path)
@@ -121,7 +121,7 @@ def _describe_size(study: Study) -> str:
 
 def _print_outcome(study: Study, outcome: Outcome, out: Path) -> int:
     from roamcast.analysis.report.text import SAFETY
-    from roamcast.emulation.studies.study import ineffective_keys
+    from roamcast.emulation.experiments.studies.study import ineffective_keys
 
     failed = [row for row in outcome.table.rows if row.failed]
     other = f", {outcome.other_code} of them because the code has changed" if outcome.other_code else ""

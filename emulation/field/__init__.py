@@ -1,1 +1,1 @@
-"""Collection of the logs of real devices into a run directory."""
+"""Real devices: the collection of their logs into a run directory, and their control (fleet/)."""

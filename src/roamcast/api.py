@@ -24,8 +24,8 @@ if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
     from roamcast.analysis import Results
-    from roamcast.emulation.studies.engine import Progress
-    from roamcast.emulation.studies.study import SweepResults
+    from roamcast.emulation.experiments.studies.engine import Progress
+    from roamcast.emulation.experiments.studies.study import SweepResults
     from roamcast.emulation.worlds.base import Notify, Report
 
 FilePath = str | os.PathLike[str]
@@ -206,7 +206,7 @@ def sweep(
         RoamcastError: A world lacks a prerequisite. Nothing was started.
         AnalysisError: Spark failed, or `out` cannot be used. Runs that fail are listed in `Results.failed` instead.
     """
-    from roamcast.emulation.studies import study as sweeps
+    from roamcast.emulation.experiments.studies import study as sweeps
 
     versions.require()
     if not isinstance(study, studies.Study):

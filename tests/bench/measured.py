@@ -6,7 +6,7 @@ import csv
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-from roamcast.emulation.reproduction.measured import END, begin, stamp, table, write
+from roamcast.emulation.experiments.reproduction.measured import END, begin, stamp, table, write
 
 __all__ = ["END", "ROOT", "begin", "stamp", "table", "write", "write_csv"]
 

@@ -273,7 +273,7 @@ SWEEP_KEY = """
 import pathlib
 from roamcast import topologies
 from roamcast.emulation import runner
-from roamcast.emulation.studies import study
+from roamcast.emulation.experiments.studies import study
 from roamcast.node.schema import plugins
 scenario = topologies.load("near.toml", {"run.duration": 2, "run.deadline": 1, "run.grace": 0, "hosts.count": 2})
 for number in "12":

@@ -19,7 +19,7 @@ from pathlib import Path
 
 from roamcast.cli.bootstrap import pip
 from roamcast.cli.commands.fleet import DEBIAN_ARCHITECTURES
-from roamcast.emulation.fleet import wheelhouse
+from roamcast.emulation.field.fleet import wheelhouse
 from tests.support import debian_root
 from tests.support.mounts import ROOT
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import partial
 
-from roamcast.emulation.reproduction.evaluation import Chart, Claim, Curve, Table
-from roamcast.emulation.reproduction.papers import dynamic_topology
-from roamcast.emulation.reproduction.points import mean
-from roamcast.emulation.reproduction.verdicts import Condition, above, below
-from roamcast.emulation.studies import engine
+from roamcast.emulation.experiments.reproduction.evaluation import Chart, Claim, Curve, Table
+from roamcast.emulation.experiments.reproduction.papers import dynamic_topology
+from roamcast.emulation.experiments.reproduction.points import mean
+from roamcast.emulation.experiments.reproduction.verdicts import Condition, above, below
+from roamcast.emulation.experiments.studies import engine
 
 SMALL = {"dispatchers": 12, "available": 12, "patterns": 2, "subscribers": 0.5, "seeds": 2}
 

@@ -5,7 +5,7 @@ import pytest
 from roamcast import topologies
 from roamcast.analysis.driver import analyse_run
 from roamcast.emulation import runner
-from roamcast.emulation.studies.backends import measure_scenario
+from roamcast.emulation.experiments.studies.backends import measure_scenario
 from tests.support.command import here
 from tests.support.scenarios import SCENARIOS, chain
 

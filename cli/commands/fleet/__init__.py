@@ -18,10 +18,10 @@ from roamcast.cli.console import hint, info, print_error, warn
 from roamcast.cli.errors import FAILED
 
 if TYPE_CHECKING:
-    from roamcast.emulation.fleet.config import Device, Fleet
-    from roamcast.emulation.fleet.session import Session
-    from roamcast.emulation.fleet.status import DeviceStatus
-    from roamcast.emulation.fleet.wheelhouse import Platform
+    from roamcast.emulation.field.fleet.config import Device, Fleet
+    from roamcast.emulation.field.fleet.session import Session
+    from roamcast.emulation.field.fleet.status import DeviceStatus
+    from roamcast.emulation.field.fleet.wheelhouse import Platform
 
 HELP = "deploy, start, watch, stop and collect a test on real devices, over SSH"
 VERBS = {
@@ -69,8 +69,8 @@ def run(args: Arguments) -> int:
     path = collect.fleet_file(args) if args.verb == "collect" else args.fleet
     if path is None:
         return collect.from_copies(args)
-    from roamcast.emulation.fleet import config, ssh
-    from roamcast.emulation.fleet.session import Session
+    from roamcast.emulation.field.fleet import config, ssh
+    from roamcast.emulation.field.fleet.session import Session
 
     fleet = config.load(path)
     with Session(fleet, ssh.prompt_for_password) as session:
@@ -85,7 +85,7 @@ def run(args: Arguments) -> int:
 
 
 def _wheels(args: Arguments, session: Session) -> None:
-    from roamcast.emulation.fleet.wheelhouse import Platform, wheels
+    from roamcast.emulation.field.fleet.wheelhouse import Platform, wheels
 
     folder = session.fleet.wheelhouse
     for python in args.python or PYTHONS:
@@ -96,7 +96,7 @@ def _wheels(args: Arguments, session: Session) -> None:
 
 def _download_wheels(fleet: Fleet, platform: Platform) -> None:
     from roamcast.cli.bootstrap import SetupError, pip
-    from roamcast.emulation.fleet import FleetError, wheelhouse
+    from roamcast.emulation.field.fleet import FleetError, wheelhouse
 
     requirements = wheelhouse.requirements(platform)
     info(f"downloading the wheels for {platform} ({', '.join(requirements)})...")
@@ -109,7 +109,7 @@ def _download_wheels(fleet: Fleet, platform: Platform) -> None:
 
 
 def _deploy(args: Arguments, session: Session) -> None:
-    from roamcast.emulation.fleet import bundle, operations
+    from roamcast.emulation.field.fleet import bundle, operations
 
     fleet = session.fleet
     if bundle.prepare_keys(fleet, create=True):
@@ -122,7 +122,7 @@ def _deploy(args: Arguments, session: Session) -> None:
 
 def _start(args: Arguments, session: Session) -> None:
     from roamcast.emulation import runner
-    from roamcast.emulation.fleet import bundle, operations
+    from roamcast.emulation.field.fleet import bundle, operations
 
     bundle.prepare_keys(session.fleet, create=False)
     for diagnostic in runner.warnings(session.fleet.scenario):
@@ -139,13 +139,13 @@ def _start(args: Arguments, session: Session) -> None:
 
 
 def _stop(args: Arguments, session: Session) -> None:
-    from roamcast.emulation.fleet import operations
+    from roamcast.emulation.field.fleet import operations
 
     _print_outcomes(operations.stop(session))
 
 
 def _status(args: Arguments, session: Session) -> None:
-    from roamcast.emulation.fleet import status
+    from roamcast.emulation.field.fleet import status
 
     statuses = status.query_all(session)
     if args.json:

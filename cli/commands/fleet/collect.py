@@ -15,7 +15,7 @@ from roamcast.cli.errors import INVALID, UserError
 
 if TYPE_CHECKING:
     from roamcast.emulation.field.collect import CollectResult
-    from roamcast.emulation.fleet.session import Session
+    from roamcast.emulation.field.fleet.session import Session
 
 
 class Arguments(argparse.Namespace):
@@ -113,7 +113,7 @@ def fleet_file(args: Arguments) -> Path | None:
 
 def from_devices(args: Arguments, session: Session) -> int:
     """Download a run from the devices of a fleet, and return the exit code."""
-    from roamcast.emulation.fleet import download
+    from roamcast.emulation.field.fleet import download
     from roamcast.emulation.records import DiskFull
 
     info("collecting...")

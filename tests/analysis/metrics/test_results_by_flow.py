@@ -6,7 +6,7 @@ import pytest
 
 from roamcast import analysis, topologies
 from roamcast.analysis.driver import analyse_run
-from roamcast.emulation.studies.backends import measure_scenario
+from roamcast.emulation.experiments.studies.backends import measure_scenario
 from tests.support.runs import run
 from tests.support.scenarios import SCENARIOS
 

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from roamcast import topologies
-from roamcast.emulation.studies.backends import measure_keys, measure_scenario
+from roamcast.emulation.experiments.studies.backends import measure_keys, measure_scenario
 from tests.bench import measured
 from tests.bench.protocols.bench_drawn import PAGE, percent
 from tests.bench.runs import Metrics

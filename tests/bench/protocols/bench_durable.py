@@ -14,7 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from roamcast import Client, topologies
-from roamcast.emulation.studies.backends import measure_scenario
+from roamcast.emulation.experiments.studies.backends import measure_scenario
 from tests.bench import measured
 from tests.node.support.loopback_node import Node
 

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from roamcast.analysis.report.text import format_estimate
 from roamcast.analysis.stats.confidence import estimate
-from roamcast.emulation.studies.backends import run_and_analyse
+from roamcast.emulation.experiments.studies.backends import run_and_analyse
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[3]

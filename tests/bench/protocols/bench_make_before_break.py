@@ -15,8 +15,8 @@ import tempfile
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from roamcast.emulation.reproduction import simulators
-from roamcast.emulation.studies import store
+from roamcast.emulation.experiments.reproduction import simulators
+from roamcast.emulation.experiments.studies import store
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[3]

@@ -19,7 +19,7 @@ from typing import NamedTuple
 
 from roamcast import mobility, topologies
 from roamcast.cli import scenarios
-from roamcast.emulation.studies.backends import measure_scenario
+from roamcast.emulation.experiments.studies.backends import measure_scenario
 from tests.bench import measured
 
 PAGE = measured.ROOT / "docs/concepts/baselines.md"

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import numpy as np
 
-from roamcast.emulation.reproduction.points import mean
-from roamcast.emulation.reproduction.thesis.underlay import Underlay, generate
+from roamcast.emulation.experiments.reproduction.points import mean
+from roamcast.emulation.experiments.reproduction.thesis.underlay import Underlay, generate
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[3]

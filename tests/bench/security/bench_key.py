@@ -12,7 +12,7 @@ import sys
 import tomllib
 from typing import Any
 
-from roamcast.emulation.reproduction import simulators
+from roamcast.emulation.experiments.reproduction import simulators
 from tests.bench import measured
 
 PAGE = measured.ROOT / "docs" / "security.md"

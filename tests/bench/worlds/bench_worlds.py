@@ -12,8 +12,8 @@ from statistics import fmean
 
 import roamcast
 from roamcast.analysis.report import figures
-from roamcast.emulation.studies import store
-from roamcast.emulation.studies.study import SweepResults
+from roamcast.emulation.experiments.studies import store
+from roamcast.emulation.experiments.studies.study import SweepResults
 from tests.bench import measured
 from tests.bench.measured import ROOT
 

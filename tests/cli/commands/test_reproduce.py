@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from roamcast.emulation.reproduction import papers
+from roamcast.emulation.experiments.reproduction import papers
 from tests.support.command import here
 from tests.support.evaluations import run_in_process, tiny
 
@@ -55,7 +55,7 @@ def test_single_run_options_are_used_or_refused(tmp_path, given, said):
 def test_a_message_storm_gives_a_one_line_error(tmp_path, monkeypatch, capsys):
     from roamcast.cli.main import main
 
-    monkeypatch.setattr("roamcast.emulation.reproduction.overlay.network.MAX_ACTIONS", 200)
+    monkeypatch.setattr("roamcast.emulation.experiments.reproduction.overlay.network.MAX_ACTIONS", 200)
     assert main(["reproduce", "overlay", "dispatchers=20", "available=20"]) == 2
     assert "more than 200 actions" in (said := capsys.readouterr().err)
     assert "use a shorter duration" in said

@@ -6,7 +6,7 @@ from collections import Counter
 import pytest
 
 from roamcast import topologies
-from roamcast.emulation.studies.backends import measure_scenario
+from roamcast.emulation.experiments.studies.backends import measure_scenario
 from roamcast.emulation.workload import flows, plan
 from roamcast.topologies.scenario.errors import ScenarioError
 from roamcast.topologies.scenario.schema.workload import Flows

@@ -8,9 +8,16 @@ from itertools import pairwise
 import pytest
 
 from roamcast import topologies
-from roamcast.emulation.reproduction.thesis import layered
-from roamcast.emulation.reproduction.thesis.colored_overlay import CLIENT, CURRENT, NEW, Overlay
-from roamcast.emulation.reproduction.thesis.layered import FILTERS, LONGEST, SHORTEST, bound, config, settled
+from roamcast.emulation.experiments.reproduction.thesis import layered
+from roamcast.emulation.experiments.reproduction.thesis.colored_overlay import CLIENT, CURRENT, NEW, Overlay
+from roamcast.emulation.experiments.reproduction.thesis.layered import (
+    FILTERS,
+    LONGEST,
+    SHORTEST,
+    bound,
+    config,
+    settled,
+)
 from roamcast.node import wire
 from roamcast.node.base import capacity
 from roamcast.node.broker.faults import Injection

@@ -7,8 +7,8 @@ from functools import partial
 
 import pytest
 
-from roamcast.emulation.reproduction.thesis import layered
-from roamcast.emulation.reproduction.thesis.layered import (
+from roamcast.emulation.experiments.reproduction.thesis import layered
+from roamcast.emulation.experiments.reproduction.thesis.layered import (
     KINDS,
     LONGEST,
     SHORTEST,

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from roamcast import topologies
-from roamcast.emulation.studies import study
+from roamcast.emulation.experiments.studies import study
 from tests.support.air import Air
 from tests.support.command import here
 

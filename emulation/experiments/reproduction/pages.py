@@ -1,0 +1,88 @@
+"""The measured blocks and figures of docs/results, which `roamcast reproduce all --pages` writes.
+
+index.md gets the table of all claims, and each evaluation's page its tables, charts and disagreements.
+"""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Sequence
+from pathlib import Path
+
+from roamcast.analysis.errors import AnalysisError
+from roamcast.emulation.experiments.reproduction import measured
+from roamcast.emulation.experiments.reproduction.findings import Findings, Judgment, count_verdicts, write_verdicts
+from roamcast.emulation.experiments.reproduction.runner import Outcome
+from roamcast.emulation.experiments.reproduction.verdicts import RULE
+
+COMMAND = "roamcast reproduce all --pages docs/results"
+DATA = "data/papers.csv"
+
+
+def write(folder: Path, outcomes: Sequence[Outcome]) -> None:
+    """Replace the blocks, figures and data in `folder`. Raises AnalysisError, before any change if runs are missing."""
+    evaluations = [outcome.findings for outcome in outcomes]
+    if missing := sum(len(findings.missing) for findings in evaluations):
+        raise AnalysisError(f"{folder}: not written, because {missing} runs have failed")
+    try:
+        measured.write(folder / "index.md", COMMAND, _stamps(evaluations) + _claims(evaluations))
+        write_verdicts(folder / DATA, evaluations)
+        for outcome in outcomes:
+            findings = outcome.findings
+            name = findings.evaluation.name
+            text = _stamps([findings]) + _details(findings)
+            measured.write(folder / findings.evaluation.page, f"{COMMAND} ({name})", text)
+            for chart, _ in findings.charts:
+                target = folder / "figures" / name / f"{chart.figure}.svg"
+                target.parent.mkdir(parents=True, exist_ok=True)
+                shutil.copyfile(outcome.page.with_name(f"figure-{chart.figure}.svg"), target)
+    except (OSError, ValueError) as error:
+        raise AnalysisError(f"--pages: {error}; give the folder docs/results of a checkout") from None
+
+
+def _stamps(evaluations: Sequence[Findings]) -> str:
+    """Return a line for each date, commit and machine on which runs were made."""
+    return "".join(sorted({result["stamp"] for findings in evaluations for result in findings.results.values()}))
+
+
+def _claims(evaluations: Sequence[Findings]) -> str:
+    rows = []
+    for findings in evaluations:
+        evaluation = findings.evaluation
+        rows.append([f"**[{evaluation.title}]({evaluation.page})**, by {evaluation.source}", "", "", ""])
+        rows += [_row(judgment, evaluation.page) for judgment in findings.judgments]
+    judgments = [judgment for findings in evaluations for judgment in findings.judgments]
+    return "\n".join(
+        [
+            "",
+            measured.table(("Claim (section)", "Paper", "Ours", "Verdict"), rows),
+            f"Verdicts: {count_verdicts(judgments)} ([data]({DATA})). {RULE}\n",
+        ]
+    )
+
+
+def _row(judgment: Judgment, page: str) -> list[str]:
+    claim, verdict = judgment.claim, judgment.verdict
+    if verdict == "differs":
+        verdict = f"**differs** ([{'open' if judgment.cause.startswith('Open') else 'cause'}]({page}))"
+    return [
+        f"{claim.statement} ({claim.section})",
+        judgment.paper,
+        f"{judgment.ours} ({judgment.seeds} seeds)",
+        verdict,
+    ]
+
+
+def _details(findings: Findings) -> str:
+    parts = [f"{findings.summary}\n"]
+    parts += [f"**{table.title}**\n\n{measured.table(rows[0], rows[1:])}" for table, rows in findings.tables]
+    parts += [
+        f"![{chart.title}](figures/{findings.evaluation.name}/{chart.figure}.svg)\n" for chart, _ in findings.charts
+    ]
+    parts.append(f"[Verdicts](index.md): {count_verdicts(findings.judgments)}.\n")
+    causes = [
+        f"- *{judgment.claim.statement}:* **{judgment.verdict}**. {judgment.cause}\n"
+        for judgment in findings.judgments
+        if judgment.cause
+    ]
+    return "\n".join([*parts, "".join(causes)] if causes else parts)
