@@ -42,7 +42,7 @@ def test_a_modules_own_tests_run_first_and_extra_ones_last(monkeypatch):
 @pytest.mark.expensive
 def test_failures_and_endless_loops_are_caught_and_survivors_are_shown(tmp_path, monkeypatch):
     monkeypatch.delenv("PYTHONSAFEPATH", raising=False)  # set once Spark has started; the copy must be imported
-    copy_checkout(tmp_path, "tests", "docs")
+    copy_checkout(tmp_path, "tests", "benchmarks", "docs")
     for name, text in [
         ("node/toy/count.py", "def count(n, step, unused=7):\n    while n:\n        n -= step\n    return 0\n"),
         (

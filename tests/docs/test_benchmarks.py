@@ -6,9 +6,9 @@ import importlib
 
 import pytest
 
-from tests.bench.measured import ROOT
+from benchmarks.measured import ROOT
 
-MODULES = sorted(".".join(path.relative_to(ROOT).with_suffix("").parts) for path in ROOT.glob("tests/bench/**/*.py"))
+MODULES = sorted(".".join(path.relative_to(ROOT).with_suffix("").parts) for path in ROOT.glob("benchmarks/**/*.py"))
 
 
 @pytest.mark.parametrize("module", MODULES)

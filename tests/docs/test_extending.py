@@ -21,7 +21,7 @@ ADDED = ("tests/mobility/test_places.py", "tests/analysis/test_latency_p90.py")
 
 
 def test_the_examples_work_in_a_copy_of_the_checkout(tmp_path):
-    copy_checkout(tmp_path, "tests", "docs")
+    copy_checkout(tmp_path, "tests", "benchmarks", "docs")
     blocks = pages.files("development/extending.md")
     assert set(ADDED) < {name for name, _ in blocks}
     for name, text in blocks:

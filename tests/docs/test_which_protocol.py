@@ -3,8 +3,8 @@
 import pytest
 
 import roamcast
+from benchmarks.which_protocol import design, losses, measure, page
 from roamcast.analysis.metrics.registry import BY_KEY
-from tests.bench.which_protocol import design, losses, measure, page
 
 
 def samples(ratios, airtime):

@@ -50,7 +50,7 @@ class Plugin:
 
 def enter_copy(parent: str) -> None:
     """Copy the checkout into a new folder in `parent`, and make this process work and import there."""
-    copy = copy_checkout(Path(tempfile.mkdtemp(dir=parent)), "tests", "docs")
+    copy = copy_checkout(Path(tempfile.mkdtemp(dir=parent)), "tests", "benchmarks", "docs")
     os.chdir(copy)
     sys.path[:0] = [str(copy / "src"), str(copy)]
     sys.dont_write_bytecode = False

@@ -16,7 +16,11 @@ def tracked_files() -> list[Path]:
         command = ["git", "-c", f"safe.directory={ROOT}", "-C", ROOT, "ls-files", "-z"]
         paths = [ROOT / name for name in subprocess.check_output(command, text=True).split("\0")]
     else:
-        paths = [path for name in (*PACKAGES, "src", "tests", "docs", ".ci") for path in (ROOT / name).rglob("*")]
+        paths = [
+            path
+            for name in (*PACKAGES, "src", "tests", "benchmarks", "docs", ".ci")
+            for path in (ROOT / name).rglob("*")
+        ]
         paths += ROOT.glob("*")
     return [path for path in paths if path.is_file() and "__pycache__" not in path.parts]
 

@@ -63,7 +63,7 @@ def follow(tutorial: str, folder: Path) -> Iterator[str]:
             with contextlib.chdir(folder), contextlib.redirect_stdout(io.StringIO()) as printed:
                 exec(code, variables)
             output = printed.getvalue()
-        if "<!-- measured: tests/bench/pages.py" in tutorial[match.end() :].partition("```")[0]:
+        if "<!-- measured: benchmarks/pages.py" in tutorial[match.end() :].partition("```")[0]:
             yield output
 
 

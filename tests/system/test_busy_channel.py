@@ -6,9 +6,9 @@ from statistics import fmean
 
 import pytest
 
+from benchmarks.protocols.bench_busy_channel import PROTOCOLS, SCENARIOS, simulate
 from roamcast import topologies
 from roamcast.node.config import NodeConfig
-from tests.bench.protocols.bench_busy_channel import PROTOCOLS, SCENARIOS, simulate
 from tests.support.guest import roamcast
 from tests.system import repairs
 

@@ -46,7 +46,7 @@ def built(tmp_path_factory) -> Path:
     checkout = (base.parent if "PYTEST_XDIST_WORKER" in os.environ else base) / "compiled"
     with checkout.with_suffix(".lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        roamcast(checkout if checkout.exists() else copy_checkout(checkout, "tests"), "compile")
+        roamcast(checkout if checkout.exists() else copy_checkout(checkout, "tests", "benchmarks"), "compile")
     return checkout
 
 

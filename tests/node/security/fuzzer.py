@@ -1,4 +1,4 @@
-"""A schema-aware fuzzer for whole networks. tests/bench/security/bench_fuzzing.py runs many rounds of it.
+"""A schema-aware fuzzer for whole networks. benchmarks/security/bench_fuzzing.py runs many rounds of it.
 
 The fuzzer replays and corrupts captured datagrams, mutates single fields, and generates messages of every type from
 values that it has overheard. Link messages go into an open channel at the expected sequence number.

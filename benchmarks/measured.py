@@ -1,0 +1,20 @@
+"""What the benchmarks need to write their measurements into the documentation."""
+
+from __future__ import annotations
+
+import csv
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+
+from roamcast.emulation.experiments.reproduction.measured import END, begin, stamp, table, write
+
+__all__ = ["END", "ROOT", "begin", "stamp", "table", "write", "write_csv"]
+
+ROOT = Path(__file__).resolve().parents[1]
+
+
+def write_csv(path: Path, heading: Sequence[object], rows: Iterable[Sequence[object]]) -> None:
+    """Save a table that is too long for its page."""
+    path.parent.mkdir(parents=True, exist_ok=True)
+    with path.open("w", encoding="utf-8", newline="") as file:
+        csv.writer(file, lineterminator="\n").writerows([heading, *rows])

@@ -1,0 +1,107 @@
+"""Writes the outputs and figures of the tutorials, the report's screenshot and the README's map, from real runs.
+
+    python -m benchmarks.pages [NAME ...]
+
+A name is a key of TUTORIALS in tests/support/pages.py, or `screenshot`. The default is all of them.
+Simulation is deterministic, so the numbers change only with the code. `screenshot` writes both pictures, and
+needs Chromium and its driver. The tutorial mininet-wifi needs Mininet-WiFi.
+"""
+
+from __future__ import annotations
+
+import base64
+import io
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from benchmarks import measured
+from tests.support import pages
+from tests.support.command import ROOT, here
+
+PICTURE = pages.DOCS / "report.webp"
+WINDOW, WIDTH = (1180, 1490), 860  # pixels: of the browser, and of the picture
+MAP = pages.DOCS / "map.webp"
+MAP_WINDOW = (1280, 1300)  # pixels; the player draws its largest map in a window of this height
+MAP_TIMES = range(7000, 13000, 125)  # in the player's unit of 0.01 s
+FRAME_DURATION = 125  # ms, which gives the player's default speed
+
+
+def picture(report: Path, folder: Path) -> None:
+    """Save a screenshot of the top of a report."""
+    from PIL import Image
+
+    shot = folder / "report.png"
+    subprocess.run(
+        [
+            "chromium",
+            "--headless",
+            "--no-sandbox",
+            "--disable-gpu",
+            "--hide-scrollbars",
+            f"--window-size={WINDOW[0]},{WINDOW[1] + 10}",
+            "--virtual-time-budget=4000",
+            f"--screenshot={shot}",
+            report.as_uri(),
+        ],
+        check=True,
+        capture_output=True,
+    )
+    image = Image.open(shot).convert("RGB").crop((0, 0, *WINDOW))
+    image.resize((WIDTH, WINDOW[1] * WIDTH // WINDOW[0]), Image.Resampling.LANCZOS).save(PICTURE, quality=90, method=6)
+
+
+def animation(report: Path, folder: Path) -> None:
+    """Save a part of a report's playback as an animated image."""
+    from PIL import Image
+
+    from tests.analysis.support.browser import chromium
+
+    with chromium(folder / "profile", folder) as browser:
+        browser.set_window_size(*MAP_WINDOW)
+        browser.get(report.as_uri())
+        script = "player.seek(arguments[0]); return document.getElementById('map').toDataURL()"
+        urls = [browser.execute_script(script, time) for time in MAP_TIMES]
+    layers = [Image.open(io.BytesIO(base64.b64decode(url.partition(",")[2]))) for url in urls]
+    left, top, right, bottom = zip(*(layer.getbbox() for layer in layers), strict=True)
+    box = (min(left), min(top), max(right), max(bottom))
+    background = Image.new("RGBA", layers[0].size, "white")
+    first, *others = (Image.alpha_composite(background, layer).crop(box).convert("RGB") for layer in layers)
+    first.save(MAP, save_all=True, append_images=others, duration=FRAME_DURATION, loop=0, quality=45)
+
+
+def write_tutorial(name: str, folder: Path) -> None:
+    """Follow a tutorial, and replace its measured blocks and figures."""
+    page = pages.DOCS / pages.TUTORIALS[name]
+    stamp = measured.stamp(load=False)
+    outputs = list(pages.follow(page.read_text(encoding="utf-8"), folder))
+    begin = measured.begin(f"benchmarks/pages.py {name}")
+    text, *parts = page.read_text(encoding="utf-8").split(begin)
+    for output, part in zip(outputs, parts, strict=True):
+        shown = "\n".join(line.rstrip() for line in output.strip("\n").splitlines()).replace(f"{folder}/", "")
+        text += f"{begin}{stamp}\n```text\n{shown}\n```\n{part[part.index(measured.END) :]}"
+    page.write_text(text, encoding="utf-8")
+    for figure in re.findall(r"\]\((figure-\w+\.svg)\)", text):
+        shutil.copyfile(next(folder.glob(f"studies/*/{figure}")), page.with_name(figure))
+
+
+def main() -> None:
+    os.environ["COLUMNS"] = "130"  # a wider table would not fit the page
+    with tempfile.TemporaryDirectory() as temporary:  # Spark keeps the first tutorial's folder as its working directory
+        for name in sys.argv[1:] or (*pages.TUTORIALS, "screenshot"):
+            folder = Path(temporary, name)
+            folder.mkdir()
+            if name == "screenshot":
+                here("run", ROOT / "topologies/park-30.toml", "--out", "run", cwd=folder).check_returncode()
+                picture(folder / "run/report.html", folder)
+                animation(folder / "run/report.html", folder)
+            else:
+                write_tutorial(name, folder)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,59 @@
+"""The benchmarks' scenarios, in a form that old commits can read too."""
+
+import math
+
+from benchmarks.measured import ROOT
+
+EVENTS_PER_SECOND = 20  # of all hosts together
+SUBSCRIBERS_PER_EVENT = 10
+SUBSCRIPTIONS = 2  # per host
+PAYLOAD = 512  # bytes
+
+FADING = """
+run = { duration = 35, warm_up = 12, deadline = 5, seed = 23 }
+hosts = { count = 50 }
+mobility = { model = "random_direction", area = [767, 767], speed = [5, 10], pause = [0, 2] }
+radio = { model = "log_distance", standard = "802.11a", tx_power = 13 }
+workload = { kinds = 4, subscriptions = 1, publish_interval = 16, payload = 1000 }
+"""
+BROCH = """
+run = { duration = 25, warm_up = 10, deadline = 5 }
+hosts = { count = 50 }
+mobility = { model = "random_waypoint", area = [1500, 300], speed = [1, 20], pause = 0 }
+radio = { range = 250, base_rate = 2e6, data_rate = 2e6, queue = 50 }
+workload.flows = { count = 20, every = 0.25, jitter = 0.1, payload = 64 }
+"""
+TYPICAL = {  # in TOML, by description
+    "`park-30`": (ROOT / "topologies/park-30.toml").read_text(),
+    "fading links, events of 1,000 bytes": FADING,
+    "a run of the study `pause-time`": (ROOT / "topologies/studies/scenarios/cbr-flows.toml").read_text(),
+    "20 flows, after Broch et al.": BROCH,
+}
+
+
+def park(hosts: int, duration: float) -> str:
+    """Return a scenario in TOML with the density and movement of park-30. `duration` is in s."""
+    side = round(600 * math.sqrt(hosts / 30))
+    return f"""
+[run]
+duration = {duration}
+warm_up = {duration // 3}
+
+[hosts]
+count = {hosts}
+
+[mobility]
+model = "random_waypoint"
+area = [{side}, {side}]
+speed = [0.5, 2]
+pause = [0, 30]
+
+[radio]
+range = 150
+
+[workload]
+payload = {PAYLOAD}
+kinds = {max(SUBSCRIPTIONS, hosts * SUBSCRIPTIONS // SUBSCRIBERS_PER_EVENT)}
+subscriptions = {SUBSCRIPTIONS}
+publish_interval = {hosts / EVENTS_PER_SECOND}
+"""

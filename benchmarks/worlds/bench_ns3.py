@@ -1,0 +1,35 @@
+"""Our medium beside ns-3, in small 802.11 experiments.
+
+    python -m benchmarks.worlds.bench_ns3 [--write]
+
+--write puts the table into docs/results/radio.md.
+"""
+
+from __future__ import annotations
+
+import argparse
+
+from benchmarks import measured
+from tests.support.ns3_reference import ROWS, Row
+
+PAGE = measured.ROOT / "docs/results/radio.md"
+COMMAND = "benchmarks/worlds/bench_ns3.py --write"
+HEAD = "| model | experiment | ns-3 | ours |\n|---|---|---|---|\n"
+
+
+def line(row: Row) -> str:
+    return f"| `{row.model}` | `{row.label}` | {row.ns3:,} {row.unit} | {row.measure():,.1f} {row.unit} |\n"
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--write", action="store_true")
+    args = parser.parse_args()
+    text = f"{measured.stamp(load=False)}\n{HEAD}" + "".join(map(line, ROWS))
+    print(text, end="")
+    if args.write:
+        measured.write(PAGE, COMMAND, text)
+
+
+if __name__ == "__main__":
+    main()
