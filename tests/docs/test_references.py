@@ -41,7 +41,7 @@ def test_every_referenced_page_exists():
 def test_files_referenced_in_the_code_exist():
     """Checks docstrings and comments. Tests also mention files that they create themselves."""
     named = re.compile(
-        r"(?<![\w/.-])((?:node|mobility|topologies|emulation|analysis|cli|tests|docs)/[\w/]*\w\.(?:py|pyi|toml|md|html))\b"
+        r"(?<![\w/.-])((?:node|mobility|topologies|emulation|analysis|cli|tests|docs|benchmarks)/[\w/]*\w\.(?:py|pyi|toml|md|html))\b"
     )
     wrong = [
         f"{name}: {file}"
@@ -85,7 +85,7 @@ def test_links_and_files_of_a_page_exist(page):
     # files that the instructions create
     text = re.sub(r"^```\w+ \S+$", "```", page.read_text(encoding="utf-8"), flags=re.MULTILINE)
     links = [link for link in re.findall(r"\]\(([^)#]+)[^)]*\)", text) if "://" not in link]
-    packages = r"(?:node|mobility|topologies|emulation|analysis|cli|tests|docs)"
+    packages = r"(?:node|mobility|topologies|emulation|analysis|cli|tests|docs|benchmarks)"
     files = re.findall(rf"[`\s(]({packages}/[\w/.-]*\w\.\w+)\b", text)
     assert [link for link in links if not (page.parent / link).exists()] == []
     assert [file for file in files if not (ROOT / file).exists() and "/NAME" not in file] == []
@@ -102,4 +102,5 @@ def test_a_measured_block_names_the_command_that_writes_it():
     assert len(parts) >= 4
     for page, (command, text) in parts:
         assert (ROOT / command.split()[0]).is_file(), page
-        assert re.match(r"Measured \d{4}-\d\d-\d\d at commit \w+: Python ", text), f"{page}: {command}"
+        if page != "README.md":  # Its sentence links to the table that names the commit.
+            assert re.match(r"Measured \d{4}-\d\d-\d\d at commit \w+: Python ", text), f"{page}: {command}"

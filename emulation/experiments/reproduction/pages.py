@@ -1,6 +1,7 @@
 """The measured blocks and figures of docs/results, which `roamcast reproduce all --pages` writes.
 
-index.md gets the table of all claims, and each evaluation's page its tables, charts and disagreements.
+index.md gets the table of all claims, and each evaluation's page its tables, charts and disagreements. The checkout's
+README gets the three savings of reconciliation.
 """
 
 from __future__ import annotations
@@ -12,6 +13,8 @@ from pathlib import Path
 from roamcast.analysis.errors import AnalysisError
 from roamcast.emulation.experiments.reproduction import measured
 from roamcast.emulation.experiments.reproduction.findings import Findings, Judgment, count_verdicts, write_verdicts
+from roamcast.emulation.experiments.reproduction.papers.dynamic_topology import SAVINGS
+from roamcast.emulation.experiments.reproduction.points import mean
 from roamcast.emulation.experiments.reproduction.runner import Outcome
 from roamcast.emulation.experiments.reproduction.verdicts import RULE
 
@@ -32,6 +35,8 @@ def write(folder: Path, outcomes: Sequence[Outcome]) -> None:
             name = findings.evaluation.name
             text = _stamps([findings]) + _details(findings)
             measured.write(folder / findings.evaluation.page, f"{COMMAND} ({name})", text)
+            if savings := [judgment for judgment in findings.judgments if judgment.claim in SAVINGS]:
+                measured.write(folder.resolve().parents[1] / "README.md", COMMAND, _savings(savings))
             for chart, _ in findings.charts:
                 target = folder / "figures" / name / f"{chart.figure}.svg"
                 target.parent.mkdir(parents=True, exist_ok=True)
@@ -43,6 +48,16 @@ def write(folder: Path, outcomes: Sequence[Outcome]) -> None:
 def _stamps(evaluations: Sequence[Findings]) -> str:
     """Return a line for each date, commit and machine on which runs were made."""
     return "".join(sorted({result["stamp"] for findings in evaluations for result in findings.results.values()}))
+
+
+def _savings(judgments: Sequence[Judgment]) -> str:
+    conditions = [judgment.conditions[0] for judgment in judgments]
+    ours = "{:.0f}, {:.0f} and {:.0f}".format(*(mean(condition.sample).mean for condition in conditions))
+    printed = "{}, {} and {}".format(*(condition.allowed.text for condition in conditions))
+    return (
+        f"Three reconcilers [save](docs/results/index.md) {ours} % of the strawman's overhead. "
+        f"The papers print {printed} %."
+    )
 
 
 def _claims(evaluations: Sequence[Findings]) -> str:

@@ -194,12 +194,15 @@ def involves_fewer(runs: Runs) -> list[Condition]:
 
 
 CHAPTER = "chapter, 5.2"
-CLAIMS = (
+SAVINGS = (
     Claim(
         "14", CHAPTER, "Deferred unsubscription (timed) saves overhead against strawman", partial(saves, "timed", 50)
     ),
     Claim("14", CHAPTER, "Informed link activation saves more", partial(saves, "informed", 76)),
     Claim("14", CHAPTER, "So does the reconfiguration path", partial(saves, "path", 78)),
+)
+CLAIMS = (
+    *SAVINGS,
     Claim("12", "V-B", "Delivery returns to exactly 100 % once the tree has settled", restores_delivery),
     Claim("13", "V-C.1", "A reconfiguration takes few REC messages, with many patterns", rec_messages),
     Claim("14", "V-C.2.a", "All protocols still save with 500 dispatchers", saves_at_scale),

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 
 import pytest
 
 from roamcast.analysis import AnalysisError
 from roamcast.emulation.experiments.reproduction import measured, pages
+from roamcast.emulation.experiments.reproduction.papers import dynamic_topology
 from roamcast.emulation.experiments.reproduction.runner import reproduce
-from tests.support.evaluations import run_in_process, tiny
+from tests.support.evaluations import SMALL, run_in_process, tiny
 
 pytestmark = pytest.mark.extended
 
@@ -17,7 +19,7 @@ pytestmark = pytest.mark.extended
 @pytest.fixture
 def docs(tmp_path, monkeypatch):
     run_in_process(monkeypatch)
-    folder = tmp_path / "docs"
+    folder = tmp_path / "docs" / "results"
     (folder / "data").mkdir(parents=True)
     for page, command in (("index", pages.COMMAND), ("dynamic-topology", f"{pages.COMMAND} (dynamic-topology)")):
         (folder / f"{page}.md").write_text(f"before\n{measured.begin(command)}stale\n{measured.END}after\n")
@@ -39,6 +41,18 @@ def test_the_pages_get_the_verdicts_and_causes_with_the_commit_of_the_runs(tmp_p
     assert "Not needed" not in page
     assert "<svg" in (docs / "figures/dynamic-topology/14.svg").read_text()
     assert (docs / pages.DATA).read_text().count("\n") == 4
+
+
+def test_the_readme_gets_our_savings_beside_the_printed_ones(tmp_path, docs, monkeypatch):
+    readme = tmp_path / "README.md"
+    readme.write_text(measured.begin(pages.COMMAND) + measured.END)
+    monkeypatch.setattr(dynamic_topology, "SCALE", SMALL)
+    outcome = reproduce(replace(tiny(), claims=dynamic_topology.SAVINGS), tmp_path / "out")
+    pages.write(docs, [outcome])
+    ours = [float(judgment.ours.split()[0]) for judgment in outcome.findings.judgments]
+    assert [int(number) for number in re.findall(r"-?\d+", readme.read_text())] == pytest.approx(
+        [*ours, 50, 76, 78], abs=0.6
+    )
 
 
 def test_failed_runs_leave_the_pages_as_they_were(tmp_path, docs):
