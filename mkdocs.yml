@@ -64,7 +64,6 @@ nav:
       - how-to/analyse/clusters.md
   - Concepts:
       - concepts/delivery.md
-      - concepts/pipeline.md
       - concepts/worlds.md
       - concepts/radio.md
       - concepts/mobility.md
