@@ -27,25 +27,45 @@ from roamcast.node.link.auth.keys import Key
 from roamcast.node.types import Epoch, NodeId, Peer
 from roamcast.node.util.containers import BoundedDict, SeenSet, update_window
 
-MAX_PEERS = 1024  # entries of each table
-REPLAY_WINDOW = 64  # packet counters
-MAX_REORDERING = 1.0  # s after which a reordered datagram counts as a replay
-IDLE_INTERVALS = 20  # times `hello_interval` of silence end a verification
-CONFLICT_INTERVALS = 3  # beacon intervals of silence before a peer yields its id to the incarnation that it replaced
+# Each table holds this many entries, which is far more than a node has neighbors.
+MAX_PEERS = 1024
+# A datagram may be overtaken by fewer than this many later ones. This is IPsec's default (RFC 4303, section 3.4.3).
+REPLAY_WINDOW = 64
+# A reordered datagram counts as a replay after this many seconds, because a link's own reordering is much shorter.
+MAX_REORDERING = 1.0
+# A silence of this many times `hello_interval` ends a verification, so that withheld datagrams soon become useless.
+IDLE_INTERVALS = 20
+# A peer yields its id to the incarnation that it replaced only after this many beacon intervals of silence. Until then,
+# both count as running.
+CONFLICT_INTERVALS = 3
 
-# These three times grow with a beacon interval above BASE_INTERVAL, by up to MAX_SCALE.
-BROADCAST_INTERVAL = 15.0  # s between two broadcast challenges
-RENEW_AFTER = 18.0  # s after which a peer that missed the broadcast challenge is challenged by unicast
-VERIFIED_LIFETIME = 30.0  # s
-BASE_INTERVAL = 0.5  # s
+# Broadcast challenges are this many seconds apart, so that each verification is renewed halfway through its life.
+BROADCAST_INTERVAL = 15.0
+# A peer is challenged by unicast after this many seconds, because it must have missed the broadcast challenge.
+RENEW_AFTER = 18.0
+# A verification lasts this many seconds. A shorter life would limit an attacker's delays further, but cost airtime.
+VERIFIED_LIFETIME = 30.0
+# The three times above suit a beacon interval of this many seconds. They grow with a longer one, since beacons carry
+# the renewals.
+BASE_INTERVAL = 0.5
+# They grow by this factor at most, so that delays stay limited.
 MAX_SCALE = 10.0
 
+# A nonce has this many bytes, which are too many to guess within its lifetime.
 NONCE_BYTES = 8
-NONCE_REUSE = 3.0  # s for which retries carry the same nonce
-NONCE_LIFETIME = 5.0  # s within which the reply must arrive
-MIN_BACKOFF, MAX_BACKOFF = 0.25, 2.0  # s between two challenges to one id at one address
-MIN_BROADCAST_INTERVAL = 1.0  # s, while unicast challenges are rate-limited
-MAX_BROADCASTS = math.ceil(NONCE_LIFETIME / MIN_BROADCAST_INTERVAL)  # that await replies at the same time
+# Retries carry the same nonce for this many seconds, so that a slow reply to an earlier try still counts.
+NONCE_REUSE = 3.0
+# A reply must arrive within this many seconds of its nonce's creation, which leaves time to answer the last retry.
+NONCE_LIFETIME = 5.0
+# Two challenges to one id at one address are at least this many seconds apart, which is far more than a round trip.
+MIN_BACKOFF = 0.25
+# The pause doubles up to this many seconds, so that a peer whose link recovers is still verified soon.
+MAX_BACKOFF = 2.0
+# While unicast challenges are rate-limited, broadcast ones are at least this many seconds apart, because every neighbor
+# replies.
+MIN_BROADCAST_INTERVAL = 1.0
+# At most this many broadcast challenges can await replies at the same time.
+MAX_BROADCASTS = math.ceil(NONCE_LIFETIME / MIN_BROADCAST_INTERVAL)
 
 _MASK = (1 << REPLAY_WINDOW) - 1
 _HANDSHAKE = (wire.Challenge, wire.Reply)

@@ -9,8 +9,10 @@ from dataclasses import dataclass, field
 
 from roamcast.node.schema.secret import derive_key
 
+# A key has this many bytes, which is the most that BLAKE2s takes.
 KEY_BYTES = 32
-KEY_NUMBERS = range(16)  # four bits of the header's flags
+# A key's number must fit into four bits of the header's flags.
+KEY_NUMBERS = range(16)
 
 
 @dataclass(frozen=True, slots=True)

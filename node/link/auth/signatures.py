@@ -22,9 +22,12 @@ from roamcast.node.util.containers import SeenSet
 from roamcast.node.wire.events import AnyEvent, record_fields, untagged
 from roamcast.node.wire.messages import CLASSES
 
+# This many bytes before a signature tell a publisher's keys apart, so that a receiver verifies with only one.
 KEY_HINT_BYTES = 2
+# These bytes are the key hint and the 64 of an Ed25519 signature.
 SIGNATURE_BYTES = 66
-MAX_VERIFIED = 4096  # cached results; with flooding, every neighbor sends a copy
+# This many results are cached, because with flooding every neighbor sends a copy.
+MAX_VERIFIED = 4096
 
 # The index of the nested message in each envelope. Roaming verifies the lists in HANDED and SESSION itself.
 _INNER_FIELD: dict[type[wire.Message], int] = {

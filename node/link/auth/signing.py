@@ -13,8 +13,10 @@ from hashlib import blake2s
 from roamcast.node.schema.plugins import PluginError
 from roamcast.node.types import NodeId
 
-KEY_BYTES = 32  # of a private key, and of a public one
-MAX_KEYS = 4096  # in a roster
+# An Ed25519 key has this many bytes, whether it is private or public.
+KEY_BYTES = 32
+# A roster holds up to this many keys, which bounds the cache of parsed keys.
+MAX_KEYS = 4096
 
 Roster = Mapping[NodeId, tuple[bytes, ...]]  # a node has several public keys during a key change
 
