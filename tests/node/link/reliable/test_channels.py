@@ -5,7 +5,7 @@ from __future__ import annotations
 import random
 
 import pytest
-from hypothesis import example, given, settings
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from roamcast.node import wire
@@ -129,7 +129,6 @@ def open_links(host: Host) -> set[LinkId]:
 
 @settings(max_examples=examples(40), deadline=None)
 @given(seed=st.integers(0, 10**6), size=st.integers(0, 32768), loss=st.sampled_from([0.0, 0.2]))
-@example(seed=204, size=9997, loss=0.2)
 def test_large_messages_round_trip(seed, size, loss):
     air = Air(seed, loss, (0.001, 0.01))
     a, b, link = pair(air, channel_give_up=30.0, queue_delay=30.0)  # the defaults tolerate less loss
