@@ -17,7 +17,8 @@ Vagrant.configure("2") do |config|
   config.vm.post_up_message = "To copy the machine's runs and reports into ./runs: #{FETCH}"
   config.vm.synced_folder ".", "/vagrant", disabled: true
   config.vm.synced_folder ".", "/home/vagrant/roamcast", type: "rsync",
-                          rsync__exclude: [".venv*", ".hypothesis", "runs", "/reproduction/", "/studies/"]
+                          rsync__exclude: [".venv*", ".hypothesis", "__pycache__", "/build/",
+                                           "runs", "/reproduction/", "/studies/"]
 
   config.vm.provider "virtualbox" do |machine, override|
     machine.memory = 4096
@@ -31,6 +32,7 @@ Vagrant.configure("2") do |config|
     machine.memory = 4096
     machine.cpus = 2
     machine.machine_virtual_size = 20
+    machine.driver = "qemu" unless File.exist?("/dev/kvm")
   end
 
   config.vm.provider "qemu" do |machine|
@@ -44,7 +46,7 @@ Vagrant.configure("2") do |config|
     timeout 600 cloud-init status --wait || echo 'cloud-init did not finish cleanly; continuing' >&2
     apt-get -q update
     install='apt-get -q -o DPkg::Lock::Timeout=600 install -y --no-install-recommends'
-    $install git gcc libc6-dev pkg-config
+    $install git gcc libc6-dev pkg-config python3-dev
     $install mininet iw rfkill ethtool iproute2 net-tools procps hostapd bridge-utils wireless-tools
     $install mosquitto babeld
   SHELL

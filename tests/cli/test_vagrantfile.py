@@ -86,9 +86,11 @@ def test_generated_folders_are_not_copied_to_the_vm():
     assert set(re.findall(r'"([^"]+)"', left_out)) == {
         ".venv*",
         ".hypothesis",
+        "__pycache__",
+        "/build/",
         "runs",
         "/reproduction/",
         "/studies/",
     }
     ignored = {line.strip("/") for line in (ROOT / ".gitignore").read_text().split()}
-    assert {".venv*", ".hypothesis", "runs", ".vagrant"} <= ignored
+    assert {".venv*", ".hypothesis", "__pycache__", "build", "runs", ".vagrant"} <= ignored
