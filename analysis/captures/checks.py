@@ -150,7 +150,10 @@ def _check_clock(capture: Capture, links: list[Row], profile: list[Row]) -> Iter
 
 
 def _check_sniffers(summary: CaptureSummary) -> Iterator[Diagnostic]:
-    if len(channels := summary.distinct("capture", by="frequency")) > 1:
+    captures = summary.captures
+    has_sniffer = any(capture.host is None for capture in captures.captures)
+    is_emulated = captures.run is not None and captures.run.world != "field"
+    if (has_sniffer or not is_emulated) and len(channels := summary.distinct("capture", by="frequency")) > 1:
         message = f"the airtime mixes {len(channels)} channels, in MHz: {_describe(channels)}"
         yield problem("", message, "keep all sniffers on the network's channel")
     timed = (row for row in summary.profile if row["slot"] is not None and row["sender"] is not None)

@@ -115,7 +115,7 @@ def decode_frames(
 
 
 def read_headers(
-    packets: Iterable[Packet], capture: str, rates: DefaultRates, file: str = "", schema: pa.Schema = UNDECODED
+    packets: Iterable[Packet], capture: str, rates: DefaultRates | None, file: str = "", schema: pa.Schema = UNDECODED
 ) -> Iterator[pa.RecordBatch]:
     """Yield a row per packet of one file. `schema` may leave out columns of UNDECODED."""
     rows = _rows(packets, capture, file, rates)
@@ -206,7 +206,7 @@ def _decode(
         return None, str(error)
 
 
-def _rows(packets: Iterable[Packet], capture: str, file: str, rates: DefaultRates) -> Iterator[tuple[Any, ...]]:
+def _rows(packets: Iterable[Packet], capture: str, file: str, rates: DefaultRates | None) -> Iterator[tuple[Any, ...]]:
     previous = Headers()
     reassembler = Reassembler()
     for packet in packets:
@@ -217,8 +217,11 @@ def _rows(packets: Iterable[Packet], capture: str, file: str, rates: DefaultRate
         headers = decode_headers(packet.link_type, packet.length, packet.data, packet.has_fcs, reassembler)
         airtime = _recorded_airtime(headers, previous)
         is_broadcast = headers.is_broadcast
-        estimate = 0.0 if headers.kind in (LOOPBACK, MONITOR) else airtime
-        if estimate is None:
+        if rates is None or headers.kind in (LOOPBACK, MONITOR):
+            estimate = 0.0
+        elif airtime is not None:
+            estimate = airtime
+        else:
             size = packet.length - (headers.trailer or 0) + EXTRA_HEADER_BYTES
             estimate = estimate_airtime(size if headers.air_bytes is None else headers.air_bytes, is_broadcast, rates)
         link = COOKED_OUT if headers.outgoing else LINK_NAMES.get(packet.link_type) or str(packet.link_type)

@@ -69,6 +69,12 @@ class CaptureSet(NamedTuple):
         return {capture.host for capture in self.captures if capture.host is not None}
 
     @property
+    def wired_hosts(self) -> set[int]:
+        """The hosts on cables: in `mininet`, those without the air capture that others have."""
+        on_air = {capture.host for capture in self.captures if ".air" in capture.path.name}
+        return self.hosts - on_air if on_air and self.run and self.run.world == "mininet" else set()
+
+    @property
     def size(self) -> int:
         """The bytes in all files, with an estimate for gzipped ones. Raises OSError."""
         return sum(path.stat().st_size * (GZIP_RATIO if path.suffix == ".gz" else 1) for _, path in self.captures)
@@ -104,11 +110,14 @@ def list_captures(folder: AnyPath) -> tuple[list[Capture], list[str]]:
     names = sorted(path.name for path in folder.iterdir()) if folder.is_dir() else []
     matches = [match for match in map(CAPTURE_FILE.fullmatch, names) if match]
     on_air = {match["name"] for match in matches if match["air"]}
+    # editcap numbers all its pieces, and leaves the whole file beside them.
+    split = {(match["name"], match["air"]) for match in matches if match["piece"]}
     captures: dict[tuple[str, str], Capture] = {}
     skipped = list(filter(_COMPRESSED.fullmatch, names))
     for match in matches:
         if match["air"] or match["name"] not in on_air:
             capture = Capture(match["name"], folder / match.string)
-            if captures.setdefault((capture.name, capture.piece), capture) is not capture:
+            is_original = not capture.piece and (match["name"], match["air"]) in split
+            if is_original or captures.setdefault((capture.name, capture.piece), capture) is not capture:
                 skipped.append(match.string)
     return list(captures.values()), sorted(skipped)

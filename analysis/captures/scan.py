@@ -22,7 +22,7 @@ class CaptureSplit(NamedTuple):
     file: str
     split: pcap.FileSplit
     size: int  # bytes in the file
-    rates: DefaultRates
+    rates: DefaultRates | None  # None for a cable, whose frames take no airtime
     dropped_senders: frozenset[int] = frozenset()  # hosts whose datagrams are left out
 
 
@@ -33,11 +33,12 @@ def split_captures(captures: CaptureSet, receptions: bool = True) -> list[Captur
     """
     is_complete = captures.run and captures.run.world in ETHERNET_WORLDS and not captures.is_truncated
     hosts = frozenset(captures.hosts if is_complete and not receptions else ())
-    rates = captures.rates
+    wired_hosts = captures.wired_hosts
     splits = []
     for capture in captures.captures:
         size = capture.path.stat().st_size
         others = hosts - {capture.host}
+        rates = None if capture.host in wired_hosts else captures.rates
         for split in pcap.split_file(capture.path.resolve(), size):
             length = (split.end or size) - split.start
             splits.append(CaptureSplit(capture.name, capture.path.name, split, length, rates, others))

@@ -166,7 +166,7 @@ def airtime(transmissions: DataFrame) -> DataFrame:
         bytes="sum(coalesce(attempts * message.bytes, frame_bytes))",
         airtime="round(sum(airtime * coalesce(message.bytes / bytes, 1)), 9)",  # the order of summation varies
         first_attempt_airtime="round(sum(first_attempt_airtime * coalesce(message.bytes / bytes, 1)), 9)",
-        wireless="every(wireless)",
+        wireless="every(wireless OR airtime = 0)",  # a cable has no retries to hide
     )
     families = ", ".join(f"'{spec.name}', '{spec.family}'" for spec in wire_schema.messages().values())
     family = f"try_element_at(map({families}), substring_index(type, ':', 1)) AS family"
@@ -348,7 +348,8 @@ def profile(frames: DataFrame) -> DataFrame:
         *(f"if(sender IS NOT NULL AND kind = 'data', {value}, NULL) AS {name}" for name, value in addresses.items()),
         f"if(host IS NULL, time DIV {_SLOT}, NULL) AS slot",
     ]
-    counts = {"frames": "count(*)", "unrated": "count_if(rate IS NULL)", "reports": "count(retries)"}
+    unrated = "count_if(rate IS NULL AND NOT estimated_airtime <=> 0)"
+    counts = {"frames": "count(*)", "unrated": unrated, "reports": "count(retries)"}
     return _aggregate(frames, keys, **counts, first="min(time)", last="max(time)")
 
 

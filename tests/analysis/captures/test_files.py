@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from roamcast.analysis.captures.files import list_captures
+from roamcast.analysis.captures.files import CaptureSet, list_captures
+from roamcast.analysis.captures.scan import read_split, split_captures
+from tests.analysis.support import captures as build
 
 
 def listing(folder, *names):
@@ -42,6 +44,21 @@ def test_rotated_files_belong_to_one_capture(tmp_path, names):
     assert listing(tmp_path, *names) == (dict.fromkeys(names, ("2", 2)), [])
 
 
+def test_the_file_that_editcap_has_split_is_skipped_beside_its_pieces(tmp_path):
+    piece = "2_00000_20260101120000.pcap"
+    assert listing(tmp_path, "2.pcap", piece) == ({piece: ("2", 2)}, ["2.pcap"])
+
+
 @pytest.mark.parametrize("name", ["walk.pcap1.xz", "other.pcapng.zst", "walk.pcap.gz", "walk.pcapng"])
 def test_copies_and_unsupported_extensions_are_reported(tmp_path, name):
     assert listing(tmp_path, "walk.pcap", name) == ({"walk.pcap": ("walk", None)}, [name])
+
+
+@pytest.mark.parametrize(("world", "on_air"), [("mininet", [False, True]), ("field", [True, True])])
+def test_the_frames_of_a_wired_host_take_no_airtime(tmp_path, world, on_air):
+    files = {
+        "0.pcap": build.pcap([build.ethernet(0, build.hello(0, 1))]),
+        "1.air.pcap": build.pcap([build.radiotap(0, build.hello(0, 1))], 127),
+    }
+    splits = split_captures(CaptureSet.of_run(build.field_run(tmp_path, files, world=world)))
+    assert [batch["estimated_airtime"][0].as_py() > 0 for split in splits for batch in read_split(split)] == on_air

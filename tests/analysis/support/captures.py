@@ -166,9 +166,9 @@ def read_signals(run: runs.Run, movement=None) -> tuple[pa.Table, SignalResult]:
     return tables.read("signals"), result
 
 
-def field_run(folder: Path, files: dict[str, bytes], **manifest) -> runs.Run:
+def field_run(folder: Path, files: dict[str, bytes], world: str = "field", **manifest) -> runs.Run:
     """Write a field run of four hosts that starts at SECOND and lasts 60 s, with these captures."""
-    log = Log(4, 60.0, world="field")
+    log = Log(4, 60.0, world=world)
     log.up(*range(4))
     log.manifest |= {"epoch": SECOND, "clocks": [{"node": 0, "method": "reference", "error": 0.0}], **manifest}
     path = log.write(folder / "run")
