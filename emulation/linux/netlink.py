@@ -47,6 +47,7 @@ NUD_PERMANENT = 0x80
 NDTA_NAME = 1
 NDTA_PARMS = 6
 NDTPA_IFINDEX = 1
+NDTPA_RETRANS_TIME = 5
 LINK_SCOPE = 253
 UNIVERSE = 0
 LOOPBACK = 1  # the index of `lo` in every namespace
@@ -66,7 +67,7 @@ def set_up(host: int, neighbors: bytes = b"", index: int = addresses.INDEX, ethe
         has_ipv6 = _request(route, _link(index, attribute(IFLA_AF_SPEC, inet6)), errno.EAFNOSUPPORT, errno.EOPNOTSUPP)
         _disable_router_solicitation()
         for table in neighbor_cache.TABLES:
-            _request(route, _neighbor_timers(table, index), errno.ENOENT)  # a kernel may lack IPv6
+            _request(route, _retrans_time(table, index), errno.ENOENT)  # a kernel may lack IPv6
         _request(route, _link(LOOPBACK, up=True))
         _request(route, _link(index, up=True))
         _request(
@@ -161,10 +162,9 @@ def _address(
     return _message(RTM_NEWADDR, REQUEST | flags | CREATE | REPLACE, body)
 
 
-def _neighbor_timers(table: str, index: int) -> bytes:
+def _retrans_time(table: str, index: int) -> bytes:
     parameters = attribute(NDTPA_IFINDEX, struct.pack("=I", index))
-    for timer in neighbor_cache.TIMERS:
-        parameters += attribute(timer.attribute, struct.pack("=Q", timer.for_radio))
+    parameters += attribute(NDTPA_RETRANS_TIME, struct.pack("=Q", neighbor_cache.RETRANS_TIME))
     body = bytes(4) + attribute(NDTA_NAME, table.encode() + b"\0") + attribute(NDTA_PARMS, parameters)
     return _message(RTM_SETNEIGHTBL, REQUEST | ACKNOWLEDGE, body)
 

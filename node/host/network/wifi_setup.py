@@ -266,7 +266,7 @@ def up(interface: Interface, network: Network, megahertz: int, base_rate: float 
         # Duplicate address detection delays the address, and one false reply would disable it permanently.
         Step(("ip", "address", "replace", eui64(interface.address), "dev", dev, "nodad"), "usable at once", True),
         *_accept_routers(dev, False),
-        *_neighbor_timers(dev, restore=False),
+        *_retrans_steps(dev, restore=False),
         Step(("ip", "link", "set", "dev", dev, "up"), "switch it on"),
         Step(("iw", "dev", dev, "set", "power_save", "off"), "disable power saving, which adds 100 ms per frame", True),
     ]
@@ -292,15 +292,11 @@ def _accept_routers(dev: str, accept: bool) -> list[Step]:
     return [Step(("sysctl", "-w", f"net/{name}={accept:d}"), purpose, True) for name in names]
 
 
-def _neighbor_timers(dev: str, *, restore: bool) -> list[Step]:
-    values = [
-        word
-        for timer in neighbor_cache.TIMERS
-        for word in (timer.name, str(timer.default if restore else timer.for_radio))
-    ]
+def _retrans_steps(dev: str, *, restore: bool) -> list[Step]:
+    milliseconds = neighbor_cache.DEFAULT_RETRANS_TIME if restore else neighbor_cache.RETRANS_TIME
     purpose = "resolve addresses as on a wire" if restore else "repeat a lost address request soon"
     return [
-        Step(("ip", "ntable", "change", "name", table, "dev", dev, *values), purpose, True)
+        Step(("ip", "ntable", "change", "name", table, "dev", dev, "retrans", str(milliseconds)), purpose, True)
         for table in neighbor_cache.TABLES
     ]
 
@@ -319,7 +315,7 @@ def down(interface: Interface) -> list[Step]:
         *steps,
         Step(("ip", "link", "set", "dev", dev, "down"), "switch it off"),
         *_accept_routers(dev, True),
-        *_neighbor_timers(dev, restore=True),
+        *_retrans_steps(dev, restore=True),
         Step(("ip", "address", "flush", "dev", dev), "remove its addresses"),
         Step(("iw", "dev", dev, "set", "type", "managed"), "managed mode, for access points"),
     ]
