@@ -11,8 +11,8 @@ from roamcast.topologies.scenario.schema.base import NotNegative, Positive, Sect
 TOPOLOGY = "topology.py"  # the script's copy in a run directory
 MAX_SCRIPT_BYTES = 1 << 20
 MAX_STATIONS = 250  # their description must fit in one message
-# Each loss rate takes one of wmediumd's signal levels, of which this many lie between a perfect link and the noise.
-MAX_LOSS_RATES = 40
+# Each loss rate takes a signal level 1 dB below the last. This many stay above the signals that a node counts as weak.
+MAX_LOSS_RATES = 21
 # A table with more rates is rounded to multiples of this share. A field run's 20 beacons per value resolve no more.
 LOSS_STEP = 0.05
 OWN_LINKS = "with a Mininet-WiFi script or prompt, where wmediumd computes the links from positions"
