@@ -187,6 +187,8 @@ def _describe(run: RunSummary, key: str, runs: Runs) -> str:
         return value
     if value is None and any(other.startswith(f"{key}[") for other in run.keys):
         return name  # a list of tables, which is empty in other runs
+    if value is None and key == "middleware.system":
+        return "roamcast"
     if value in (None, []):
         return f"no {name if any(other.startswith(f'{section}.') for other in run.keys) else section}"
     return f"{name}={spellings(value)[0]}"

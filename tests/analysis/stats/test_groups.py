@@ -18,7 +18,7 @@ from tests.analysis.support.summaries import samples, write_grid
             {"node.lease": 5, "node.strategy": "leased"},
             ["event", "leased"],
         ),
-        ({"workload.roam": [3]}, {"workload.roam": [], "middleware.system": "mqtt"}, ["no middleware", "mqtt"]),
+        ({"workload.roam": [3]}, {"workload.roam": [], "middleware.system": "mqtt"}, ["roamcast", "mqtt"]),
         ({"mobility.speed": [1.0, 2.0]}, {"mobility.speed": [5.0, 9.0]}, ["speed=[1, 2]", "speed=[5, 9]"]),
         (flatten({"faults": []}), flatten({"faults": [{"at": 3}]}), ["no faults", "faults"]),
         ({"workload.log": "a" * 99}, {"workload.log": "b" * 99}, ["setting 1", "setting 2"]),
