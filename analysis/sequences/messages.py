@@ -68,10 +68,10 @@ class _Datagram(NamedTuple):
 def read_messages(run: Run, types: Collection[str], spans: Sequence[tuple[float, float]]) -> list[Message] | None:
     """Return the messages of these types that were sent within any of the spans (s), in order of time.
 
-    Returns None if the run has no captures. Raises OSError.
+    Returns None if the run has no captures, or if some have reached their size limit. Raises OSError.
     """
     paths = {host: path for host in run.hosts if (path := run.path / "captures" / f"{host}.pcap").is_file()}
-    if not paths or run.world == "field":
+    if not paths or run.world == "field" or run.manifest.get("captures_cut"):
         return None
     is_in_span = _span_test(spans)
     epoch = round((run.epoch or 0.0) * 1e9)

@@ -12,7 +12,7 @@ from roamcast.analysis.sequences.notes import Note
 from roamcast.analysis.sequences.replacements import Replacement
 from roamcast.analysis.tracing.text import Names
 
-NO_CAPTURES = "The run has no captures, so the diagram shows the hosts' records without their messages."
+NO_CAPTURES = "The run has no complete captures, so the diagram shows the hosts' records without their messages."
 MAX_NAMED = 3  # The line of an event names this many subscribers, and counts more.
 MIN_COLUMN = 4  # This many characters hold a lifeline and the arrow that leads to the next.
 

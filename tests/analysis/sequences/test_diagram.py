@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 from typing import NamedTuple
 
@@ -173,6 +174,14 @@ def test_without_captures_a_diagram_has_the_records(tmp_path):
     assert diagram.steps == [step for step in complete.steps if isinstance(step, Note)]
     assert {(4, "loses radio contact with 2"), (4, "opens a link to 3"), (3, "opens a link to 4")} <= {*notes(diagram)}
     assert diagram.pairs == complete.pairs
+
+
+def test_captures_that_reached_their_size_limit_give_no_messages(tmp_path):
+    path = link_break(tmp_path)
+    manifest = path / "manifest.json"
+    manifest.write_text(json.dumps(json.loads(manifest.read_text()) | {"captures_cut": 1}))
+    [diagram] = diagrams_of(path)
+    assert diagram.messages is None
 
 
 def test_a_capture_that_ends_within_a_packet_is_read_up_to_there(tmp_path):
