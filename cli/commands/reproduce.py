@@ -148,6 +148,8 @@ def _print_outcome(outcome: Outcome, seconds: float) -> None:
     for judgment in findings.judgments:
         print(f"{judgment.verdict:<10} {judgment.claim.statement} ({judgment.claim.section})")
         print(f"{'':<11}paper: {judgment.paper}\n{'':<11}ours:  {judgment.ours}")
+        if judgment.cause:
+            print(f"{'':<11}{judgment.cause}")
     for line in findings.missing[:5]:
         print(f"missing: {line}", file=sys.stderr)
     print(f"Page: {outcome.page}")

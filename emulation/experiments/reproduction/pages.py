@@ -55,8 +55,8 @@ def _savings(judgments: Sequence[Judgment]) -> str:
     ours = "{:.0f}, {:.0f} and {:.0f}".format(*(mean(condition.sample).mean for condition in conditions))
     printed = "{}, {} and {}".format(*(condition.allowed.text for condition in conditions))
     return (
-        f"Three reconcilers [save](docs/results/index.md) {ours} % of the strawman's overhead. "
-        f"The papers print {printed} %."
+        f"`timed`, `informed` and `path` [save](docs/results/index.md) {ours} % of the overhead of `strawman`. "
+        f"The papers print up to {printed} %."
     )
 
 

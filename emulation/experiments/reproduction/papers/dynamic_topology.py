@@ -113,8 +113,8 @@ def rec_messages(runs: Runs) -> list[Condition]:
         return float(result["sent"].get(name, {field: 0})[field] / result["reconfigurations"])
 
     return [
-        Condition("", runs.sample(partial(sent, "REC_ACK", "messages"), setting("path")), about(3.44)),
-        Condition("", runs.sample(partial(sent, "REC", "patterns"), setting("path")), about(90.9)),
+        Condition("", runs.sample(partial(sent, "REC_ACK", "messages"), setting("path")), about(3.44, "messages")),
+        Condition("", runs.sample(partial(sent, "REC", "patterns"), setting("path")), about(90.9, "patterns")),
     ]
 
 
@@ -199,16 +199,23 @@ SAVINGS = (
         "14", CHAPTER, "Deferred unsubscription (timed) saves overhead against strawman", partial(saves, "timed", 50)
     ),
     Claim("14", CHAPTER, "Informed link activation saves more", partial(saves, "informed", 76)),
-    Claim("14", CHAPTER, "So does the reconfiguration path", partial(saves, "path", 78)),
+    Claim("14", CHAPTER, "The reconfiguration path saves more too", partial(saves, "path", 78)),
 )
 CLAIMS = (
     *SAVINGS,
-    Claim("12", "V-B", "Delivery returns to exactly 100 % once the tree has settled", restores_delivery),
+    Claim("12", "V-B", "With timed, delivery returns to exactly 100 % once the tree has settled", restores_delivery),
     Claim("13", "V-C.1", "A reconfiguration takes few REC messages, with many patterns", rec_messages),
     Claim("14", "V-C.2.a", "All protocols still save with 500 dispatchers", saves_at_scale),
     Claim("14", "V-C.2.a", "Informed and path lead deferred unsubscription", deferred_trail),
-    Claim("17", "V-C.2.c", "They save even if every dispatcher subscribes", saves_with_all_subscribed),
-    Claim("18", "V-C.2.d", "They always save, even at 400 reconfigurations a second", saves_at_highest_rate),
+    Claim("17", "V-C.2.c", "The protocols save even if every dispatcher subscribes", saves_with_all_subscribed),
+    Claim(
+        "18",
+        "V-C.2.d",
+        "The protocols always save, even at 400 reconfigurations a second",
+        saves_at_highest_rate,
+        "Mostly our rule for the replacement link, which the paper leaves open. With another rule, "
+        "a trial found a saving for informed, but still none for timed.",
+    ),
     Claim(
         "19",
         "V-C.2.e",
@@ -218,15 +225,15 @@ CLAIMS = (
     Claim(
         "19",
         "V-C.2.e",
-        "It jumps again if T_u exceeds T_s plus the repair",
+        "The cost jumps again if T_u exceeds T_s plus the repair",
         partial(timer_step, ("informed",), 0.24, 0.26),
+        "FLUSH, which the paper's simulations use (section IV-B), ends the deferral before the timer does. In a trial "
+        "without FLUSH, the step appeared.",
     ),
     Claim("20", "V-C.2.e", "With too small a T_s, informed loses its lead over timed", needs_subscription_timer),
     Claim("22", "V-C.3.a", "From strawman on, each protocol misroutes more events than the last", misrouting_order),
     Claim("24", "V-C.3.a", "Useful event traffic is a multiple of the overhead", events_per_overhead),
-    Claim(
-        "26", "V-C.4", "Reconciling takes fewer messages than flooding events along the tree", beats_event_forwarding
-    ),
+    Claim("26", "V-C.4", "At ρ = 3, reconciling takes fewer messages than flooding events", beats_event_forwarding),
     Claim("27", "V-C.5", "A reconfiguration involves fewer dispatchers than with strawman", involves_fewer),
 )
 CHARTS = (

@@ -155,15 +155,23 @@ CLAIMS = (
     Claim(
         "frequent", "5", "Gossip recovers most losses, at 50 events a second", partial(recovers_most, LARGE_FREQUENT)
     ),
-    Claim("rare", "5", "It does so at 5 events a second", partial(recovers_most, LARGE_RARE)),
-    Claim("frequent", "5", "It scales: delivery hardly drops from 30 to 100 dispatchers", scales),
-    Claim("frequent", "5", "Its overhead is limited, compared with the events' own bits", overhead_is_limited),
+    Claim("rare", "5", "Gossip recovers most losses, at 5 events a second", partial(recovers_most, LARGE_RARE)),
+    Claim("frequent", "5", "Gossip scales: delivery hardly drops from 30 to 100 dispatchers", scales),
+    Claim("frequent", "5", "Gossip's overhead is limited, compared with the events' own bits", overhead_is_limited),
     Claim("frequent", CHAPTER, "Either pull alone delivers less than their combination", single_pulls_trail),
     Claim("frequent", CHAPTER, "Combined pull delivers about as much as push", combined_is_like_push),
     Claim(
-        "breaks", CHAPTER, "It has less overhead than push if links rarely break", pull_is_cheaper_when_breaks_are_rare
+        "breaks",
+        CHAPTER,
+        "Combined pull has less overhead than push if links rarely break",
+        pull_is_cheaper_when_breaks_are_rare,
     ),
-    Claim("subscribers", "5", "With few subscribers, pull recovers less, and push does not", pull_needs_subscribers),
+    Claim(
+        "subscribers",
+        "5",
+        "With few subscribers, subscriber pull recovers less, and push does not",
+        pull_needs_subscribers,
+    ),
     Claim("patterns", "5", "With many patterns, push recovers less", push_needs_few_patterns),
 )
 EVALUATION = Evaluation(

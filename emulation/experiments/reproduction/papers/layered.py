@@ -40,7 +40,9 @@ def keeps_guarantees(runs: Runs) -> list[Condition]:
 def has_no_false_timeouts(runs: Runs) -> list[Condition]:
     constant_delay = {"shortest": LONGEST, "events": 20}
     printed = count(runs, "timeouts", constant_delay | {"printed_timeout": True})
-    return each({"with (4.1)": printed, "with our timeout": count(runs, "timeouts", constant_delay)}, NEVER)
+    return each(
+        {"with the thesis's timeout": printed, "with our timeout": count(runs, "timeouts", constant_delay)}, NEVER
+    )
 
 
 EVALUATION = Evaluation(
@@ -53,6 +55,12 @@ EVALUATION = Evaluation(
     claims=(
         Claim("healing", "4.5.3", "From any state, the system is legal within the bound (4.3)", heals_in_time),
         Claim("order", "4.5.4, 4.5.5", "Exchanges lose no event, and can keep their order", keeps_guarantees),
-        Claim("timeout", "4.5.3", "No broker times out without a fault", has_no_false_timeouts),
+        Claim(
+            "timeout",
+            "4.5.3",
+            "No broker times out without a fault",
+            has_no_false_timeouts,
+            "An exchange can move a broker further down the tree, for which the timeout (4.1) does not allow.",
+        ),
     ),
 )

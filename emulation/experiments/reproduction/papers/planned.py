@@ -107,10 +107,20 @@ EVALUATION = Evaluation(
     seed_key="exchanges.seed",
     run_time=5.0,
     claims=(
-        Claim("4.14", "4.4.3", "It saves control messages against strawman, on short and long cycles", sends_fewer),
+        Claim(
+            "4.14",
+            "4.4.3",
+            "The planned exchange saves control messages against strawman, on short and long cycles",
+            sends_fewer,
+        ),
         Claim("4.15", "4.4.3", "Strawman loses and duplicates more events, the longer the cycle", strawman_loses),
         Claim("4.15", "4.4.3", "The planned exchange loses, duplicates and reorders nothing", keeps_guarantees),
-        Claim("4.16", "4.4.3", "Its delay grows with the cycle, and is higher for causal order", ordering_delays),
+        Claim(
+            "4.16",
+            "4.4.3",
+            "The exchange's delay grows with the cycle, and is higher for causal order",
+            ordering_delays,
+        ),
     ),
     charts=(
         Chart(

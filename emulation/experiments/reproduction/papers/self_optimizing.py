@@ -103,9 +103,9 @@ CLAIMS = (
     Claim("5.6", "5.6.2", "Reconfigurations are a negligible part of the cost", reconfigurations_are_cheap),
     Claim("5.9", "5.6.3", "All heuristics save significantly against the static tree", all_save),
     Claim("5.9", "5.6.3", "With hotspots of clients, CI saves the most", partial(ci_is_best, NON_UNIFORM)),
-    Claim("5.9", "5.6.3", "It then saves over half of the forwarding cost", ci_saves_over_half),
+    Claim("5.9", "5.6.3", "With hotspots, CI saves over half of the forwarding cost", ci_saves_over_half),
     Claim("5.8", "5.6.3", "With uniformly placed clients, CI also saves the most", partial(ci_is_best, UNIFORM)),
-    Claim("5.8", "5.6.3", "It then saves nearly half of the total cost", ci_saves_nearly_half),
+    Claim("5.8", "5.6.3", "With uniform clients, CI saves nearly half of the total cost", ci_saves_nearly_half),
     Claim("5.13", "5.6.4", "Only lMST stops exchanging links; counts are per 1,000 ticks", only_mst_settles),
     Claim("associativity", "Virgillito, 4.1", "Associativity saves event messages", associativity_shortens_paths),
 )
