@@ -155,11 +155,31 @@ CLAIMS = (
     Claim(
         "frequent", "5", "Gossip recovers most losses, at 50 events a second", partial(recovers_most, LARGE_FREQUENT)
     ),
-    Claim("rare", "5", "Gossip recovers most losses, at 5 events a second", partial(recovers_most, LARGE_RARE)),
+    Claim(
+        "rare",
+        "5",
+        "Gossip recovers most losses, at 5 events a second",
+        partial(recovers_most, LARGE_RARE),
+        "Pull detects a loss only by the next event with the same publisher and pattern, which mostly comes after "
+        "the caches have dropped the lost one. The COUNTERS of our variant reveal the loss sooner.",
+    ),
     Claim("frequent", "5", "Gossip scales: delivery hardly drops from 30 to 100 dispatchers", scales),
-    Claim("frequent", "5", "Gossip's overhead is limited, compared with the events' own bits", overhead_is_limited),
+    Claim(
+        "frequent",
+        "5",
+        "Gossip's overhead is limited, compared with the events' own bits",
+        overhead_is_limited,
+        "The limit and the events' size are ours. Overhead falls in proportion as events grow.",
+    ),
     Claim("frequent", CHAPTER, "Either pull alone delivers less than their combination", single_pulls_trail),
-    Claim("frequent", CHAPTER, "Combined pull delivers about as much as push", combined_is_like_push),
+    Claim(
+        "frequent",
+        CHAPTER,
+        "Combined pull delivers about as much as push",
+        combined_is_like_push,
+        "Probably our P_forward, which lets a digest die out on the long paths of 100 dispatchers. In a trial with "
+        "rare events, a P_forward of 1 raised push's delivery by about as much as it trails here.",
+    ),
     Claim(
         "breaks",
         CHAPTER,
