@@ -94,7 +94,7 @@ def keys() -> dict[str, Key]:
 
 def _is_taken(key: Key, name: str) -> bool:
     """A plugin may replace a baseline, because its author is likely to use the protocol's name too."""
-    return name in key.choices and not key.choices[name].part.startswith("node.baselines.")
+    return name in key.choices and not key.choices[name].part.startswith("node.strategies.baselines.")
 
 
 @cache
