@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 HELP = "repeat a paper's evaluation, or one run of the papers' simulator"
 OVERLAY_HELP = "run the papers' simulator once: a given tree, links replaced on a schedule"
-ALL_HELP = "repeat all evaluations, which takes about an hour of CPU time"
+ALL_HELP = "repeat all evaluations, which takes an hour or two of CPU time"
 PAPERS = {  # name -> description, figures
     "dynamic-topology": (
         "reconciliation: cugola-frey-murphy-picco-dynamic-topology, section V",

@@ -106,7 +106,14 @@ CLAIMS = (
     Claim("5.9", "5.6.3", "With hotspots, CI saves over half of the forwarding cost", ci_saves_over_half),
     Claim("5.8", "5.6.3", "With uniformly placed clients, CI also saves the most", partial(ci_is_best, UNIFORM)),
     Claim("5.8", "5.6.3", "With uniform clients, CI saves nearly half of the total cost", ci_saves_nearly_half),
-    Claim("5.13", "5.6.4", "Only lMST stops exchanging links; counts are per 1,000 ticks", only_mst_settles),
+    Claim(
+        "5.13",
+        "5.6.4",
+        "Only lMST stops exchanging links; counts are per 1,000 ticks",
+        only_mst_settles,
+        "lMIT exchanges more links than in the thesis, probably because of noise in its counts of events. With exact "
+        "rates, a simplified model made less than half as many exchanges.",
+    ),
     Claim("associativity", "Virgillito, 4.1", "Associativity saves event messages", associativity_shortens_paths),
 )
 EVALUATION = Evaluation(
