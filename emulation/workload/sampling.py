@@ -1,4 +1,4 @@
-"""Samplers for the distributions in `topologies.schema.distributions`."""
+"""Samplers for the distributions in `topologies.scenario.schema.distributions`."""
 
 from __future__ import annotations
 

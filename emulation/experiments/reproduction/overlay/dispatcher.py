@@ -80,7 +80,7 @@ class OutOfBand:
 
 @mypyc_attr(allow_interpreted_subclasses=True)
 class Dispatcher(OverlayEndpoint):
-    """Serves as the endpoint and the channels of a routing core (`node.interfaces`)."""
+    """Serves as the endpoint and the channels of a routing core (`node.base.interfaces`)."""
 
     def __init__(
         self,
