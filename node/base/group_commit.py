@@ -106,7 +106,8 @@ class Database:
     def _change(self, key: Hashable, change: Change) -> None:
         self._pending.pop(key, None)
         self._pending[key] = change
-        if self._timer is None:
+        # An urgent commit without a timer is already due, and starts when the commit in progress ends.
+        if self._timer is None and not self._is_urgent:
             self._schedule(LAZY_DELAY)
 
     def commit_soon(self) -> None:

@@ -21,6 +21,16 @@ def test_the_publications_during_one_commit_share_the_next():
     assert world.acknowledged == {first, *others}
 
 
+def test_a_later_publication_does_not_postpone_the_commit_that_is_due():
+    world = chain(1)
+    events = set()
+    for _ in range(3):
+        events.add(world.publish())
+        world.run(COMMIT_TIME / 4)
+    world.run(2 * COMMIT_TIME)
+    assert world.acknowledged == events
+
+
 def test_publications_for_which_nobody_waits_share_a_commit_until_somebody_does():
     world = chain(1)
     rows = world.disks[0].tables["log"]
