@@ -8,8 +8,6 @@ from __future__ import annotations
 import argparse
 import os
 import shutil
-import subprocess
-import sys
 import tomllib
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
@@ -24,7 +22,6 @@ from benchmarks.worlds import bench_netns
 PAGE = measured.ROOT / "docs/results/performance.md"
 HOSTS = (100, 300, 1000)
 DURATION = 30  # s, of the runs with that many hosts
-HOURS = 6
 
 T = TypeVar("T")
 Table = Iterator[Sequence[object]]  # the header, then the rows
@@ -54,14 +51,6 @@ def scaling(compared: list[Build], rounds: int) -> Table:
             yield f"{hosts:,}", build.name, f"{cpu:.1f}", f"{run.memory:.0f}", f"{run.receptions:,}", cost
 
 
-def memory(compared: list[Build], rounds: int) -> Table:
-    yield "simulated hours", *range(1, HOURS + 1)
-    build = compared[-1]
-    program = f"from benchmarks.performance.long_run import measure; print(*measure({HOURS}))"
-    sizes = subprocess.check_output([sys.executable, "-c", program], cwd=measured.ROOT, env=build.env).split()
-    yield f"resident MB, {build.name}", *(f"{float(size):.0f}" for size in sizes)
-
-
 def netns(compared: list[Build], rounds: int) -> Table:
     yield "build", "most hosts in a valid run"
     found: list[int] = []
@@ -80,7 +69,7 @@ def nodes(compared: list[Build], rounds: int) -> Table:
             yield load, name, f"{1e3 * cost:.2f}"
 
 
-BENCHMARKS = {"typical": typical, "scaling": scaling, "memory": memory, "netns": netns, "nodes": nodes}
+BENCHMARKS = {"typical": typical, "scaling": scaling, "netns": netns, "nodes": nodes}
 PARK = (
     f"the density and movement of `park-30`, with {scenarios.EVENTS_PER_SECOND} events of {scenarios.PAYLOAD} bytes a "
     f"second and about {scenarios.SUBSCRIBERS_PER_EVENT} subscribers for each"

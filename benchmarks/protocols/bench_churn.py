@@ -12,7 +12,6 @@ import shlex
 import shutil
 from pathlib import Path
 
-import roamcast
 from benchmarks import measured
 from tests.support import pages
 from tests.support.command import ROOT, here
@@ -40,7 +39,6 @@ def main() -> None:
     stamp = measured.stamp(load=False)
     if args.study is None:
         run(sweep, study)
-    stamp += f"The runs were recorded by version {roamcast.load(study).runs[0].version}.\n"
     if "figure" in args.parts:
         run(plot, study)
         shutil.copyfile(study / "figure-ratio.svg", FIGURE)

@@ -1,8 +1,8 @@
-"""The default node and counter-based flooding on ordinary scenarios that are drawn at random.
+"""The default node beside three fixed strategies, on ordinary scenarios that are drawn at random.
 
 Run by name: python -m benchmarks.protocols.bench_drawn [--write] [--keep FOLDER] [--draws FIRST LAST]
 Tune on draws 1 to 40, and report on others. --write puts the tables into docs/results/which-protocol.md. A draw takes
-about half a processor minute; with --keep, a second start does only the missing runs.
+a few processor minutes; with --keep, a second start does only the missing runs.
 """
 
 from __future__ import annotations
@@ -18,16 +18,17 @@ from tests.support.drawn_scenarios import draw
 
 PAGE = measured.ROOT / "docs/results/which-protocol.md"
 COMMAND = "benchmarks/protocols/bench_drawn.py --write"
-BASELINE = "`counter_flood`"
-SETTINGS = {"default": {}, BASELINE: {"node.strategy": "counter_flood"}}
+DURATION = 200  # s
+SETTINGS = {"default": {}} | {
+    f"`{name}`": {"node.strategy": name} for name in ("subscription", "shortest_path", "counter_flood")
+}
 ALL_DRAWS = "data/draws.csv"
 COLUMNS = {  # heading: metric, scale, digits
     "% of the bound": ("ratio_to_bound", 100, 1),
     "p95 latency in ms": ("latency_p95", 1000, 0),
-    "bytes per delivery": ("bytes_per_delivery", 1, 0),
+    "airtime in %": ("airtime_share", 100, 1),
 }
 WORST_DRAWS = 5
-KEYED_DRAWS = 10
 MARGIN = 0.02  # of the bound
 
 Results = dict[str, list[Metrics]]  # by setting, in the order of the draws
@@ -37,25 +38,26 @@ def percent(share: float) -> str:
     return f"{100 * share:.1f} %"
 
 
-def summarize(runs: list[Metrics], baselines: list[Metrics]) -> dict[str, object]:
+def summarize(runs: list[Metrics], defaults: list[Metrics]) -> dict[str, object]:
     """Return one setting's column of the summary, by row label."""
-    pairs = list(zip(runs, baselines, strict=True))
+    pairs = list(zip(runs, defaults, strict=True))
     ratios = [run["ratio_to_bound"] for run in runs]
-    behind = sum(run["ratio_to_bound"] < baseline["ratio_to_bound"] - MARGIN for run, baseline in pairs)
-    cost = median(run["bytes_per_delivery"] / baseline["bytes_per_delivery"] for run, baseline in pairs)
+    leads = [run["ratio_to_bound"] - default["ratio_to_bound"] for run, default in pairs]
+    cost = median(run["airtime_share"] / default["airtime_share"] for run, default in pairs)
     violations = sum(run[key] for run in runs for key in ("twice", "unpublished", "unsubscribed"))
     return {
         "mean share of the bound": percent(mean(ratios)),
         "lowest share": percent(min(ratios)),
-        f"draws more than {100 * MARGIN:.0f} points below {BASELINE}": behind,
+        f"draws over {100 * MARGIN:.0f} points above the default": sum(lead > MARGIN for lead in leads),
+        f"draws over {100 * MARGIN:.0f} points below the default": sum(lead < -MARGIN for lead in leads),
         "median of the 95th percentiles of latency": f"{1000 * median(run['latency_p95'] for run in runs):,.0f} ms",
-        f"median of bytes per delivery, relative to {BASELINE}": f"{cost:.2f}",
+        "median airtime, relative to the default": f"{cost:.2f}",
         "delivered twice, unpublished or unsubscribed": int(violations),
     }
 
 
 def summary_table(numbers: range, results: Results) -> str:
-    columns = [summarize(runs, results[BASELINE]) for runs in results.values()]
+    columns = [summarize(runs, results["default"]) for runs in results.values()]
     rows = [[label, *(column[label] for column in columns)] for label in columns[0]]
     return measured.table([f"draws {numbers[0]} to {numbers[-1]}", *results], rows)
 
@@ -80,38 +82,21 @@ def write_draws(path: Path, numbers: range, results: Results) -> None:
     measured.write_csv(path, heading, rows)
 
 
-def key_summary(keyed: list[Metrics], plain: list[Metrics]) -> str:
-    losses = [100 * (base["ratio_to_bound"] - run["ratio_to_bound"]) for run, base in zip(keyed, plain, strict=False)]
-    return (
-        f"On the first {len(keyed)} draws, a group key costs the default node {mean(losses):z.1f} points on average, "
-        f"and at most {max(losses):.1f}.\n"
-    )
-
-
 def main() -> None:
     parser = argparse.ArgumentParser()
     parser.add_argument("--write", action="store_true")
     parser.add_argument("--keep", type=Path, metavar="FOLDER", help="keep the results here, and reuse them")
-    parser.add_argument("--draws", type=int, nargs=2, default=(101, 140), metavar=("FIRST", "LAST"))
+    parser.add_argument("--draws", type=int, nargs=2, default=(501, 520), metavar=("FIRST", "LAST"))
     args = parser.parse_args()
     numbers = range(args.draws[0], args.draws[1] + 1)
     stamp = measured.stamp(load=False)
-    runs = [draw(number).keys | setting for number in numbers for setting in SETTINGS.values()]
-    keyed_runs = [draw(number).keys | {"node.secret": "emulated"} for number in numbers[:KEYED_DRAWS]]
+    scenarios = [draw(number).keys | {"run.duration": DURATION} for number in numbers]
+    runs = [scenario | setting for scenario in scenarios for setting in SETTINGS.values()]
     with tempfile.TemporaryDirectory() as scratch:
         metrics = measure_all(runs, args.keep or Path(scratch))
-        keyed = measure_all(keyed_runs, args.keep or Path(scratch))
     results = {name: metrics[index :: len(SETTINGS)] for index, name in enumerate(SETTINGS)}
     legend = f"Of [all draws]({ALL_DRAWS}), these leave the default node with the lowest share of the bound:\n"
-    text = "\n".join(
-        [
-            stamp,
-            summary_table(numbers, results),
-            key_summary(keyed, results["default"]),
-            legend,
-            worst_table(numbers, results),
-        ]
-    )
+    text = "\n".join([stamp, summary_table(numbers, results), legend, worst_table(numbers, results)])
     print(text)
     if args.write:
         measured.write(PAGE, COMMAND, text)

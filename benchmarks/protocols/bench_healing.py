@@ -19,7 +19,7 @@ from roamcast.emulation.experiments.studies.backends import run_and_analyse
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs/results/self-stabilizing.md"
 COMMAND = "benchmarks/protocols/bench_healing.py --write"
-SEEDS = {30: 10, 100: 6, 200: 6}  # by hosts
+SEEDS = {30: 10, 100: 6}  # by hosts
 FAULT = 20  # s
 END = 45  # s
 CURES = {
@@ -38,7 +38,7 @@ def scenario(hosts: int, cure: str, seed: int) -> dict:
         "mobility": {"model": "random_waypoint", "area": [side, side], "speed": [0.5, 2], "pause": [0, 30]},
         "radio": {"range": 150},
         "node": dict(CURES[cure]),
-        "workload": {"kinds": 20, "subscriptions": 2, "publish_interval": hosts / 4, "payload": 0},
+        "workload": {"kinds": 20, "subscriptions": 2, "publish_interval": hosts / 4},
         "faults": [{"at": FAULT, "action": "corrupt", "chance": 0.3}],
     }
 

@@ -61,7 +61,6 @@ def scenario(row: str, optimize: str, seed: int) -> topologies.Scenario:
             "radio": {"range": 200},
             "node": {"optimize": optimize} | (SMALL_CACHE if optimize in ("ci", "mit") else {}),
             "workload": {
-                "payload": 0,
                 "subscribe": [{"hosts": hosts, "filters": [f"group = {n}"]} for n, hosts in enumerate(groups)],
                 "publish": [
                     {"hosts": hosts, "every": 4, "jitter": 0.1, "event": {"group": n}} for n, hosts in enumerate(groups)

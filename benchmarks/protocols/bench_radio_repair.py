@@ -1,41 +1,26 @@
 """Tree repair time after the loss of a radio link, in `sim`, for several beacon intervals.
 
-Run by name: python -m benchmarks.protocols.bench_radio_repair [--seeds N] [--scenario FILE] [--write] [INTERVAL ...]
-Target: repaired within 2 s of the loss at walking speed. With --write the table takes its place in
-docs/results/tree.md. In virtual time, so the machine's load changes nothing.
+Run by name: python -m benchmarks.protocols.bench_radio_repair [--seeds N] [--write] [INTERVAL ...]
+--write puts the table into docs/results/tree.md.
 """
 
 from __future__ import annotations
 
 import argparse
-import statistics
 import tempfile
 from pathlib import Path
 
+import numpy as np
+
 from benchmarks import measured
 from roamcast import topologies
-from roamcast.emulation import records, runner
+from roamcast.analysis.driver import analyse_run
+from roamcast.emulation import runner
 from tests.system import repairs
 
-ROOT = Path(__file__).resolve().parents[2]
-PAGE = ROOT / "docs/results/tree.md"
+PAGE = measured.ROOT / "docs/results/tree.md"
 COMMAND = "benchmarks/protocols/bench_radio_repair.py --write"
-HEAD = (
-    "| `hello_interval`, s | repairs | median, s | 95th perc., s | worst, s | within 2 s | delivered "
-    "| bytes per delivery | closed in error | cut off / radio back / open at the end |\n"
-    "|---|---|---|---|---|---|---|---|---|---|"
-)
-
-
-def _sent(directory: Path) -> dict[str, int]:
-    """Bytes of UDP payload by message type."""
-    found: dict[str, int] = {}
-    for file in (directory / "nodes").iterdir():
-        for record in records.read(file):
-            if record["kind"] == "traffic":
-                for row in record["sent"]:
-                    found[row["type"]] = found.get(row["type"], 0) + row["bytes"]
-    return found
+HEADING = ("`hello_interval`, s", "repairs", "median, s", "95 %, s", "worst, s", "closed in error", "airtime")
 
 
 def _flaps(directory: Path) -> int:
@@ -53,60 +38,34 @@ def _flaps(directory: Path) -> int:
     return flaps
 
 
-def measure(path: Path, interval: float, seeds: range) -> str:
-    """The table's row of one interval."""
-    seconds = []
-    sent = 0
+def row(interval: float, seeds: range) -> list[object]:
+    durations = []
+    airtimes = []
     flaps = 0
-    got = 0
-    due = 0
-    other = [0, 0, 0]
     for seed in seeds:
-        overrides = {"node.hello_interval": interval, "run.seed": seed, "run.capture": False}
-        overrides |= {"node.strategy": "subscription", "workload.payload": 0}
-        scenario = topologies.load(path, overrides)
+        overrides = {"node.strategy": "subscription", "node.hello_interval": interval, "run.seed": seed}
+        scenario = topologies.load(measured.ROOT / "topologies/park-30.toml", overrides | {"run.capture": False})
         with tempfile.TemporaryDirectory() as folder:
             directory = runner.run(scenario, Path(folder) / "run")
-            run = scenario.run
-            found = repairs.measure(directory, run.warm_up)
-            had, should = repairs.delivered(directory, *run.window, run.deadline, run.grace)
-            sent += sum(_sent(directory).values())
+            durations += repairs.measure(directory, scenario.run.warm_up).seconds
             flaps += _flaps(directory)
-        seconds += found.seconds
-        other = [a + b for a, b in zip(other, found[1:])]
-        got = got + had
-        due = due + should
-    seconds.sort()
-    row = (
-        f"{interval:g}",
-        len(seconds),
-        f"{statistics.median(seconds):.2f}",
-        f"{seconds[int(0.95 * len(seconds))]:.2f}",
-        f"{seconds[-1]:.2f}",
-        f"{100 * sum(s <= 2 for s in seconds) / len(seconds):.1f} %",
-        f"{100 * got / due:.1f} %",
-        f"{sent / got:.0f}",
-        flaps,
-        f"{other[0]} / {other[1]} / {other[2]}",
-    )
-    return f"| {' | '.join(map(str, row))} |"
+            airtimes.append(analyse_run(directory).numbers["airtime_share"])
+    quantiles = (f"{value:.2f}" for value in np.quantile(durations, [0.5, 0.95, 1]))
+    return [f"{interval:g}", len(durations), *quantiles, flaps, f"{100 * np.mean(airtimes):.1f} %"]
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser()
+    parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("intervals", nargs="*", type=float, default=[0.33, 0.5, 1.0])
     parser.add_argument("--seeds", type=int, default=3)
-    parser.add_argument("--scenario", type=Path, default=ROOT / "topologies" / "park-30.toml")
     parser.add_argument("--write", action="store_true", help=f"put the table into {PAGE.name}")
-    options = parser.parse_args()
+    args = parser.parse_args()
     stamp = measured.stamp(load=False)
-    print(stamp, HEAD, sep="\n", flush=True)
-    rows = []
-    for interval in options.intervals:
-        rows.append(measure(options.scenario, interval, range(1, options.seeds + 1)))
-        print(rows[-1], flush=True)
-    if options.write:
-        measured.write(PAGE, COMMAND, "\n".join([stamp, HEAD, *rows, ""]))
+    rows = [row(interval, range(1, args.seeds + 1)) for interval in args.intervals]
+    text = f"{stamp}\n{measured.table(HEADING, rows)}"
+    print(text, end="")
+    if args.write:
+        measured.write(PAGE, COMMAND, text)
 
 
 if __name__ == "__main__":

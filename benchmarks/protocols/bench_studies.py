@@ -2,27 +2,28 @@
 
 The README shows the figure of pause-time too, and gets its caption.
 
-    python -m benchmarks.protocols.bench_studies {filters | pause-time} [--study DIR]
+    python -m benchmarks.protocols.bench_studies {filters | pause-time}
 
-Without --study, this first sweeps the shipped study into studies/NAME, or resumes that sweep.
+The runs go to studies/NAME. That folder must not exist yet, because the sweep's cost is measured too.
 """
 
 from __future__ import annotations
 
 import argparse
+import os
 import re
 import shlex
 import shutil
-from collections.abc import Iterator, Mapping
-from pathlib import Path
+from collections.abc import Iterator
 
 import roamcast
 from benchmarks import measured
+from benchmarks.processes import measure
 from roamcast.analysis import Results
 from roamcast.analysis.metrics.registry import BY_KEY
 from roamcast.analysis.report.text import format_estimate
 from tests.support import pages
-from tests.support.command import ROOT, here
+from tests.support.command import ROOT
 
 PAGE = "results/studies.md"
 
@@ -49,12 +50,17 @@ STUDIES = {
 }
 
 
-def write_caption(name: str, description: str, seeds: int, keys: Mapping[str, object]) -> None:
-    """Replace the README's image of a study, and the line below it. `keys` are those of one of its runs."""
+def count_seeds(results: Results) -> int:
+    return len({run.seed for run in results.runs})
+
+
+def write_caption(name: str, description: str, results: Results, minutes: float) -> None:
+    """Replace the README's image of a study, and the line below it. `minutes` is the sweep's CPU time."""
     figure = f"docs/results/figures/studies/{name}.svg"
+    keys = results.runs[0].keys
     caption = (
-        f"Each point is the mean of {seeds} runs with {keys['hosts.count']} hosts. A run lasts "
-        f"{keys['run.duration']:g} s, including {keys['run.warm_up']:g} s of warm-up."
+        f"Each point is the mean of {count_seeds(results)} runs of {keys['run.duration']:g} s with "
+        f"{keys['hosts.count']} hosts. All runs took {minutes:.0f} CPU minutes."
     )
     readme = ROOT / "README.md"
     pattern = rf"!\[.*\]\({re.escape(figure)}\)\n\nEach point .*"
@@ -66,27 +72,24 @@ def write_caption(name: str, description: str, seeds: int, keys: Mapping[str, ob
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("name", choices=STUDIES)
-    parser.add_argument("--study", type=Path, help="the folder of a finished sweep")
     args = parser.parse_args()
-    default = f"studies/{args.name}"
-    folder = (args.study or ROOT / default).resolve()
+    folder = ROOT / "studies" / args.name
+    if folder.exists():
+        parser.error(f"{folder} exists; move or delete it")
     stamp = measured.stamp(load=False)
-    sweep, plot = next(block for block in pages.blocks(PAGE, "sh") if default in block).splitlines()
-    for command in [plot] if args.study else [sweep, plot]:
-        done = here(*(folder if word == default else word for word in shlex.split(command)[1:]), cwd=ROOT)
-        assert done.returncode == 0, done.stderr
+    commands = next(block for block in pages.blocks(PAGE, "sh") if f"studies/{args.name}" in block).splitlines()
+    os.chdir(ROOT)
+    sweep, _ = (measure([ROOT / "roamcast", *shlex.split(command)[1:]]) for command in commands)
     figure = f"figures/studies/{args.name}.svg"
     shutil.copyfile(folder / "figure-panels.svg", pages.DOCS / "results" / figure)
     results = roamcast.load(folder)
     description, tabulate = STUDIES[args.name]
     header, *rows = tabulate(results)
-    table = "".join(f"| {' | '.join(row)} |\n" for row in [header, ["---"] * len(header), *rows])
-    seeds = len({run.seed for run in results.runs})
-    stamp += f"The runs were recorded by version {results.runs[0].version}, with {seeds} seeds per point.\n"
-    text = f"{stamp}\n![{description}]({figure})\n\n{table}"
+    stamp += f"Each point has {count_seeds(results)} seeds.\n"
+    text = f"{stamp}\n![{description}]({figure})\n\n{measured.table(header, rows)}"
     measured.write(pages.DOCS / PAGE, f"benchmarks/protocols/bench_studies.py {args.name}", text)
     if args.name == "pause-time":
-        write_caption(args.name, description, seeds, results.runs[0].keys)
+        write_caption(args.name, description, results, sweep.cpu["total"] / 60)
 
 
 if __name__ == "__main__":

@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 LABELS = {
     "adaptive": "default",
     "tree": "tree",
+    "shortest_path": "shortest path",
     "mpl": "MPL",
     "flooding": "flooding",
     "structureless": "structure-less",
@@ -27,6 +28,7 @@ METRICS = {
 PROTOCOLS = {
     "adaptive": {},
     "tree": {"node.strategy": "subscription"},
+    "shortest_path": {"node.strategy": "shortest_path"},
     "mpl": {"node.strategy": "mpl"},
     "flooding": {"node.strategy": "counter_flood"},
     "structureless": {"node.strategy": "structureless"},
@@ -35,7 +37,7 @@ PROTOCOLS = {
 }
 SYSTEMS = {"roamcast": [], "mqtt": ["--set=middleware.system=mqtt"], "zenoh": ["--set=middleware.system=zenoh"]}
 SCENARIOS = ("walking", "driving", "churn")  # files in this folder
-SIMULATED_SEEDS = 5
+SIMULATED_SEEDS = 3
 REAL_TIME_SEEDS = 3
 BASE = "base scenario"
 

@@ -6,17 +6,31 @@ from statistics import fmean
 
 import pytest
 
-from benchmarks.protocols.bench_busy_channel import PROTOCOLS, SCENARIOS, simulate
 from roamcast import topologies
+from roamcast.analysis.metrics.streaming import MetricsCollector
+from roamcast.emulation.observe import observe
 from roamcast.node.config import NodeConfig
-from tests.support.guest import roamcast
+from tests.support.guest import ROOT, roamcast
 from tests.system import repairs
 
+SCENARIOS = ROOT / "topologies/envelope"
 
-def numbers(row: str, overrides: dict | None = None) -> dict[str, float]:
-    result = simulate(row, overrides or {})
+
+def numbers(name: str, overrides: dict) -> dict[str, float]:
+    """Simulate a scenario, and return its metrics with `closed_in_range`, the links that were closed in error."""
+    scenario = topologies.load(SCENARIOS / f"{name}.toml", overrides)
+    collector = MetricsCollector(scenario)
+    changes = []
+
+    def record(t: float, node: int, kind: str, fields: dict) -> None:
+        collector.record(t, node, kind, fields)
+        if kind in repairs.KINDS:
+            changes.append({"t": t, "node": node, "kind": kind, **fields})
+
+    observe(scenario, record)
+    result = collector.metrics()
     assert result["twice"] == result["unsubscribed"] == 0
-    return result
+    return result | {"closed_in_range": repairs.closed_in_range(changes)}
 
 
 @pytest.mark.expensive_after(1)
@@ -27,11 +41,11 @@ def test_a_burst_closes_no_link(secret):
 
 @pytest.mark.expensive
 def test_overload_delivers_more_than_flooding():
-    def goodput(settings: dict) -> float:
-        runs = [numbers("load-400", {"run.duration": 16, "run.seed": seed} | settings) for seed in range(1, 5)]
-        return fmean(run["goodput"] for run in runs)
+    def delivered(settings: dict) -> float:
+        overload = {"workload.publish_interval": 30 / 400, "run.duration": 16}  # 400 events a second
+        return fmean(numbers("load", overload | settings | {"run.seed": seed})["delivered"] for seed in range(1, 5))
 
-    assert goodput({}) > goodput(PROTOCOLS["flood"])
+    assert delivered({}) > delivered({"node.strategy": "flood"})
 
 
 @pytest.mark.expensive

@@ -2,7 +2,7 @@
 
 jaeger-self-managing-thesis, sections 4.4.3 and 5.6 and Table A.1. The thesis calls it transit-stub and generates it
 with BRITE's top-down model: a Waxman graph of domains, and a Waxman graph of routers in each. This module implements
-that model; docs/results/exchange.md compares the two. Bandwidths are left out, because no experiment uses them.
+that model. Bandwidths are left out, because no experiment uses them.
 """
 
 from __future__ import annotations
