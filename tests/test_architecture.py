@@ -66,6 +66,7 @@ def imports(tree: ast.AST) -> Iterator[tuple[int, str]]:
                 yield item.lineno, item.args[0].value
 
 
+@pytest.mark.extended
 def test_no_import_cycles():
     """Imports inside functions and for type checkers count too."""
     names = product_modules()
@@ -122,6 +123,7 @@ def test_the_node_needs_only_cbor2_trio_and_anyio():
     assert not wrong
 
 
+@pytest.mark.extended
 def test_the_protocols_use_no_io_clock_or_global_randomness():
     wrong = []
     for path in modules("node"):
@@ -187,6 +189,7 @@ def test_no_module_uses_the_private_names_of_others():
     assert not wrong
 
 
+@pytest.mark.extended
 def test_reconciler_variants_use_no_private_names_of_their_bases():
     known = {found.name: found for package in PACKAGES for path in modules(package) for found in classes(path)}
     inside = set().union(*(private_names(found) for path in modules("node/reconcile") for found in classes(path)))

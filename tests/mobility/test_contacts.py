@@ -203,6 +203,7 @@ def test_contacts_agree_with_the_distance_at_every_closest_approach(movement, ra
                     assert not strictly, (i, j, t, distance)
 
 
+@pytest.mark.extended
 def test_the_spatial_index_misses_no_contact():
     """Compare with pairwise distances at 300 instants, and with the contacts of 60 pairs computed in isolation."""
     count = 120

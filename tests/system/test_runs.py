@@ -122,6 +122,7 @@ def test_the_park_scenario_delivers_most_events(park):
     assert len(due & had) / len(due) > 0.7
 
 
+@pytest.mark.extended
 def test_a_run_repeats_byte_for_byte_whatever_the_hash_seed(tmp_path):
     """Use the radio model that draws the most random numbers."""
     path = scenario_file(

@@ -88,6 +88,7 @@ def test_overlapping_exchanges_lose_nothing_and_need_no_repair():
     assert found["busy"]
 
 
+@pytest.mark.extended
 def test_exchanges_during_faults_create_no_cycle_and_leave_correct_tables():
     found = outcomes(faulty, range(8))
     assert found["done"] > 10
