@@ -45,12 +45,15 @@ def count_messages(event: Event, interested: Iterable[int]) -> tuple[int, int]:
     """
     forwarded = event.records("forwarded")
     sent = {(host, link) for _, host, _, links, _ in forwarded for link in links}  # a message is (sender, link)
+    routed = {(host, link) for _, host, _, links, is_late in forwarded if not is_late for link in links}
     relayed = sent & {(_other_end(host, link), link) for _, host, link, links, _ in forwarded if link and links}
     duplicates = {(_other_end(host, link), link) for _, host, link in event.records("duplicate") if link}
     # A sender also drops an event that has arrived, if the acknowledgement is missing.
     lost = (sent & {(host, link) for _, host, link, _ in event.records("event_dropped")}) - relayed - duplicates
-    # Stronger evidence comes later, and overwrites weaker evidence.
-    candidates = *sorted(lost), *sorted(sent - lost - duplicates - relayed), *sorted(relayed)
+    arrived = (sent - lost - duplicates) | relayed
+    # Stronger evidence comes later, and overwrites weaker evidence. A host that got a routed message had the event
+    # before any backfill, which reaches such a host only after its restart.
+    candidates = *sorted(lost), *sorted(arrived, key=lambda message: (message in routed, message in relayed, message))
     first_message = {_other_end(*message): message for message in candidates}
     first_message.pop(event.source, None)
     useful = set(lost)
@@ -58,7 +61,6 @@ def count_messages(event: Event, interested: Iterable[int]) -> tuple[int, int]:
         while (message := first_message.get(host)) is not None and message not in useful:
             useful.add(message)
             host = message[0]
-    routed = {(host, link) for _, host, _, links, is_late in forwarded if not is_late for link in links}
     return len(routed), len(routed - useful)
 
 

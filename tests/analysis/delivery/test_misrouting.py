@@ -48,6 +48,13 @@ def test_the_copies_of_backfill_are_not_counted_but_make_the_messages_before_the
     assert count_messages(Event("0.1.1", {"forwarded": forwarded}), [2]) == (1, 0)
 
 
+def test_backfill_to_a_restarted_relay_leaves_the_first_messages_useful():
+    routed = [(1.0, 0, None, [A], None), (1.1, 1, A, [B], None)]
+    backfill = [(9.0, 2, None, [B], True), (9.1, 1, B, [A], True)]
+    event = Event("0.1.1", {"forwarded": routed + backfill, "duplicate": [(9.2, 0, A)]})
+    assert count_messages(event, [1, 2]) == (2, 0)
+
+
 @pytest.mark.expensive
 def test_events_buffered_for_a_detached_client_are_not_misrouted(tmp_path):
     scenario = topologies.build(
