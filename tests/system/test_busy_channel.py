@@ -52,7 +52,8 @@ def test_overload_delivers_more_than_flooding():
 def test_one_setting_keeps_links_open_at_five_kilobits_per_second():
     slow = {"radio.base_rate": 5000, "radio.data_rate": 5000, "mobility.speed": 0.01, "workload.publish_interval": 1000}
     times = {"run.duration": 6000, "run.warm_up": 2000, "run.deadline": 1000}
-    result = numbers("park", slow | times | {"node.time_scale": 200})
+    # At this speed and load, the default strategy would close all links on purpose, to leave the tree.
+    result = numbers("park", slow | times | {"node.time_scale": 200, "node.strategy": "subscription"})
     assert result["closed_in_range"] == 0
 
 
