@@ -71,6 +71,10 @@ class FragmentQueue:
         """Return whether any message is partly sent."""
         return bool(self._started)
 
+    def is_streaming(self) -> bool:
+        """Return whether this queue has begun to send a long message whose sender can choose another neighbor."""
+        return self.resume_at > -math.inf
+
     def reroutable(self) -> list[Transfer]:
         """Return the messages whose senders can choose another neighbor, oldest first."""
         return [transfer for transfer in self._queue if transfer.on_failure is not None]

@@ -158,17 +158,24 @@ class SourceRouter(Component):
                 del self._waiting[neighbor]
             elif now >= queue.resume_at and not self._relay.has_in_flight(neighbor):
                 transfer, fragment = queue.pop()
-                self._send_fragment(neighbor, transfer, fragment, transfer.is_fragmented or queue.is_interleaving())
+                self._send_fragment(neighbor, queue, transfer, fragment)
                 if transfer.fragments and transfer.on_failure is not None:
                     queue.resume_at = now + self._fragment_spacing
         if self._waiting:
             self._endpoint.env.call_later(POLL_INTERVAL, self._send_fragments)
 
-    def _send_fragment(self, neighbor: NodeId, transfer: Transfer, fragment: wire.Routed, is_paced: bool) -> None:
+    def _send_fragment(self, neighbor: NodeId, queue: FragmentQueue, transfer: Transfer, fragment: wire.Routed) -> None:
         failed = partial(self._on_fragment_failed, neighbor, transfer)
         is_reroutable = transfer.on_failure is not None and not transfer.is_direct
-        # The radio has retried already, and the relay goes on while it hears the neighbor. Another path costs less.
-        tries = 1 if is_reroutable else len(ACK_TIMEOUTS)
+        if not is_reroutable:
+            tries = len(ACK_TIMEOUTS)
+        elif queue.is_streaming():
+            # The neighbor has just acknowledged a fragment, and a failure would waste all that it has received.
+            tries = 2
+        else:
+            # The radio has retried already, and the relay goes on while it hears the neighbor. Another path costs less.
+            tries = 1
+        is_paced = transfer.is_fragmented or queue.is_interleaving()
         # Among paced fragments, the radio's retries find a pause much sooner than the relay's.
         may_broadcast = is_reroutable and self._may_broadcast and not is_paced
         self._relay.send(neighbor, fragment, failed, is_reroutable or transfer.is_direct, tries, may_broadcast)

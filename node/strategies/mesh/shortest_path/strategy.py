@@ -14,6 +14,7 @@ it no further. A held event is lost if it leaves the store, or if MAX_HELD other
 
 from __future__ import annotations
 
+import math
 from collections import deque
 from collections.abc import Callable, Sequence
 from functools import partial
@@ -22,6 +23,7 @@ from typing import Final, NamedTuple
 
 from roamcast.node import wire
 from roamcast.node.filters import Filter
+from roamcast.node.link.unicast.source_route import MAX_WAIT
 from roamcast.node.routing.strategy import Context
 from roamcast.node.strategies.mesh import node_set
 from roamcast.node.strategies.mesh.event import Event
@@ -64,6 +66,9 @@ RELAY_TIME: Final = 0.5
 # This many latest unicasts are remembered in case their relay goes down. They must span the seconds until its silence
 # is noticed, but each failure searches them all.
 MAX_RELAYED: Final = 256
+# A node chooses no floods for this many seconds after it has sent a large event. That covers the wait in its queue, and
+# the first hops of the transfer.
+LARGE_EVENT_TIME: Final = 2 * MAX_WAIT
 
 
 class _Transfer(NamedTuple):
@@ -104,6 +109,7 @@ class ShortestPath(Mpl):
         self._held: BoundedDict[EventId, set[NodeId]] = BoundedDict(MAX_HELD)  # with their targets
         self._is_retry_scheduled = False
         self._relayed: deque[_Relayed] = deque(maxlen=MAX_RELAYED)
+        self._large_event_sent_at = -math.inf  # s
         self.hop_handlers[wire.Distances] = self._distances_received
         self.hop_handlers[wire.HostFilters] = self._host_filters.received
 
@@ -170,6 +176,9 @@ class ShortestPath(Mpl):
         # A large event is not flooded, because every host would then fetch it by unicast.
         if size > MAX_FLOODED_BYTES or not targets:
             return False
+        # The fragments of a large event collide with broadcasts at hidden terminals, and leave no room for repairs.
+        if self._env.now() < self._large_event_sent_at + LARGE_EVENT_TIME:
+            return False
         reachable = list(filter(distances.is_reachable, targets))
         hops = distances.mean(reachable) / (LINK_COST + distances.interval / 2) if reachable else 1.0
         turnover = self._two_hop.turnover if reachable else 0.0
@@ -225,6 +234,8 @@ class ShortestPath(Mpl):
             if not transfer.is_late and self._try_fallback(event):
                 return 0.0
             self._hold(event, unroutable)
+        if branches and wire_size(event) > MAX_FLOODED_BYTES:
+            self._large_event_sent_at = self._env.now()
         airtime = 0.0
         for neighbor, targets in branches.items():
             on_failure = partial(self._unicast_failed, neighbor, transfer._replace(targets=targets))

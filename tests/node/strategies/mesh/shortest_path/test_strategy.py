@@ -179,6 +179,26 @@ def test_a_large_event_waits_for_a_host_out_of_reach(absence):
     assert len(world.hops()) <= 4
 
 
+def test_small_events_are_not_flooded_beside_a_large_one():
+    world = MeshWorld(6, *clique(range(6)), subscribers=dict.fromkeys(range(1, 6), A))
+    world.publish(0, size=LARGE)
+    world.publish(0, wait=strategy.LARGE_EVENT_TIME)
+    assert not world.broadcasters()
+    world.publish(0)
+    assert world.broadcasters() == [0]
+
+
+def test_a_large_event_survives_a_fragment_that_the_radio_gave_up():
+    world = MeshWorld(2, (0, 1), subscribers={1: A})
+    world.publish(0, size=LARGE, wait=0.02)
+    world.loss = 1.0
+    world.run(0.02)
+    world.loss = 0.0
+    world.run(2)
+    assert world.hops() == [(0, 1)]
+    assert world.delivered[1] == [0]
+
+
 @pytest.mark.parametrize("absence", [0.0, 10.0], ids=["at a dead end", "at the publisher"])
 def test_a_saturated_channel_causes_no_flood(absence):
     world = cut_off(absence)
