@@ -379,6 +379,9 @@ class RoamingClient:
 
     def _on_update(self, update: Update) -> None:
         content: Received | Gap | None = update.gap
+        # Without `state`, every restart loses the log of the own events, for which no guarantee applies.
+        if update.gap and update.gap.reason == "log_lost" and update.publisher == self.id and not self._settings.state:
+            content = None
         if update.event is not None:
             content = _as_received(update.event, update.recovered)._replace(late=update.late, age=update.age)
         with self._changed:
