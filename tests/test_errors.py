@@ -24,6 +24,7 @@ COMMAND_ONLY = (
     "emulation/field/fleet/",
     "emulation/experiments/reproduction/",
     "node/host/checks.py",
+    "node/host/daemon.py",
     "node/host/recording/journal_replay.py",
     "node/host/network/wifi_setup.py",
     "node/host/startup.py",

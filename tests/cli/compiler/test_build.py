@@ -84,7 +84,7 @@ def test_an_edit_takes_effect_at_once(copy):
     source = copy / "node/broker/broker.py"
     original = source.read_text()
     source.write_text(original + "EDITED: int = 'yes'\n")
-    assert python(copy, "-c", "from roamcast.node import broker; print(broker.EDITED)") == "yes\n"
+    assert python(copy, "-c", "from roamcast.node.broker import broker; print(broker.EDITED)") == "yes\n"
     assert not is_compiled(copy)
     assert "node/broker/broker.py:" in roamcast(copy, "compile", status=1)
     source.write_text(original)
