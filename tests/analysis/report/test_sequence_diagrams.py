@@ -1,14 +1,15 @@
-"""The limits on the repairs that a report marks and draws."""
+"""The repairs that a report marks and draws, and the limits on them."""
 
 from __future__ import annotations
+
+import json
 
 import pytest
 
 from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.report import sequence_diagrams
+from roamcast.analysis.report.event_traces import TICK
 from tests.analysis.support.simulated import link_break
-
-pytestmark = pytest.mark.extended
 
 
 @pytest.fixture(scope="module")
@@ -41,3 +42,26 @@ def test_a_long_diagram_is_cut_off(result, monkeypatch):
     diagram = sequence_diagrams.sequence_diagrams(result)[0]["replacements"]["repair"]["marks"][0]["diagram"]
     assert len(diagram["steps"]) == 4
     assert diagram["omitted"] > 10
+
+
+def test_the_diagrams_share_the_limit_on_their_size(result, monkeypatch):
+    def sizes() -> list[int]:
+        marks = sequence_diagrams.sequence_diagrams(result)[0]["replacements"]["repair"]["marks"]
+        return [len(json.dumps(mark["diagram"], separators=(",", ":"))) for mark in marks if "diagram" in mark]
+
+    total = sum(sizes())
+    for limit, drawn in ((total, 3), (total - 1, 2)):
+        monkeypatch.setattr(sequence_diagrams, "MAX_BYTES", limit)
+        assert len(sizes()) == drawn
+
+
+def test_a_step_has_its_time_since_the_break_its_label_and_its_hosts(result):
+    data, _ = sequence_diagrams.sequence_diagrams(result)
+    mark = data["replacements"]["repair"]["marks"][0]
+    assert (mark["t"], mark["old"], mark["new"]) == (round(8 / TICK), (4, 2), (4, 3))
+    diagram = mark["diagram"]
+    assert (diagram["omitted"], diagram.get("caption")) == (0, None)
+    steps = [(data["labels"][label], *hosts) for _, label, *hosts in diagram["steps"]]
+    assert (diagram["steps"][0][0], steps[0]) == (0, ("loses radio contact with 2", 4))
+    assert ("JOIN", 4, [3]) in steps
+    assert ("LEAVE", 4, [], (2,)) in steps

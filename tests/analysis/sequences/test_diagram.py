@@ -18,8 +18,6 @@ from roamcast.emulation.worlds.sim.world import EPOCH
 from roamcast.node import wire
 from tests.analysis.support.simulated import BREAK, handoff, link_break
 
-pytestmark = pytest.mark.extended
-
 HEADERS = 42  # bytes of Ethernet, IPv4 and UDP
 ROUTINE = {"HELLO", "BEAT", "NEWS", "MISSED", "LOAD", "MODE", "LEADER", "SETTINGS", "ACK", "RELAY_ACK", "ADDRESSED"}
 
@@ -78,6 +76,7 @@ def notes(diagram: Diagram) -> list[tuple[int, str]]:
     return [(step.host, step.text) for step in diagram.steps if isinstance(step, Note)]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("node", "characteristic"),
     [
@@ -115,6 +114,7 @@ def test_a_handoff_has_the_messages_of_the_capture(tmp_path):
     assert len(diagram.pairs) == sum(sent.type == "HAND_OUT" for sent in expected)
 
 
+@pytest.mark.extended
 def test_a_buffer_that_is_handed_over_in_fragments_is_one_message_on_each_hop(tmp_path):
     path = handoff(tmp_path, payload=900)
     [diagram] = diagrams_of(path)
@@ -124,12 +124,14 @@ def test_a_buffer_that_is_handed_over_in_fragments_is_one_message_on_each_hop(tm
     assert (2, f"has {len(handed[0].fields['events'])} events from 0") in notes(diagram)
 
 
+@pytest.mark.extended
 def test_encrypted_captures_are_read(tmp_path):
     pytest.importorskip("cryptography")
     [diagram] = diagrams_of(link_break(tmp_path, {"encryption": True, "secret": "emulated"}))
     assert {"JOIN", "SUB", "LATE"} <= {sent.type for sent in drawn(diagram)}
 
 
+@pytest.mark.extended
 def test_the_updates_of_an_unrelated_subscription_are_left_out(tmp_path):
     workload = {
         "subscribe": [{"hosts": [4], "filter": "kind = 'g'"}, {"hosts": [0], "at": 8.1, "filter": "kind = 'h'"}],
@@ -145,6 +147,7 @@ def test_the_updates_of_an_unrelated_subscription_are_left_out(tmp_path):
     ]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("backfill_window", "reason"), [(10, None), (0, "link_broke")])
 def test_the_events_of_the_outage_are_delayed_or_else_lost(tmp_path, backfill_window, reason):
     [diagram] = diagrams_of(link_break(tmp_path, {"backfill_window": backfill_window}))
@@ -153,6 +156,7 @@ def test_the_events_of_the_outage_are_delayed_or_else_lost(tmp_path, backfill_wi
     assert diagram.pairs[0]["reason"] == reason
 
 
+@pytest.mark.extended
 def test_a_crashed_parent_is_the_start_of_the_repair(tmp_path):
     faults = [
         {"at": 0, "action": "cut", "link": [3, 4]},
@@ -164,6 +168,7 @@ def test_a_crashed_parent_is_the_start_of_the_repair(tmp_path):
     assert diagram.pairs
 
 
+@pytest.mark.extended
 def test_without_captures_a_diagram_has_the_records(tmp_path):
     path = link_break(tmp_path)
     [complete] = diagrams_of(path)
@@ -176,6 +181,7 @@ def test_without_captures_a_diagram_has_the_records(tmp_path):
     assert diagram.pairs == complete.pairs
 
 
+@pytest.mark.extended
 def test_captures_that_reached_their_size_limit_give_no_messages(tmp_path):
     path = link_break(tmp_path)
     manifest = path / "manifest.json"
@@ -184,6 +190,7 @@ def test_captures_that_reached_their_size_limit_give_no_messages(tmp_path):
     assert diagram.messages is None
 
 
+@pytest.mark.extended
 def test_a_capture_that_ends_within_a_packet_is_read_up_to_there(tmp_path):
     path = link_break(tmp_path)
     [complete] = diagrams_of(path)

@@ -7,6 +7,8 @@ import re
 import pytest
 
 from roamcast.analysis.driver import analyse_run
+from roamcast.cli.commands import explain
+from tests.analysis.support.histories import make_history, rows
 from tests.analysis.support.simulated import hidden_terminals, link_break, simulate
 from tests.support.command import here
 
@@ -69,7 +71,6 @@ def repaired(tmp_path_factory):
     return folder
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("arguments", [(), ("repairs",)])
 def test_repairs_are_listed(repaired, arguments):
     lines = here("explain", "run", *arguments, cwd=repaired).stdout.splitlines()
@@ -78,7 +79,6 @@ def test_repairs_are_listed(repaired, arguments):
     assert lines[-1].endswith("roamcast explain run repair-1")
 
 
-@pytest.mark.extended
 def test_a_repair_is_shown_as_a_sequence_diagram(repaired):
     lines = here("explain", "run", "repair-1", cwd=repaired).stdout.splitlines()
     assert lines[:4] == [
@@ -94,9 +94,31 @@ def test_a_repair_is_shown_as_a_sequence_diagram(repaired):
     assert "updates      4 SUB, 3 UNSUB" in lines
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(("name", "advice"), [("repair-2", "from repair-1 to repair-1"), ("handoff-1", "has none")])
 def test_an_unknown_repair_or_handoff_is_refused(repaired, name, advice):
     done = here("explain", "run", name, cwd=repaired)
     assert done.returncode == 2
     assert done.stderr.endswith(f"{advice}\n")
+
+
+def test_a_run_without_handoffs_says_so(repaired):
+    done = here("explain", "run", "handoffs", cwd=repaired)
+    assert (done.returncode, done.stdout) == (0, "No handoff happened in the measured window.\n")
+
+
+@pytest.mark.parametrize(
+    ("limit", "heading", "numbers"),
+    [
+        (None, "Handoffs (3):", [1, 2, 3]),
+        (3, "Handoffs (3):", [1, 2, 3]),
+        (2, "Handoffs (3, of which the 2 with the most deliveries delayed or lost):", [3, 2]),
+    ],
+)
+def test_a_shortened_list_has_the_handoffs_that_affected_most_deliveries(tmp_path, capsys, limit, heading, numbers):
+    moves = rows("device broker at moved admission_delay", *((5, k, 10.0 * k, k > 0, 0.5) for k in range(4)))
+    outcomes = rows("event source node published reason", *((str(t), 0, 5, t, "handoff") for t in (20, 30, 30.1)))
+    first = explain._print_replacements(make_history(tmp_path, moves=moves, outcomes=outcomes), "handoff", limit)
+    title, *lines = capsys.readouterr().out.splitlines()
+    assert title == heading
+    assert [line.split()[0] for line in lines] == [f"handoff-{number}" for number in numbers]
+    assert first == f"handoff-{numbers[0]}"
