@@ -109,6 +109,19 @@ def test_rotated_files_are_one_capture_and_a_damaged_one_refuses_nothing(tmp_pat
     assert [capture.name for capture in captures.captures] == ["walk", "walk"]
 
 
+def test_spark_is_sized_for_the_captures_and_the_records(tmp_path):
+    class Started(Exception):
+        pass
+
+    def get_session(size: int):
+        raise Started(size)
+
+    run = build.field_run(tmp_path, {"1.pcap": SNIFFED})
+    with pytest.raises(Started) as started:
+        next(commands.frames([run.path], get_session))
+    assert started.value.args == (len(SNIFFED) + sum(log.stat().st_size for log in run.path.rglob("*.jsonl")),)
+
+
 @pytest.mark.expensive
 def test_frames_are_stored_until_a_capture_changes(ingested, folder, tmp_path):
     run = shutil.copytree(folder / "damaged", tmp_path / "damaged")

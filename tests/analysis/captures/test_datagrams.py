@@ -9,6 +9,7 @@ from hypothesis import strategies as st
 from roamcast.analysis.captures import datagrams, headers
 from roamcast.node import schema, wire
 from roamcast.node.link import traffic
+from roamcast.node.schema import encryption
 from roamcast.node.types import Peer
 from tests.analysis.support import captures as build
 from tests.node.support.mac import MAC_CONTEXT
@@ -84,3 +85,31 @@ def test_another_wire_version_is_malformed():
 def test_a_strategys_message_has_the_same_type_as_in_the_records():
     payload = wire.encode(Peer(1, 1), 1, [wire.Relay(1, wire.Routed((1, 2), wire.StrategyControl("Ping", b"\x80")))])
     assert [message.type for message in datagrams.decode_datagram(payload).messages] == ["STRATEGY_CONTROL:Ping"]
+
+
+@pytest.mark.parametrize(
+    ("flags", "overhead", "tag"),
+    [(0, 0, 0), (1, 0, build.HEADER.tag_bytes), (1 | encryption.FLAG, encryption.OVERHEAD, build.HEADER.tag_bytes)],
+    ids=["plain", "authenticated", "encrypted"],
+)
+def test_the_original_size_of_a_cut_datagram_must_be_possible(flags, overhead, tag):
+    header = build.patched(BEATS[0], 3, bytes([flags]))[: datagrams.HEADER_BYTES]
+    smallest = len(header) + 1 + tag + overhead
+    largest = build.HEADER.max_datagram + overhead
+    for size in (smallest, largest):
+        assert datagrams.decode_datagram(header, size=size).messages == [("TRUNCATED", None, size, [], None, None)]
+    for size, error in ((len(header), "short: a datagram of"), (smallest - 1, "short"), (largest + 1, "oversize")):
+        with pytest.raises(datagrams.Malformed, match=error):
+            datagrams.decode_datagram(header, size=size)
+
+
+def test_a_partial_header_is_malformed_unless_the_capture_has_cut_it():
+    assert datagrams.decode_datagram(BEATS[0][:5], size=len(BEATS[0])) is None
+    with pytest.raises(datagrams.Malformed, match="short: a datagram of 5 bytes"):
+        datagrams.decode_datagram(BEATS[0][:5])
+
+
+def test_fields_can_be_limited_to_some_types():
+    payload = build.datagram(1, 1, build.message("BEAT"), build.message("RESET", link_token=9))
+    messages = datagrams.decode_datagram(payload, with_fields=frozenset({"RESET"})).messages
+    assert [item.fields for item in messages] == [None, '{"link_token":9}']

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from roamcast.analysis.captures.files import CaptureSet, list_captures
+from roamcast.analysis.captures.files import GZIP_RATIO, CaptureSet, list_captures
 from roamcast.analysis.captures.scan import read_split, split_captures
 from tests.analysis.support import captures as build
 
@@ -62,3 +62,12 @@ def test_the_frames_of_a_wired_host_take_no_airtime(tmp_path, world, on_air):
     }
     splits = split_captures(CaptureSet.of_run(build.field_run(tmp_path, files, world=world)))
     assert [batch["estimated_airtime"][0].as_py() > 0 for split in splits for batch in read_split(split)] == on_air
+
+
+def test_without_any_air_capture_no_host_counts_as_wired(tmp_path):
+    assert not CaptureSet.of_run(build.field_run(tmp_path, {"0.pcap": b""}, world="mininet")).wired_hosts
+
+
+def test_a_gzipped_file_counts_with_its_estimated_size(tmp_path):
+    run = build.field_run(tmp_path, {"0.pcap": bytes(100), "1.pcap.gz": bytes(10)})
+    assert CaptureSet.of_run(run).size == 100 + 10 * GZIP_RATIO

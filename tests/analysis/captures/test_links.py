@@ -7,7 +7,7 @@ import json
 import pyarrow as pa
 import pytest
 
-from roamcast.analysis.captures.links import beacon_gaps
+from roamcast.analysis.captures.links import _receptions, beacon_gaps
 
 
 def beacon(number: int, *, full=False, **overrides) -> dict:
@@ -51,3 +51,9 @@ def test_gaps_without_a_known_interval_are_ambiguous():
 
 def test_copies_count_once():
     assert gaps([beacon(1), beacon(1), beacon(2)]) == (2, 0, 0)
+
+
+def test_a_links_signals_are_summarized_by_levels_that_occurred():
+    rows = [beacon(k, promiscuous=False, signal=-k) for k in range(40, 90)]
+    [link] = _receptions(pa.Table.from_pylist(rows)).to_pylist()
+    assert [link[f"signal_{name}"] for name in ("min", "weak", "median", "max")] == [-89, -87, -65, -40]

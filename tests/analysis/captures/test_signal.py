@@ -9,6 +9,7 @@ import numpy as np
 import pytest
 
 from roamcast import mobility
+from roamcast.analysis.captures import decode
 from roamcast.analysis.metrics.facts import Signals
 from roamcast.analysis.metrics.registry import _level
 from tests.analysis.support import captures as build
@@ -43,6 +44,7 @@ CASES = {  # host 0's capture, the senders of its rows, and its warning
     "known after a datagram": (capture(management(1), datagram(1), management(1), datagram(2)), [1, 1, 2], ""),
     "second radio": (capture(own(0), datagram(0, -5), management(0), datagram(1)), [1], ""),
     "new id": (capture(datagram(1), build.radiotap(1, hello(2, 1)), management(1)), [1, 2, 2], ""),
+    "relayed": (capture(datagram(1), patched(build.radiotap(1, hello(2, 1)), 16, b"\2")), [1, 1], ""),
     "bad FCS": (capture(datagram(1), BAD_FCS), [1], ""),
     "snapped": (capture(datagram(1)) + struct.pack("<4I", build.SECOND, 0, 200, len(LONG)) + LONG[:200], [1, 1], ""),
     "truncated": (capture(datagram(1), datagram(2))[:-5], [1], "damaged, cut"),
@@ -51,6 +53,7 @@ CASES = {  # host 0's capture, the senders of its rows, and its warning
     "outsider": (capture(datagram(7)), [7], "not in this run (7)"),
     "placeholder": (capture(datagram(1, -128)), [1], "-128 dBm"),
     "wrong clock": (capture(datagram(1), start=-30), [1], "covers -30 to -30 s"),
+    "clock ahead": (capture(datagram(1), datagram(1), start=70), [1, 1], "covers 70 to 71 s"),
     "ethernet": (build.pcap([build.ethernet(1, hello(1, 1))]), [], "--monitor"),
 }
 
@@ -76,6 +79,28 @@ def test_a_damaged_file_is_named_and_the_others_are_read(tmp_path):
     table, result = read_signals(field_run(tmp_path, files))
     assert table["sender"].to_pylist() == [1, 2]
     assert [item.key for item in result.warnings] == ["captures/0.pcap1"]
+
+
+def test_a_capture_is_summarized_over_all_its_files_and_batches(tmp_path, monkeypatch):
+    monkeypatch.setattr(decode, "BATCH_ROWS", 1)
+    monkeypatch.setattr("roamcast.analysis.io.warehouse.BATCH_ROWS", 1)
+    files = {
+        "0.pcap": capture(datagram(1, -50), datagram(1, -51), start=-30),
+        "0.pcap1": capture(datagram(1, -60), datagram(2, -60), datagram(1, -61), start=10),
+        "0.pcap2": capture(datagram(1, -70), datagram(1, -71), start=55),
+    }
+    table, result = read_signals(field_run(tmp_path, files))
+    assert table["t"].to_pylist() == [-30, -29, 10, 11, 12, 55, 56]
+    assert result.signals == Signals({-61: 1, -60: 2})  # of the measured window
+    [warning] = result.warnings
+    assert (warning.key, warning.message.partition(" of ")[0]) == ("captures/0.pcap", "covers -30 to 56 s")
+
+
+def test_the_files_of_a_capture_are_ordered_by_their_first_frames(tmp_path, monkeypatch):
+    monkeypatch.setattr(decode, "BATCH_ROWS", 1)
+    files = {"0.pcap": capture(management(1), start=1), "0.pcap.1": capture(datagram(1), datagram(2), datagram(2))}
+    table, _ = read_signals(field_run(tmp_path, files))
+    assert sorted(table["sender"].to_pylist()) == [1, 1, 2, 2]
 
 
 @pytest.mark.parametrize("frames", [{-70: 1}, {-90: 1, -60: 1}, {-90: 2, -71: 19, -70: 1, -50: 22}])

@@ -49,6 +49,19 @@ def test_the_shuffle_brings_the_copies_of_a_datagram_together_and_changes_no_row
     assert actual.to_pylist() == expected.to_pylist()
 
 
+def test_each_frame_goes_into_one_bucket_with_the_other_copies_of_its_datagram():
+    whole = [build.hello(5, counter) for counter in range(1, 30)]
+    payloads = [*whole, *(payload[:-2] for payload in whole), *[None] * 20]
+    frames = pa.table({"payload": payloads, "offset": range(len(payloads))})
+    buckets = list(pcap_source._divide(frames, 3))
+    assert [bucket for bucket, _ in buckets] == [0, 1, 2]
+    offsets = [batch["offset"].to_pylist() for _, batch in buckets]
+    assert sorted(offset for own in offsets for offset in own) == list(range(len(payloads)))
+    for own in offsets:
+        assert all(offset + len(whole) in own for offset in own if offset < len(whole))
+        assert any(payloads[offset] is None for offset in own)
+
+
 @pytest.mark.parametrize(("size", "partitions"), [(1000, 1), (100_000, 4), (1 << 20, 10)])
 def test_small_files_share_partitions(tmp_path, size, partitions):
     for host in range(320):
