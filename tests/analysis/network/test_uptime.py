@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import json
 
+import pandas as pd
 import pytest
 
 from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.network.uptime import UnknownPeriods
 from roamcast.node import schema
+from roamcast.node.schema.record_values import MAX_UNSYNCED_TIME
 from tests.analysis.support.field_runs import WANTED, field, power_cut, publish, write
 from tests.analysis.support.rundirs import Log, network
 
@@ -155,3 +158,31 @@ def test_the_last_start_or_stop_of_an_instant_counts(tmp_path, world, node, up):
     assert result.uptime[result.uptime["node"] == 1][["up", "down"]].to_numpy().tolist() == [
         [20.0, 60.0 if up else 20.0]
     ]
+
+
+def test_after_a_power_cut_a_node_may_have_run_for_as_long_as_others_heard_it(tmp_path):
+    heard = {1: [(0.0, 10.0), (12.0, 22.0)], 2: [(0.0, 50.0)], 3: [(0.0, 15.0), (40.0, 50.0)], 4: [(0.0, 50.0)]}
+    log = field(5, 60.0)
+    for node in range(5):
+        log.add(node, 0.0, "node_started", epoch=100, version="test")
+    for node, contacts in heard.items():
+        log.subscribe(node, 20.0, "app", *WANTED)  # its last record
+        for up, down in contacts:
+            log.add(-1, up, "radio_up", **{"from": node, "to": 0})
+            log.add(-1, down, "radio_down", **{"from": node, "to": 0})
+    log.add(4, 23.0, "node_started", epoch=101, version="test")
+    log.add(4, 60.0, "node_stopped", epoch=101)
+    log.add(0, 60.0, "node_stopped", epoch=100)
+    truncated = analyse_run(log.write(tmp_path / "run")).truncated
+    assert truncated.set_index("node")["unknown_until"].to_dict() == {1: 22, 2: 20 + MAX_UNSYNCED_TIME, 3: 20, 4: 23}
+
+
+@pytest.mark.parametrize(
+    ("start", "end", "hosts"),
+    [(0, 10, set()), (0, 11, {1}), (12, 13, {1, 2}), (15, 16, {1}), (16, 29, set()), (31, 32, {1})],
+)
+def test_an_unknown_period_begins_after_the_last_record_and_includes_its_end(start, end, hosts):
+    periods = [(1, 10, 15), (1, 30, 35), (2, 12, 14), (3, 20, 20)]
+    unknown = UnknownPeriods(pd.DataFrame(periods, columns=["node", "t", "unknown_until"]))
+    assert unknown.hosts(start, end) == hosts
+    assert not unknown.overlaps(4, start, end)

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import math
 from html import unescape
 
+import pandas as pd
 import pytest
 
 from roamcast.analysis.driver import analyse_run
@@ -84,6 +86,13 @@ def test_each_incident_has_one_warning(result):
 @pytest.mark.parametrize(("ratio_to_bound", "warnings"), [(1.0, 0), (0.99, 1)])
 def test_a_saturated_channel_is_no_warning_if_the_events_arrive_in_time(result, ratio_to_bound, warnings):
     assert len(list(check_saturation(result.ingest.sums["channel_saturated"], ratio_to_bound, {}))) == warnings
+
+
+@pytest.mark.parametrize(("fresh", "recovery", "shares"), [(0.3, 0.1, (75, 25)), (0.5, 0.0, (100, 0))])
+def test_a_saturated_channel_is_a_warning_with_the_shares_of_airtime_if_the_bound_is_unknown(fresh, recovery, shares):
+    rows = pd.DataFrame([{"node": 1, "seconds": 5.0, "fresh": fresh, "recovery": recovery}])
+    [warning] = check_saturation(rows, math.nan, {})
+    assert warning.message.endswith("took {} % of that airtime, and recovery {} %".format(*shares))
 
 
 def test_normal_protocol_events_are_metrics(result):

@@ -1,0 +1,36 @@
+"""Single rules for losses without a tree. Host 2 of support/chain.py is the subscriber, and never gets the event."""
+
+import pandas as pd
+import pytest
+
+from roamcast.analysis.delivery.event import PublishedEvent
+from roamcast.analysis.delivery.mesh import MeshTrace
+from roamcast.analysis.network.uptime import UnknownPeriods
+from tests.analysis.support.chain import EVENT, associations, chain, radio
+
+
+def cause(holders, **facts) -> str:
+    """Return "reason: detail (near, far)"."""
+    state, records = chain(treeless=True, **facts)
+    (reason, detail), hop = MeshTrace(state, PublishedEvent(EVENT, records), holders, selfish=set()).cause(2)
+    return f"{reason}: {detail} {hop}"
+
+
+def test_a_roaming_client_is_no_host_on_the_way():
+    assert cause({0}).endswith("towards the subscriber (0, 1)")
+    assert cause({0}, attachments=associations(devices=[1])).endswith("towards the subscriber (None, None)")
+
+
+def test_a_one_way_link_explains_why_the_event_was_not_sent():
+    assert cause({0, 1}).endswith("did not send it to the subscriber (1, 2)")
+    assert cause({0, 1}, radio=radio(two_way=False)).endswith("so its replies could not come back (1, 2)")
+
+
+@pytest.mark.parametrize(
+    ("host", "since", "radio_known", "is_unknown"),
+    [(1, 9, True, True), (0, 9, True, False), (0, 9, False, True), (1, 16, False, False)],
+    ids=["on the way", "known to have had it", "way unknown", "after the deadline"],
+)
+def test_the_cause_is_unknown_if_a_host_that_may_have_got_the_event_lost_records(host, since, radio_known, is_unknown):
+    periods = UnknownPeriods(pd.DataFrame([{"node": host, "t": since, "unknown_until": since + 3}]))
+    assert cause({0}, unknown_periods=periods, radio_known=radio_known).startswith("unknown") == is_unknown
