@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 from roamcast.analysis.delivery.congestion import RADIO_REPORT_INTERVAL
 from roamcast.analysis.delivery.evidence import EventTrace, Evidence, LinkProgress
 from roamcast.analysis.delivery.mesh import FailedHop, MeshTrace
-from roamcast.analysis.delivery.reasons import REASONS, withheld_by
+from roamcast.analysis.delivery.reasons import NO_PATH_IN_LIFETIME, REASONS, withheld_by
 from roamcast.analysis.stabilization.routing import TableHop
 from roamcast.node.schema import messages
 
@@ -173,7 +173,7 @@ class LossClassifier:
             if self._state.devices and self._arrivals_with_all_relays[client[0]] < math.inf:
                 return THROUGH_CLIENT
             expired = self._deadline == self._event.expires
-            return "partitioned", "no path within its lifetime" if expired else "no path before the deadline"
+            return "partitioned", NO_PATH_IN_LIFETIME if expired else "no path before the deadline"
         if client[0] in self._behind_weak_links and client not in self._trace.slow_clients:
             return "weak_link", REASONS["weak_link"]
         if deliveries := self._event.deliveries.get(client):

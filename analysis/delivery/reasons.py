@@ -29,6 +29,8 @@ WITHOUT_RADIO = {
     "separate_trees": "the two were in different trees, perhaps out of range of each other",
     "radio": "sent and not received, perhaps with no host in range",
 }
+# The detail of `partitioned` for an event that expired before the deadline.
+NO_PATH_IN_LIFETIME = "no path within its lifetime"
 # The reason and the detail of a pair that counts in no ratio.
 MAYBE_DELIVERED = "unknown", "the subscriber's host may have delivered it, and lost the record in a power cut"
 

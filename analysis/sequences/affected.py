@@ -9,6 +9,7 @@ from typing import Any
 import numpy as np
 import pyarrow as pa
 
+from roamcast.analysis.delivery.reasons import NO_PATH_IN_LIFETIME
 from roamcast.analysis.sequences.replacements import History, Replacement
 from roamcast.analysis.tracing.sample import COLUMNS
 
@@ -42,8 +43,16 @@ def affected_pairs(history: History, replacements: Sequence[Replacement]) -> lis
             crosses = (near[source[rows]] & far[node[rows]]) | (far[source[rows]] & near[node[rows]])
             waited = (delivered[rows] >= one.end) & ((published[rows] < one.end) | is_recovered[rows])
             if len(rows := rows[crosses & (waited | is_lost[rows]) & ~is_down[rows]]):
-                pairs += batch.select(COLUMNS).take(pa.array(rows)).to_pylist()
+                candidates = batch.select(COLUMNS).take(pa.array(rows)).to_pylist()
+                pairs += (pair for pair in candidates if not _is_partitioned_elsewhere(pair, one, history.run.deadline))
     return [sorted(pairs, key=lambda pair: (pair["published"], pair["event"], pair["node"])) for pairs in found]
+
+
+def _is_partitioned_elsewhere(pair: Pair, replacement: Replacement, deadline: float) -> bool:
+    """Return whether a pair had no path although the new link came in time, as when its other host is out of range."""
+    if pair["reason"] != "partitioned" or pair["detail"] == NO_PATH_IN_LIFETIME:
+        return False
+    return bool(replacement.end < pair["published"] + deadline)
 
 
 class _Topology:

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from roamcast.analysis.delivery.reasons import NO_PATH_IN_LIFETIME
 from roamcast.analysis.sequences.affected import affected_pairs
-from tests.analysis.support.histories import END, HANDOFF, NEW_LINK, OLD_LINK, REPAIR, make_history, rows
+from tests.analysis.support.histories import DEADLINE, END, HANDOFF, NEW_LINK, OLD_LINK, REPAIR, make_history, rows
 
 # Host 5 lies behind host 4, whose parent is 2 at first, and then 3. Both of these are children of host 1.
 TREE = rows(
@@ -79,3 +80,18 @@ def test_a_search_without_a_lost_link_affects_nothing(tmp_path):
 def test_a_handoff_affects_the_events_from_and_to_its_client(tmp_path):
     outcomes = [pair(0, 5), pair(5, 6), pair(0, 4), pair(5, 5)]
     assert affected_hosts(tmp_path, HANDOFF, outcomes) == [(0, 5), (5, 6)]
+
+
+@pytest.mark.parametrize("replacement", [REPAIR, HANDOFF], ids=["repair", "handoff"])
+@pytest.mark.parametrize(
+    ("restored", "detail", "counts"),
+    [
+        (9.0, "no path before the deadline", False),
+        (9.0 + DEADLINE, "no path before the deadline", True),
+        (9.0, NO_PATH_IN_LIFETIME, True),
+    ],
+    ids=["the other host is cut off", "the outage outlasts the deadline", "the event may expire during the outage"],
+)
+def test_a_partition_counts_only_if_the_outage_can_explain_it(tmp_path, replacement, restored, detail, counts):
+    outcomes = [pair(5, 0, delivered=None, reason="partitioned", detail=detail)]
+    assert affected_hosts(tmp_path, replacement._replace(restored=restored), outcomes) == [(5, 0)] * counts
