@@ -144,6 +144,19 @@ def test_a_snapped_frame_counts_with_its_original_length(tmp_path, frame, link, 
             assert row["sender"] is None
 
 
+def test_a_frame_that_ends_within_a_header_is_malformed_unless_the_capture_has_cut_it():
+    start = WIRED[:20]
+    assert headers.decode_headers(headers.ETHERNET, len(start), start).error.startswith("ip: ")
+    assert headers.decode_headers(headers.ETHERNET, len(WIRED), start).error is None
+
+
+def test_a_snapped_fragment_is_not_reassembled():
+    fragment = patched(WIRED, 20, b"\x20")  # with the flag "more fragments"
+    assert headers.decode_headers(headers.ETHERNET, len(fragment), fragment).fragment
+    snapped = headers.decode_headers(headers.ETHERNET, len(fragment), fragment[:-1])
+    assert (snapped.fragment, snapped.error) == (None, None)
+
+
 def test_a_channel_is_read_from_xchannel(tmp_path):
     assert decode_bytes(tmp_path, with_radiotap(1 << 18, struct.pack("<IH2x", 0x140, 5900)))[
         "frequency"
