@@ -1,14 +1,17 @@
-"""A small evaluation on the overlay, for the tests of `roamcast reproduce`."""
+"""Small evaluations and handmade results, for the tests of `roamcast reproduce`."""
 
 from __future__ import annotations
 
 from dataclasses import replace
 from functools import partial
+from operator import itemgetter
 
-from roamcast.emulation.experiments.reproduction.evaluation import Chart, Claim, Curve, Table
+from roamcast.emulation.experiments.reproduction import simulators
+from roamcast.emulation.experiments.reproduction.evaluation import Chart, Claim, Curve, Evaluation, Table
 from roamcast.emulation.experiments.reproduction.papers import dynamic_topology
 from roamcast.emulation.experiments.reproduction.points import mean
-from roamcast.emulation.experiments.reproduction.verdicts import Condition, above, below
+from roamcast.emulation.experiments.reproduction.runs import Runs
+from roamcast.emulation.experiments.reproduction.verdicts import Condition, about, above, below
 from roamcast.emulation.experiments.studies import engine
 
 SMALL = {"dispatchers": 12, "available": 12, "patterns": 2, "subscribers": 0.5, "seeds": 2}
@@ -44,3 +47,54 @@ PROTOCOLS = ("strawman", "informed")
 def run_in_process(monkeypatch):
     """Execute runs without Spark, whose start takes longer than they do."""
     monkeypatch.setattr(engine, "run_all", lambda run, runs, save: [save(params, run(params)) for params in runs])
+
+
+def claim_means(evaluation, words, simulate):
+    """Return the mean of each condition of the claim with these words, if `simulate` gives the result of each run."""
+    [claim] = [claim for claim in evaluation.claims if words in claim.statement]
+    return [mean(condition.sample).mean for condition in claim.check(Runs(simulate, evaluation.seed_key))]
+
+
+def chart_means(evaluation, figure, simulate):
+    """Return the means of a chart by curve and x, if `simulate` gives the result of each run."""
+    [chart] = [chart for chart in evaluation.charts if chart.figure == figure]
+    curves = chart.curves(Runs(simulate, evaluation.seed_key, seeds=1))
+    return {curve.label: {x: round(point.mean, 6) for x, point in curve.points.items()} for curve in curves}
+
+
+def _cost(runs, base):
+    return runs.sample(itemgetter("cost"), {"base": base, "seeds": 3})
+
+
+def _costs(base, allowed, runs):
+    return [Condition("cost", _cost(runs, base), allowed)]
+
+
+# With `run_arithmetic`, its six runs give the means 12 and 52, each with a 95 % interval of ± t(2) / √3 = ± 2.484.
+ARITHMETIC = Evaluation(
+    name="arithmetic",
+    title="Sums",
+    source="Gauss",
+    page="sums.md",
+    seed_key="seed",
+    run_time=0.0,
+    claims=(
+        Claim("1", "2.1", "Small is cheap", partial(_costs, 10, below(20, "ms")), "Not needed."),
+        Claim("1", "2.2", "Small costs ten", partial(_costs, 10, about(10, "ms")), "Too few seeds."),
+        Claim("2", "2.3", "Large is cheap", partial(_costs, 50, below(20, "ms")), "Our links are slower."),
+        Claim("2", "2.4", "Large is dear", partial(_costs, 50, above(90, "ms"))),
+    ),
+    tables=(Table("2", "Costs", lambda runs: {"sum": {"small": _cost(runs, 10), "large": _cost(runs, 50)}}),),
+)
+
+
+def run_arithmetic(monkeypatch, failing_seeds=()):
+    """Replace the overlay simulator with one whose `cost` is its `base` plus its seed, and that claims to take 10 s."""
+
+    def run(params):
+        if params["seed"] in failing_seeds:
+            raise ValueError("unlucky")
+        return {"cost": params["base"] + params["seed"], "cpu": 10.0}
+
+    monkeypatch.setitem(simulators.BACKENDS, "seed", simulators.OVERLAY._replace(run=run))
+    run_in_process(monkeypatch)
