@@ -16,11 +16,11 @@ from pathlib import Path
 import pytest
 
 from roamcast.analysis import AnalysisError
-from roamcast.emulation.experiments.reproduction.runner import pending_runs, reproduce
+from roamcast.emulation.experiments.reproduction.runner import MAX_SEEDS, pending_runs, reproduce
 from roamcast.emulation.experiments.reproduction.simulators import OVERLAY
 from roamcast.emulation.experiments.studies import store
 from tests.support.command import ENVIRONMENT
-from tests.support.evaluations import run_in_process, tiny
+from tests.support.evaluations import ARITHMETIC, run_arithmetic, run_in_process, tiny
 
 
 def found_page(out: Path) -> str:
@@ -150,7 +150,7 @@ reproduce(tiny(publish=40.0), __import__("pathlib").Path({str(out)!r}), seeds=30
 def test_unknown_figures_and_invalid_seeds_are_reported(tmp_path):
     with pytest.raises(AnalysisError, match="figure 11: dynamic-topology has 14, 15"):
         tiny().select(["11"])
-    for seeds in (0, -1, 10**9):
+    for seeds in (0, -1, MAX_SEEDS + 1, 10**9):
         with pytest.raises(AnalysisError, match=f"seeds: found {seeds}; give 1 to 1000"):
             reproduce(tiny(), tmp_path, seeds=seeds)
     assert not list(tmp_path.iterdir())
@@ -163,3 +163,22 @@ def test_results_of_other_code_are_reused_only_on_request(tmp_path, reuse_old, r
         store.write(tmp_path / f"{store.key({'seed': seed})}.json", result)
     pending, _ = pending_runs(tmp_path, [{"seed": seed} for seed in (1, 2, 3, 4)], reuse_old)
     assert [params["seed"] for params in pending] == repeated_seeds
+
+
+def test_progress_counts_the_finished_and_the_failed_runs(tmp_path, monkeypatch):
+    run_arithmetic(monkeypatch, failing_seeds=[2])
+    reports = []
+    reproduce(ARITHMETIC.select(["1"]), tmp_path, progress=lambda *counts: reports.append(counts))
+    assert reports == [(0, 3, 0), (1, 3, 0), (2, 3, 1), (3, 3, 1)]
+
+
+def test_a_second_start_executes_only_the_failed_and_the_additional_runs(tmp_path, monkeypatch):
+    run_arithmetic(monkeypatch, failing_seeds=[1])
+    assert reproduce(ARITHMETIC, tmp_path, seeds=2).executed == {store.Miss.ABSENT: 4}
+    assert "2 runs are missing" in found_page(tmp_path)
+
+    run_arithmetic(monkeypatch)
+    assert reproduce(ARITHMETIC, tmp_path).executed == {store.Miss.FAILED: 2, store.Miss.ABSENT: 2}
+    assert "Claims: 1 agrees, 1 unsure, 2 differs" in found_page(tmp_path)
+    with (tmp_path / "verdicts.csv").open() as file:
+        assert [row["mean"] for row in csv.DictReader(file)] == ["12", "12", "52", "52"]

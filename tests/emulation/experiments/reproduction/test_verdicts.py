@@ -10,6 +10,7 @@ import pytest
 from roamcast.emulation.experiments.reproduction.points import total
 from roamcast.emulation.experiments.reproduction.verdicts import (
     NEVER,
+    RULE,
     Condition,
     about,
     above,
@@ -18,6 +19,7 @@ from roamcast.emulation.experiments.reproduction.verdicts import (
     judge,
     within,
 )
+from tests.support.checkout import ROOT
 
 
 def verdict(values, allowed):
@@ -34,6 +36,9 @@ def verdict(values, allowed):
         ([4.1, 4.2, 4.15], about(3.44), "agrees"),
         ([4.5, 4.6, 4.55], about(3.44), "differs"),
         ([-6.1, -6, -6.2], within(5), "differs"),
+        ([40, 40, 40], about(50, "%"), "agrees"),  # a range includes both ends
+        ([60, 60, 60], about(50, "%"), "agrees"),
+        ([38, 39, 40], about(50, "%"), "unsure"),
         ([0, 0, 0], above(0), "differs"),
         ([0, 0, 0], below(0), "differs"),
         ([50], about(50, "%"), "unsure"),
@@ -60,3 +65,7 @@ def test_errors_in_opposite_directions_do_not_cancel():
         judge(each({"low": np.full(3, 5.0), "right": np.full(3, 20.0), "high": np.full(3, 35.0)}, about(20, "%")))
         == "differs"
     )
+
+
+def test_the_published_verdicts_state_this_rule():
+    assert RULE in (ROOT / "docs/results/index.md").read_text(encoding="utf-8")
