@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 
 import pytest
 
@@ -51,6 +52,7 @@ def test_variants_give_links_that_last_for_any_duration(tmp_path, graph, names):
         ({"nodes": nodes("id", 1)}, 'expected lists of "nodes" and "links"'),
         ({"type": "NetworkCollection", "collection": [NETJSON] * 2}, "no single graph"),
         ({"links": []}, "without nodes"),
+        ({"nodes": [{"id": "a", "is_online": False}], "links": []}, "found only offline nodes"),
         (
             {"links": [{"source": 1, "target": 2, "source_tq": 1.2}]},
             r"links\[0\]: found source_tq = 1.2; expected 0 to 1",
@@ -109,6 +111,26 @@ def test_a_link_that_is_left_out_needs_no_valid_cost(tmp_path, properties):
 
 def test_the_inverse_transmit_quality_of_an_older_map_is_a_loss(tmp_path):
     assert read(tmp_path, {"links": [link("a", "b", tq=4, vpn=False)]}).link_table.ratios == [0.25]
+
+
+@pytest.mark.parametrize("key, metric", [("tq", None), ("cost", "TQ")])
+@pytest.mark.parametrize("value, ratio", [(0, 0), (0.5, 0.5), (1, 1), (1.25, 0.8)])
+def test_a_transmit_quality_is_a_ratio_or_its_inverse(tmp_path, key, metric, value, ratio):
+    graph = {"metric": metric, "links": [link("a", "b", **{key: value})]}
+    assert read(tmp_path, graph).link_table.ratios == [ratio]
+
+
+def test_a_link_without_a_quality_is_lossless_in_a_map_with_qualities(tmp_path):
+    movement = read(tmp_path, {"links": [link("a", "b", pdr=0.5), link("b", "c")]})
+    assert movement.link_table.ratios == [0.5, 1]
+    assert movement.assumptions == ("links without a quality taken as lossless (1)",)
+
+
+def test_links_that_are_down_and_self_loops_are_counted(tmp_path):
+    down = link("b", "c", properties={"status": "down"})
+    movement = read(tmp_path, {"links": [link("a", "b"), down, link("a", "a"), link("b", "b")]})
+    assert movement.links.tolist() == [(0, 1, 0, math.inf)]
+    assert movement.assumptions == ("links that are down left out (1)", "self-loops skipped (2)")
 
 
 def test_a_graph_is_not_converted(tmp_path):

@@ -88,6 +88,27 @@ def test_a_second_boot_is_a_restart_but_a_second_sample_is_not(read):
     assert read("0 ann boot\n70 ann boot\n70 ann boot\n90 ann up") == {"ann": [(0, 69), (70, inf)]}
 
 
+@pytest.mark.parametrize(
+    "second_boot, sessions", [(11, [(10, inf)]), (11.5, [(10, 10.5), (11.5, inf)])], ids=["too soon", "restart"]
+)
+def test_a_restart_needs_room_for_its_outage_of_a_second(read, second_boot, sessions):
+    assert read(f"10 ann boot\n{second_boot} ann boot") == {"ann": sessions}
+
+
+@pytest.mark.parametrize(
+    "text, notes",
+    [
+        ("time,host,event\n0,ann,boot\n70,ann,boot", ["boots without a shutdown taken as outages of 1 s"]),
+        ("time,host,event\n0,ann,boot\n60,ann,shutdown\n70,ann,boot", []),
+        ("host,start,end\nann,0,60", ["periods read as uptime"]),
+        ("host,start,end,state\nann,0,60,up", []),
+    ],
+)
+def test_each_guess_is_noted_for_the_summary(tmp_path, text, notes):
+    (tmp_path / "log").write_text(text)
+    assert availability.read(tmp_path / "log", Options()).notes == notes
+
+
 def test_options_name_the_columns_and_the_unit(read):
     assert read("a,b,c,d\nann,x,1,2\nann,x,3,", columns="node,-,down,up", time_unit="min") == {
         "ann": [(-inf, 60), (120, 180)]

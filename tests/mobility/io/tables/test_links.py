@@ -32,6 +32,11 @@ def test_k7_applies_its_first_round_from_the_start_and_averages_its_channels(tmp
     assert "2 channels averaged" in movement.summary()
 
 
+def test_the_first_round_of_k7_applies_from_the_time_of_its_first_row(tmp_path):
+    survey = '{"channels": [11]}\ntime,src,dst,pdr\n0,a,b,1\n4,b,a,.5\n8,a,b,.9'
+    assert rows(read(tmp_path, survey)) == [(0, "a", "b", 1), (0, "b", "a", 0.5), (8, "a", "b", 0.9)]
+
+
 def test_a_link_that_appears_after_the_first_round_of_k7_keeps_its_time(tmp_path):
     movement = read(tmp_path, K7 + "2020-03-01 10:00:30,3,2,,-60.0,0.9,100\n")
     assert rows(movement)[-1] == (30, "3", "2", 0.9)
@@ -43,6 +48,24 @@ def test_a_channel_without_a_row_delivers_nothing(tmp_path):
         (0, "a", "b", 0.5),
         (0, "b", "a", 1),
     ]
+
+
+def test_a_path_loss_is_the_mean_of_the_channels_on_which_something_arrived(tmp_path):
+    movement = read(tmp_path, "src,dst,channel,path_loss\na,b,1,80\na,b,6,90\nb,a,11,70")
+    assert rows(movement, "path_loss") == [(0, "a", "b", 85), (0, "b", "a", 70)]
+
+
+def test_a_row_without_a_channel_replaces_the_values_of_all_channels(tmp_path):
+    movement = read(tmp_path, "time,src,dst,channel,pdr\n0,a,b,1,1\n0,a,b,6,0.5\n5,a,b,,0.2\n9,a,b,6,0.4")
+    assert rows(movement) == [(0, "a", "b", 0.75), (5, "a", "b", 0.2), (9, "a", "b", 0.3)]
+
+
+def test_only_k7_applies_a_first_round_and_says_so(tmp_path):
+    assumption = "first round of the survey applied from the start"
+    assert assumption in read(tmp_path, K7).assumptions
+    without_header = read(tmp_path, K7.partition("\n")[2])
+    assert assumption not in without_header.assumptions
+    assert (5, "2", "3", 0.9) in rows(without_header)
 
 
 def test_a_log_of_received_frames_needs_the_silence_that_ends_a_link(tmp_path):
@@ -75,6 +98,22 @@ def test_links_on_a_channel_of_their_own_are_no_survey_of_channels(tmp_path):
     assert rows(read(tmp_path, "src,dst,channel,pdr\na,b,1,1\nb,c,6,1")) == [(0, "a", "b", 1), (0, "b", "c", 1)]
 
 
+def test_signals_of_two_moments_are_a_log(tmp_path):
+    assert "found signals over time" in refusal(tmp_path, "time,src,dst,rssi\n0,a,b,-74\n1,a,b,-74")
+
+
+def test_a_row_that_comes_exactly_after_max_gap_keeps_its_link(tmp_path):
+    movement = read(tmp_path, "time,src,dst,pdr\n0,a,b,1\n0.7,a,b,.9\n0.8,a,b,.8", max_gap=0.1)
+    assert rows(movement) == [
+        (0, "a", "b", 1),
+        (0.1, "a", "b", 0),
+        (0.7, "a", "b", 0.9),
+        (0.8, "a", "b", 0.8),  # although 0.7 + 0.1 < 0.8 in floating point
+        (0.9, "a", "b", 0),
+    ]
+    assert "links ended after 0.1 s without a row (2)" in movement.assumptions
+
+
 def test_signals_of_one_moment_are_no_log(tmp_path):
     assert rows(read(tmp_path, "time,src,dst,rssi\n0,a,b,-74"), "path_loss") == [(0, "a", "b", 90)]
 
@@ -98,6 +137,35 @@ def test_a_log_that_stops_listing_a_link_gets_a_warning(tmp_path, last_rows, opt
     text = f"time,src,dst,pdr\n0,a,b,1\n20,a,b,.9\n0,b,a,.9\n1,b,a,1\n{last_rows}"
     codes = [warning.code for warning in read(tmp_path, text, **options).warnings]
     assert codes == ["silent-links"] * is_warned
+
+
+def periodic_log(times, end):
+    """Return a log that lists the link from b to a at these times, and the link back at 0 s and at `end`."""
+    lines = ["time,src,dst,pdr", *(f"{time},b,a,1" for time in times), "0,a,b,1", f"{end},a,b,1"]
+    return "\n".join(lines)
+
+
+@pytest.mark.parametrize(
+    "times, end, is_warned",
+    [
+        ((10, 11, 13), 23, False),
+        ((10, 11, 13), 24, True),
+        ((10, 10.1, 10.2), 11, True),
+        ((10, 11), 99, False),  # two rows show no period
+        ((10, 10, 10), 99, False),
+    ],
+)
+def test_a_link_is_silent_after_more_than_five_times_its_longest_pause(tmp_path, times, end, is_warned):
+    assert bool(read(tmp_path, periodic_log(times, end)).warnings) == is_warned
+
+
+def test_the_warning_names_a_silent_link_and_its_last_line(tmp_path):
+    [warning] = read(tmp_path, periodic_log((1, 2, 3), 99)).warnings
+    assert warning.message == "links whose rows stop early keep their last quality (1, such as b to a after line 4)"
+
+
+def test_a_k7_survey_has_no_silent_links(tmp_path):
+    assert not read(tmp_path, '{"channels": [11]}\n' + periodic_log((1, 2, 3), 99)).warnings
 
 
 def test_a_contact_lasts_while_either_direction_delivers(tmp_path):
