@@ -9,6 +9,7 @@ from roamcast.emulation.field.collect import collect
 from roamcast.emulation.field.contacts import observe
 from roamcast.emulation.field.history import History
 from roamcast.node.config import NodeConfig
+from roamcast.node.schema.record_values import MAX_UNSYNCED_TIME
 from tests.support import walks
 from tests.support.field_logs import record
 
@@ -64,3 +65,28 @@ def test_logs_of_emulated_nodes_give_contacts_from_their_neighbor_tables():
 
 def test_the_links_of_roaming_clients_are_unknown():
     assert observe([heard(0, 1, 10, 60), history(2, (5, "device_attached", {}))], NodeConfig(), 100.0) is None
+
+
+@pytest.mark.parametrize(
+    "heard_by_peer, restart, link",
+    [
+        ((10, 53), None, [(50, 1), (53, 0)]),
+        ((52, 55), None, [(52, 1), (55, 0)]),
+        ((10, 90), None, [(50, 1), (50 + MAX_UNSYNCED_TIME, 0)]),
+        ((10, 90), 54, [(50, 1), (54, 0)]),
+        ((10, 40), None, []),
+        ((80, 90), None, []),
+    ],
+)
+def test_a_node_whose_last_records_a_power_cut_took_is_assumed_to_hear_those_who_heard_it(heard_by_peer, restart, link):
+    incarnations = [History(0, 0.0, 50.0)]
+    if restart:
+        incarnations.append(History(0, restart, 100.0))
+    contacts = observe([*incarnations, heard(1, 0, *heard_by_peer)], NodeConfig(), 100.0)
+    assert changes(contacts, 1, 0) == link
+
+
+def test_a_node_that_stopped_in_order_has_lost_no_records():
+    stopped = History(0, 0.0, 50.0)
+    stopped.add(record(50, 0, "node_stopped"))
+    assert changes(observe([stopped, heard(1, 0, 10, 53)], NodeConfig(), 100.0), 1, 0) == []

@@ -1,10 +1,17 @@
-"""Batching of rtnetlink messages."""
+"""Batching of rtnetlink messages, and their effect in the kernel."""
 
 from __future__ import annotations
 
+import os
 import struct
+from pathlib import Path
 
-from roamcast.emulation.linux import netlink
+import pytest
+
+from roamcast.emulation import addresses
+from roamcast.emulation.linux import kernel, netlink
+from roamcast.node.host.network.neighbor_cache import DEFAULT_RETRANS_TIME, RETRANS_TIME
+from tests.support.namespace import in_new_namespace
 
 
 def test_batches_are_split_at_message_boundaries():
@@ -21,3 +28,18 @@ def test_batches_are_split_at_message_boundaries():
             at += length
         assert at == len(piece)
         assert flags & netlink.ACKNOWLEDGE
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to create a network namespace")
+def test_address_resolution_is_repeated_sooner_on_the_radio_and_on_no_other_interface():
+    def retrans_times(interface: str) -> list[int]:
+        return [int(path.read_text()) for path in Path("/proc/sys/net").glob(f"ipv?/neigh/{interface}/retrans_time_ms")]
+
+    def job() -> None:
+        kernel.open_tap(addresses.INTERFACE, addresses.INDEX)
+        netlink.set_up(0)
+        [on_radio] = set(retrans_times(addresses.INTERFACE))
+        assert RETRANS_TIME <= on_radio < RETRANS_TIME + 10  # the kernel rounds up to its tick
+        assert set(retrans_times("lo")) == {DEFAULT_RETRANS_TIME}
+
+    assert in_new_namespace(job) == ""
