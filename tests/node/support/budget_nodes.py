@@ -25,6 +25,24 @@ def saturate(load):
         load.hop_handlers[wire.Load](Peer(node, 1), report(fresh=0.5))
 
 
+class Charges:
+    """Notes the airtime (s) that a budget is charged from now on. The budget works as before."""
+
+    def __init__(self, budget):
+        self.recovery = self.speculation = 0.0
+        self._budget = budget
+        budget.charge = self._charge
+        budget.charge_speculative = self._charge_speculative
+
+    def _charge(self, airtime):
+        self.recovery += airtime
+        RecoveryBudget.charge(self._budget, airtime)
+
+    def _charge_speculative(self, airtime):
+        self.speculation += airtime
+        RecoveryBudget.charge_speculative(self._budget, airtime)
+
+
 class BudgetNode(LoneNode):
     """A node without neighbors, whose own broadcasts do not count as fresh load."""
 

@@ -1,12 +1,18 @@
 """Publishers that never return, or that run only for moments."""
 
+from functools import partial
+from unittest.mock import patch
+
 import pytest
 
+from roamcast.node import wire
 from roamcast.node.recovery.durable.gap import Gap
-from roamcast.node.recovery.durable.participant import HEARTBEAT_INTERVAL
+from roamcast.node.recovery.durable.participant import HEARTBEAT_INTERVAL, LINGER
 from roamcast.node.recovery.durable.scheduler import FetchScheduler
 from roamcast.node.recovery.durable.stream import MAX_WAIT
+from roamcast.node.roaming.device import STOP_DEADLINE, STOP_POLL_INTERVAL
 from tests.node.support.durable_world import READER, DurableWorld, chain, publish_unrouted, subscribed_chain
+from tests.node.support.lone_subscriber import FILTER
 
 
 def lags(world, host=1):
@@ -132,6 +138,36 @@ def test_a_device_ends_at_once_without_durable_subscribers():
     world.link(0, 1)
     wake(world, 1, 2)
     assert world.end(1) < 0.1
+
+
+def attached_device():
+    """Return a world in which the device 1 has just published an event that the routing has lost, and the program."""
+    world = chain(2, devices=[1])
+    program = world.subscribe(0)
+    world.run(2)
+    with patch.object(world.brokers[1].uplink, "publish"):
+        world.publish(1)
+    return world, program
+
+
+def test_a_device_that_ends_lets_subscribers_fetch_its_last_event():
+    world, program = attached_device()
+    assert LINGER <= world.end(1) < STOP_DEADLINE - 2 * STOP_POLL_INTERVAL
+    assert len(program.ids) == 1
+
+
+def test_a_device_ends_just_before_the_deadline_although_subscribers_still_fetch():
+    world, _ = attached_device()
+    device = world.brokers[1]
+    began = world.time
+    for second in range(10):
+        request = wire.LogRequest(0, 1, second, False, (FILTER,), None, 0, (), 0, 1200)
+        world.at(began + second, partial(device.durable.received, request))
+    ended = []
+    device.drain(lambda: ended.append(world.time - began))
+    world.run(10)
+    [seconds] = ended
+    assert STOP_DEADLINE - 2 * STOP_POLL_INTERVAL < seconds < STOP_DEADLINE
 
 
 def test_a_broker_that_ends_lets_subscribers_fetch_its_last_event():

@@ -1,0 +1,125 @@
+"""The heartbeats of one node, its first requests, and its wait before it stops. Times are in seconds."""
+
+import pytest
+
+from roamcast.node import wire
+from roamcast.node.recovery.durable.participant import ABSENCE, HEARTBEAT_INTERVAL, LINGER, TRIGGER_DELAY
+from tests.node.support.durable_world import READER, DurableWorld
+from tests.node.support.lone_subscriber import FILTER, PUBLISHER, cursor_at, heartbeat
+
+SUBSCRIBER_HEARTBEAT = heartbeat(None, has_subscribers=True, filters=(FILTER,))
+
+
+class Node(DurableWorld):
+    """One broker, whose messages for other nodes are collected."""
+
+    def __init__(self):
+        super().__init__(1)
+        self.outgoing = []
+        self.durable = self.brokers[0].durable
+        self.durable._send = self._send
+
+    def _send(self, message):
+        self.outgoing.append(message)
+        return True
+
+    def take(self, kind):
+        """Return the messages of this type since the last call."""
+        messages, self.outgoing = self.outgoing, []
+        return [message for message in messages if type(message) is kind]
+
+
+@pytest.mark.parametrize(("silence", "requests"), [(ABSENCE - 1, 1), (ABSENCE + 1, 0)])
+def test_a_new_subscriber_knows_its_lag_at_once_but_asks_only_a_publisher_that_is_present(silence, requests):
+    node = Node()
+    node.durable.received(heartbeat(5))
+    node.run(silence)
+    node.subscribe(0)
+    node.run(0.5)
+    assert len(node.take(wire.LogRequest)) == requests
+    assert node.durable.lags() == {READER: [(PUBLISHER, 5, silence + 0.5)]}
+
+
+@pytest.mark.parametrize(("sequence", "lag"), [(5, (3, 0.0)), (None, (0, None))])
+def test_a_cursor_is_compared_with_the_last_heartbeat_if_that_tells_of_a_log(sequence, lag):
+    node = Node()
+    node.durable.received(heartbeat(sequence))
+    node.subscribe(0)
+    node.durable.seek(READER, cursor_at((1, 2)).encode())
+    assert node.durable.lags() == {READER: [(PUBLISHER, *lag)]}
+
+
+def test_a_node_counts_among_the_publishers_once_it_has_published():
+    node = Node()
+    node.subscribe(0)
+    assert node.durable.lags() == {READER: []}
+    node.publish()
+    assert [lag.publisher for lag in node.durable.lags()[READER]] == [0]
+
+
+def test_a_device_is_told_of_subscribers_only_while_they_are_present():
+    node = Node()
+    assert node.durable.greeting() == []
+    node.durable.received(SUBSCRIBER_HEARTBEAT)
+    node.run(ABSENCE - 1)
+    assert node.durable.greeting() == [SUBSCRIBER_HEARTBEAT._replace(filters=(), route=())]
+    node.run(2)
+    assert node.durable.greeting() == []
+
+
+def test_a_greeting_starts_the_heartbeats_but_does_not_replace_a_later_heartbeat():
+    node = Node()
+    node.publish()
+    node.durable.greeting_received(SUBSCRIBER_HEARTBEAT)
+    node.run(TRIGGER_DELAY)
+    assert len(node.take(wire.Heartbeat)) == 1
+    node.durable.greeting_received(SUBSCRIBER_HEARTBEAT._replace(nonce=1))
+    assert [greeting.nonce for greeting in node.durable.greeting()] == [SUBSCRIBER_HEARTBEAT.nonce]
+
+
+def test_an_attachment_announces_the_log_at_once_until_the_triggers_are_used_up():
+    node = Node()
+    node.publish()
+    node.durable.announce_now()
+    assert not node.outgoing
+    node.durable.received(SUBSCRIBER_HEARTBEAT)
+    counts = []
+    for _ in range(4):
+        node.durable.announce_now()
+        counts.append(len(node.take(wire.Heartbeat)))
+    assert counts == [1, 1, 1, 0]
+
+
+@pytest.mark.parametrize(
+    ("steps", "lingers"),
+    [
+        pytest.param(["subscriber", "publish"], True, id="a recent event"),
+        pytest.param(["publish", "wait", "subscriber"], True, id="an old event and a new subscriber"),
+        pytest.param(["subscriber", "publish", "wait", "subscriber"], False, id="an announced event"),
+        pytest.param(["subscriber"], False, id="no event"),
+        pytest.param(["publish"], False, id="no subscriber"),
+    ],
+)
+def test_a_stopping_node_announces_its_log_and_lingers_only_if_subscribers_may_lack_events(steps, lingers):
+    node = Node()
+    node.run(100)
+    for nonce, step in enumerate(steps):
+        if step == "subscriber":
+            node.durable.received(SUBSCRIBER_HEARTBEAT._replace(nonce=nonce))
+        elif step == "publish":
+            node.publish()
+        else:
+            node.run(HEARTBEAT_INTERVAL)
+    node.outgoing.clear()
+    node.durable.prepare_stop()
+    assert (len(node.take(wire.Heartbeat)), node.durable.is_needed()) == (lingers, lingers)
+    node.run(LINGER)
+    assert not node.durable.is_needed()
+
+
+@pytest.mark.parametrize(("subscriber", "lingers"), [(5, True), (0, False)])
+def test_only_a_request_of_another_node_prolongs_the_stop(subscriber, lingers):
+    node = Node()
+    node.durable.received(wire.LogRequest(subscriber, 0, 1, False, (FILTER,), None, 0, (), 0, 1200))
+    node.run(LINGER - 0.1)
+    assert node.durable.is_needed() == lingers

@@ -1,0 +1,113 @@
+"""The pace and the price of a subscriber's requests. Times are in seconds."""
+
+from itertools import pairwise
+
+import pytest
+
+from roamcast.node import wire
+from roamcast.node.recovery.durable.cursor import Cursor
+from roamcast.node.recovery.durable.log_server import MAX_BATCH_BYTES
+from roamcast.node.recovery.durable.scheduler import (
+    MAX_PAUSE,
+    MESSAGE_BYTES,
+    MIN_BATCH_BYTES,
+    MIN_PAUSE,
+    PROBE_WEIGHT,
+    RETRY_DELAYS,
+    TURN_TIME,
+)
+from tests.node.support.budget_nodes import Charges
+from tests.node.support.lone_subscriber import LoneSubscriber, entry, heartbeat
+
+
+def answer_after(node, round_trip):
+    """Answer with one more event of a long backlog, and return the pause until the next request."""
+    _, sequence = node.requests[-1].position
+    node.run(round_trip)
+    node.answer(entry(sequence + 1), end=(1, 1000))
+    answered_at = node.time
+    count = len(node.requests)
+    while len(node.requests) == count:
+        assert node.advance()
+    return node.time - answered_at
+
+
+def test_an_unanswered_request_is_repeated_at_doubling_intervals_and_then_given_up():
+    node = LoneSubscriber(must_fetch=True)
+    node.run(100)
+    intervals = [later - earlier for earlier, later in pairwise(node.request_times)]
+    assert intervals == pytest.approx([0.875 * delay for delay in RETRY_DELAYS])  # the mean jitter
+    assert [request.is_retry for request in node.requests] == [False, True, True, True, True]
+
+
+@pytest.mark.parametrize(("round_trip", "pause"), [(0.0, MIN_PAUSE), (0.2, 0.2), (0.8, 0.8)])
+def test_the_next_request_pauses_for_as_long_as_the_last_round_trip(round_trip, pause):
+    assert answer_after(LoneSubscriber(must_fetch=True), round_trip) == pytest.approx(pause)
+
+
+def test_a_very_late_reply_causes_only_a_limited_pause():
+    node = LoneSubscriber(must_fetch=True)
+    node.run(7)  # into the longest interval between retries
+    assert answer_after(node, 3.0) == pytest.approx(MAX_PAUSE)
+
+
+def test_batches_grow_while_they_are_fast_and_halve_when_one_is_slow():
+    node = LoneSubscriber(must_fetch=True)
+    for round_trip in (0.05, 0.05, 0.05, 0.2, 0.2, 0.2):
+        answer_after(node, round_trip)
+    assert [request.max_bytes / MIN_BATCH_BYTES for request in node.requests] == [1, 2, 3, 4, 2, 1, 1]
+    for _ in range(20):
+        answer_after(node, 0.05)
+    assert node.requests[-1].max_bytes == MAX_BATCH_BYTES
+
+
+@pytest.mark.parametrize(("has_route", "times"), [(True, [0, TURN_TIME, 2 * TURN_TIME]), (False, [0, 0, 0])])
+def test_the_streams_take_turns_unless_their_requests_wait_for_a_route(has_route, times):
+    node = LoneSubscriber()
+    node.has_route = has_route
+    node.pause()
+    for publisher in (1, 2, 3):
+        node.subscriber.seek(Cursor(publisher))
+    node.resume()
+    node.run(0.7)
+    assert [request.publisher for request in node.requests] == [1, 2, 3]
+    assert node.request_times == pytest.approx(times)
+
+
+def test_a_request_pays_for_a_full_batch_in_advance_and_gets_the_unused_part_back():
+    node = LoneSubscriber(has_slot=False)
+    airtime = node.budget.load.unicast_airtime
+    charges = Charges(node.budget)
+    node.receive(2)
+    assert charges.recovery == pytest.approx(airtime(MESSAGE_BYTES) + airtime(MIN_BATCH_BYTES))
+    reply = node.answer(entry(1, size=300))
+    assert charges.recovery == pytest.approx(airtime(MESSAGE_BYTES) + airtime(len(wire.encode_message(reply))))
+    assert charges.speculation == 0
+
+
+def test_a_probe_is_speculation_on_every_hop_and_for_every_subscriber_and_is_not_repeated():
+    node = LoneSubscriber(has_slot=False)
+    node.subscriber_count = 5
+    charges = Charges(node.budget)
+    node.hear(heartbeat(5, route=(7, 8, 9)))
+    node.run(30)
+    round_trip = 2 * node.budget.load.unicast_airtime(MESSAGE_BYTES)
+    assert charges.speculation == pytest.approx(PROBE_WEIGHT * 3 * 5 * round_trip)
+    assert len(node.requests) == 1
+
+
+def test_a_probe_needs_room_for_speculation_but_a_known_hole_does_not():
+    node = LoneSubscriber(has_slot=False)
+    node.budget.charge_speculative(100.0)
+    node.hear(heartbeat(5))
+    node.run(5)
+    assert not node.requests
+    node.receive(6)
+    assert len(node.requests) == 1
+
+
+def test_a_heartbeat_that_shows_nothing_new_costs_no_probe():
+    node = LoneSubscriber((1, 5), has_slot=False)
+    charges = Charges(node.budget)
+    node.hear(heartbeat(5))
+    assert (node.requests, charges.speculation) == ([], 0)

@@ -1,0 +1,265 @@
+"""When a stream delivers, fetches, and stops waiting. Times are in seconds."""
+
+import pytest
+
+from roamcast.node.recovery.durable.reply_entry import Kind
+from roamcast.node.recovery.durable.silence import hash_filters
+from roamcast.node.recovery.durable.stream import MAX_WAIT, REORDER_DELAY
+from roamcast.node.wire.events import size_of
+from tests.node.support.lone_subscriber import FILTER, PUBLISHER, SLOT, LoneSubscriber, entry, event, heartbeat
+
+
+def assert_output_after(node, seconds, expected):
+    """Check that the output stays as it is for these seconds, and then grows by the expected items."""
+    before = list(node.output)
+    node.run(seconds - 0.25)
+    assert node.output == before
+    node.run(0.5)
+    assert node.output == before + expected
+
+
+# ---- delivering and fetching
+def test_events_that_the_routing_reorders_or_repeats_arrive_in_order_without_a_request():
+    node = LoneSubscriber()
+    room = node.subscriber.room
+    node.receive(1, 4, 3, 4)
+    node.run(REORDER_DELAY / 2)
+    assert node.output == ["1.1"]
+    node.receive(2, 2)
+    node.run(2 * MAX_WAIT)
+    assert (node.output, node.requests, node.subscriber.room) == (["1.1", "1.2", "1.3", "1.4"], [], room)
+
+
+@pytest.mark.parametrize(("has_slot", "delay"), [(True, REORDER_DELAY), (False, 0.0)])
+def test_a_request_waits_for_the_routing_only_if_the_hole_is_known_to_match(has_slot, delay):
+    node = LoneSubscriber(has_slot=has_slot)
+    node.receive(4, 2)
+    node.run(delay)
+    assert node.request_times == [delay]
+    assert (node.requests[0].position, node.requests[0].held) == ((1, 0), ((1, 2), (1, 4)))
+
+
+def test_hidden_events_are_no_hole():
+    node = LoneSubscriber()
+    node.receive(3, silence=[SLOT, 2])
+    node.hear(heartbeat(5, hidden=2))
+    node.run(2 * MAX_WAIT)
+    assert (node.output, node.requests, node.cursor.position) == (["1.3"], [], (1, 5))
+
+
+def test_a_heartbeat_with_one_matching_event_causes_a_request():
+    node = LoneSubscriber()
+    node.hear(heartbeat(5, hidden=4))
+    node.run(REORDER_DELAY)
+    assert (node.request_times, node.cursor.position) == ([REORDER_DELAY], (1, 0))
+
+
+@pytest.mark.parametrize(("spare", "held"), [(0, ((1, 2),)), (-1, ())])
+def test_an_event_that_finds_no_room_is_left_to_a_request(spare, held):
+    node = LoneSubscriber()
+    node.subscriber.room = size_of(event(2)) + spare
+    node.receive(2)
+    node.run(REORDER_DELAY)
+    assert [request.held for request in node.requests] == [held]
+
+
+def test_an_event_in_turn_needs_no_room():
+    node = LoneSubscriber()
+    node.subscriber.room = 0
+    node.receive(1)
+    node.run(REORDER_DELAY)
+    assert (node.output, node.requests) == (["1.1"], [])
+
+
+def test_a_replaced_stream_returns_the_room_of_its_held_and_partly_received_events_and_falls_silent():
+    node = LoneSubscriber(has_slot=False)
+    room = node.subscriber.room
+    node.receive(2, 3)
+    node.answer(entry(1)._replace(kind=Kind.PART.value), position=(1, 0), end=(1, 3))
+    assert node.subscriber.room == room - 2 * size_of(event(2)) - len(entry(1).data)
+    node.subscriber.seek(node.cursor, must_fetch=False)
+    node.run(2 * MAX_WAIT)
+    assert (node.subscriber.room, node.output, len(node.requests)) == (room, [], 1)
+
+
+@pytest.mark.parametrize(("sign", "is_repeated"), [("event", True), ("heartbeat", True), ("credit", False)])
+def test_the_requests_to_an_absent_publisher_start_again_only_when_it_is_heard(sign, is_repeated):
+    node = LoneSubscriber()
+    node.receive(2)
+    node.run(30)
+    node.requests.clear()
+    if sign == "event":
+        node.receive(3)
+    elif sign == "heartbeat":
+        node.hear(heartbeat(2))
+    else:
+        node.pause()
+        node.resume()
+    node.run(5)
+    assert len(node.requests) > 1 if is_repeated else not node.requests
+
+
+def test_a_heartbeat_that_overtakes_a_reply_causes_another_request():
+    node = LoneSubscriber(must_fetch=True)
+    node.run(0.05)
+    node.hear(heartbeat(2))
+    node.answer(entry(1))
+    node.run(0.1)
+    assert [request.position for request in node.requests] == [(1, 0), (1, 1)]
+
+
+def test_a_heartbeat_of_an_earlier_incarnation_causes_only_one_request():
+    node = LoneSubscriber(position=(2, 3))
+    node.hear(heartbeat(9, epoch=1))
+    node.answer(position=(2, 3))
+    node.run(2 * MAX_WAIT)
+    assert (node.output, len(node.requests)) == ([], 1)
+
+
+def test_only_a_fresh_event_shows_how_far_the_subscriber_lags():
+    node = LoneSubscriber()
+    node.receive(3)
+    node.subscriber.offer(event(5), node.time - 1)
+    assert node.lag() == 3
+
+
+# ---- the first contact, and restarts of the publisher
+@pytest.mark.parametrize(
+    ("filters", "seconds", "is_delivered"),
+    [
+        pytest.param(hash_filters([FILTER]), 20, True, id="silence since before the subscription"),
+        pytest.param(hash_filters([FILTER]), 5, False, id="a match during the subscription"),
+        pytest.param(0, 20, False, id="slot of other filters"),
+    ],
+)
+def test_a_first_event_needs_no_request_if_it_names_the_slot_and_nothing_is_due_before(filters, seconds, is_delivered):
+    node = LoneSubscriber(position=None)
+    node.receive(9, silence=[SLOT, 3, filters, seconds])
+    assert (node.output, len(node.requests)) == ((["1.9"], 0) if is_delivered else ([], 1))
+
+
+@pytest.mark.parametrize(
+    ("position", "previous", "output"),
+    [
+        pytest.param((1, 5), (1, 5), ["2.1"], id="the earlier epoch is complete"),
+        pytest.param((1, 4), (1, 5), [], id="its last event is missing"),
+        pytest.param(None, None, ["2.1"], id="the publisher's very first event"),
+        pytest.param(None, (1, 5), [], id="an unread earlier epoch"),
+    ],
+)
+def test_a_heartbeat_releases_the_first_event_of_an_epoch_if_nothing_is_missing_before(position, previous, output):
+    node = LoneSubscriber(position)
+    node.receive(1, epoch=2)
+    assert not node.output
+    node.hear(heartbeat(1, epoch=2, previous=previous))
+    assert node.output == output
+
+
+def test_a_first_heartbeat_does_not_make_the_events_before_the_subscription_due():
+    node = LoneSubscriber(position=None)
+    node.hear(heartbeat(9))
+    assert [request.position for request in node.requests] == [None]
+
+
+# ---- the bounded wait
+def test_one_notice_covers_all_holes_and_the_missing_events_can_still_arrive_late():
+    node = LoneSubscriber()
+    node.receive(1, 3)
+    node.run(20)
+    node.receive(6, 7)
+    assert_output_after(node, MAX_WAIT - 20, ["timeout between 1.1 and 1.6", "1.3", "1.6", "1.7"])
+    node.output.clear()
+    node.receive(8, 4, 2, 3)
+    assert (node.output, node.cursor.position) == (["1.8", "1.4 late", "1.2 late"], (1, 2))
+
+
+def test_the_wait_starts_with_the_first_held_event_and_again_with_each_delivery():
+    node = LoneSubscriber()
+    node.run(50)
+    node.receive(3)
+    node.run(50)
+    node.receive(1)
+    assert_output_after(node, MAX_WAIT, ["timeout between 1.1 and 1.3", "1.3"])
+
+
+@pytest.mark.parametrize(("position", "after"), [((1, 4), "1.4"), (None, "the start")])
+def test_the_notice_for_an_unknown_epoch_begins_at_the_position(position, after):
+    node = LoneSubscriber(position)
+    node.receive(2, epoch=2)
+    assert_output_after(node, MAX_WAIT, [f"timeout between {after} and 2.2", "2.2"])
+    node.receive(3, epoch=2)
+    assert node.output[-1] == "2.3"
+
+
+def test_events_that_were_hidden_before_a_delivery_beyond_a_hole_are_not_missing():
+    node = LoneSubscriber()
+    node.receive(4, silence=[SLOT, 2])
+    node.run(MAX_WAIT)
+    assert [sequence for sequence in range(1, 6) if node.cursor.is_handled(event(sequence))] == [2, 3, 4]
+
+
+def test_the_first_heartbeat_that_shows_missing_events_starts_the_wait_and_they_are_reported_once():
+    node = LoneSubscriber()
+    node.run(100)
+    for _ in range(3):
+        node.hear(heartbeat(5, hidden=2))
+        node.run(15)
+    assert_output_after(node, MAX_WAIT - 45, ["timeout between 1.0 and 1.4"])
+    node.hear(heartbeat(5, hidden=2))
+    node.run(2 * MAX_WAIT)
+    assert len(node.output) == 1
+
+
+@pytest.mark.parametrize(("may_probe", "wait"), [(True, MAX_WAIT - 15), (False, MAX_WAIT)])
+def test_without_a_slot_the_wait_starts_with_the_first_probe_or_else_with_the_last_heartbeat(may_probe, wait):
+    node = LoneSubscriber(has_slot=False)
+    if not may_probe:
+        node.budget.charge_speculative(100.0)
+    node.hear(heartbeat(5))
+    node.run(15)
+    node.hear(heartbeat(5))
+    assert_output_after(node, wait, ["timeout between 1.0 and 1.6"])
+
+
+def test_the_held_events_are_delivered_before_the_notice_for_the_announced_ones_after_them():
+    node = LoneSubscriber()
+    node.hear(heartbeat(5))
+    node.run(10)
+    node.receive(2)
+    node.run(MAX_WAIT + REORDER_DELAY)
+    assert node.output == ["timeout between 1.0 and 1.2", "1.2", "timeout between 1.2 and 1.6"]
+
+
+def test_a_backlog_that_breaks_off_is_reported_after_the_last_progress():
+    node = LoneSubscriber(must_fetch=True)
+    node.answer(entry(1), end=(1, 9))
+    node.run(10)
+    node.answer(entry(2), end=(1, 9))
+    assert_output_after(node, MAX_WAIT, ["timeout between 1.2 and 1.10"])
+
+
+@pytest.mark.parametrize("shown_by", ["event", "heartbeat"])
+@pytest.mark.parametrize("pause", [10, 100])
+def test_the_time_without_credit_does_not_count_as_waiting(shown_by, pause):
+    node = LoneSubscriber()
+    if shown_by == "event":
+        node.receive(2)
+        expected = ["timeout between 1.0 and 1.2", "1.2"]
+    else:
+        node.hear(heartbeat(1))
+        expected = ["timeout between 1.0 and 1.2"]
+    node.pause()
+    node.run(pause)
+    assert (node.output, node.requests) == ([], [])
+    node.resume()
+    assert_output_after(node, MAX_WAIT, expected)
+
+
+@pytest.mark.parametrize(("age", "output"), [(10.5, []), (10.0, ["timeout between 1.0 and 1.2"])])
+def test_events_that_were_announced_before_the_subscription_cause_no_notice(age, output):
+    node = LoneSubscriber()
+    node.pause()
+    node.subscriber.stream(PUBLISHER).end.heartbeat_received(heartbeat(1), node.time - age)
+    node.resume()
+    node.run(2 * MAX_WAIT)
+    assert node.output == output
