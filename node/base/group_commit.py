@@ -158,8 +158,11 @@ class Database:
             self._pending = older | self._pending
             self._fail(error)
             return
-        if self.is_open:
+        if self.is_open and self.error is not None:
             self.error = None
+            # The error has ended the urgency of any pending publications, which must not pass as committed.
+            if self._pending:
+                self.commit_soon()
         if self._timer is None and (self._is_urgent or self._pending or not self.is_open):
             self._schedule(0.0)
         waiters, self._current_waiters = self._current_waiters, []

@@ -103,6 +103,23 @@ def test_a_failed_batch_is_repeated_without_undoing_later_changes():
     assert (node.stored(), node.database.error) == ({3: b"new", 4: b"x"}, None)
 
 
+def test_a_failed_read_during_a_commit_does_not_let_the_next_changes_pass_as_committed():
+    node = Node()
+    node.put(1, is_urgent=True)
+    node.run(0)
+    node.put(2, is_urgent=True)
+    with (
+        patch.object(node.env.storage, "read", side_effect=StorageError("disk I/O error")),
+        pytest.raises(StorageError),
+    ):
+        node.database.read(LOG, 0, 1)
+    node.run(COMMIT_TIME)
+    outcomes = []
+    node.database.when_committed(lambda error: outcomes.append((error, list(node.stored()))))
+    node.run(2 * COMMIT_TIME)
+    assert outcomes == [(None, [1, 2])]
+
+
 @pytest.mark.parametrize(
     ("change", "is_kept", "was_damaged"),
     [
