@@ -94,20 +94,25 @@ class BaseClient(Generic[W]):
         with self._lock:
             self._session.inbox.confirm(event)
 
+    def _greeting(self) -> dict[str, Any]:
+        if not self._session.greeting:
+            raise ClientError("found a client that has not connected yet; use `async with`, or await `connect()` first")
+        return self._session.greeting
+
     @property
     def node(self) -> int:
         """The node's id."""
-        return int(self._session.greeting["node"])
+        return int(self._greeting()["node"])
 
     @property
     def epoch(self) -> int:
         """The node's epoch, which changes at each restart."""
-        return int(self._session.greeting["epoch"])
+        return int(self._greeting()["epoch"])
 
     @property
     def name(self) -> str:
         """This client's name in the node's records."""
-        return str(self._session.greeting["client"])
+        return str(self._greeting()["client"])
 
     @property
     def connected(self) -> bool:

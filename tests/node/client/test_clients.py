@@ -337,6 +337,12 @@ def test_a_callback_that_nobody_would_await_is_refused(tmp_path, name):
     assert not (tmp_path / "progress").exists()
 
 
+@pytest.mark.parametrize("name", ["node", "epoch", "name"])
+def test_a_client_that_has_not_connected_says_so_when_asked_for_its_identity(tmp_path, name):
+    with closing(AsyncClient(tmp_path / "socket")) as client, pytest.raises(ClientError, match="has not connected yet"):
+        getattr(client, name)
+
+
 def test_a_client_may_wait_without_a_timeout(node):
     with Client(node.socket, timeout=None) as client:
         assert client.status()["node"] == 1
