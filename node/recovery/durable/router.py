@@ -122,9 +122,10 @@ class DurableRouter(Component):
     def _pass_on(self, route: Route, request: wire.LogRequest) -> bool:
         """Send a request one hop further on the strategy's path. Return False if the strategy has none."""
         hop = self._next_hop(request.publisher)
-        if hop not in self._neighbors.two_way or hop in route or len(route) >= MAX_ROUTE:
+        if hop not in self._neighbors.two_way or hop in route:
             return False
         onward = (*route, hop)
+        # This also limits the route's length, by the schema.
         if not wire.fits(wire.Relay(0xFFFFFFFF, wire.Routed((*onward, 0xFFFFFFFF), request))):
             return False
         self._source_router.extend(onward, request)

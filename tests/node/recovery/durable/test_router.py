@@ -7,7 +7,7 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.link.unicast.relay import Relay
 from roamcast.node.link.unicast.source_route import SourceRouter
-from roamcast.node.recovery.durable.router import MAX_ROUTE, SEARCH_DELAY, SEARCH_SHARE, DurableRouter
+from roamcast.node.recovery.durable.router import MAX_ROUTE, SEARCH_DELAY, DurableRouter
 from roamcast.node.recovery.durable.scheduler import fetch_airtime
 from tests.node.support.budget_nodes import BudgetHost, Charges
 from tests.node.support.lone_subscriber import FILTER, heartbeat
@@ -95,7 +95,7 @@ def test_a_request_for_this_broker_ends_here_and_its_reply_takes_the_reverse_rou
 
 @pytest.mark.parametrize(
     ("is_retry", "draw", "is_searched"),
-    [(True, SEARCH_SHARE - 0.01, True), (True, SEARCH_SHARE + 0.01, False), (False, 0.0, False)],
+    [(True, 0.0, True), (True, 0.5, False), (False, 0.0, False)],
 )
 def test_only_some_retries_discover_a_route_although_the_strategy_has_one(is_retry, draw, is_searched):
     host = Host()
