@@ -11,6 +11,7 @@ from roamcast.node.client.errors import CheckpointError
 from roamcast.node.client.mqtt import bridge, outbox, presence
 from roamcast.node.client.mqtt.connection import BrokerAddress
 from roamcast.node.client.mqtt.message import BEST_EFFORT_LIFETIME
+from roamcast.node.host.control import paths
 from roamcast.node.host.control.protocol import MAX_PAYLOAD
 from roamcast.node.recovery.durable.stream import MAX_WAIT
 from roamcast.node.storage import StorageError, memory
@@ -250,6 +251,87 @@ async def test_a_message_at_which_the_broker_disconnects_holds_up_no_others(reta
     assert b.notices() == [("refused", "t")]
 
 
+@pytest.mark.parametrize(("retain", "attempts"), [(True, bridge.MAX_ATTEMPTS), (False, 1 + bridge.MAX_ATTEMPTS)])
+@pytest.mark.parametrize("succeeds", [False, True])
+@virtual_time
+async def test_a_message_is_given_up_only_after_its_last_attempt(retain, attempts, succeeds):
+    async with mesh(1) as [site]:
+        publish = site.broker.publish
+        failures = []
+
+        def disconnect_or_publish(message, *arguments):
+            if message.payload == b"x" and not (succeeds and len(failures) == attempts - 1):
+                failures.append(message)
+                while site.broker.connections:
+                    site.broker.connections.pop().scope.cancel()
+            else:
+                publish(message, *arguments)
+
+        site.broker.publish = disconnect_or_publish
+        await NodeClient(site).publish({"topic": "t"}, b"x", retain=retain)
+        await trio.sleep(6)
+    assert len(failures) == attempts - succeeds
+    assert (site.seen(), site.notices()) == ((["x"], []) if succeeds else ([], [("refused", "t")]))
+
+
+@virtual_time
+async def test_only_a_best_effort_event_is_published_with_qos_0():
+    async with mesh(1) as [site]:
+        with patch.object(site.broker, "publish", wraps=site.broker.publish) as publish:
+            for is_best_effort in (True, False):
+                await NodeClient(site).publish({"topic": "t", "best_effort": is_best_effort}, b"x")
+                await trio.sleep(0.1)
+    assert [qos for (message, qos, _), _ in publish.call_args_list if message.topic == "t"] == [0, 1]
+
+
+@virtual_time
+async def test_a_stopped_bridge_repeats_at_most_one_batch(monkeypatch):
+    monkeypatch.setattr(bridge, "MAX_BATCH", 3)
+    async with mesh(1) as [site]:
+        for text in "abcde":
+            await NodeClient(site).publish({"topic": "t"}, text.encode())
+        await trio.sleep(1.5 * LATENCY)  # the broker has the batch, and its acknowledgements are under way
+        site.stop_bridge()
+        await trio.sleep(0.1)
+        site.start()
+        await trio.sleep(2)
+    assert site.seen() == list("abcabcde")
+
+
+@virtual_time
+async def test_a_batch_keeps_its_order_and_restores_no_retained_value_that_has_expired():
+    async with mesh(1) as [site]:
+        site.broker.crash()
+        await trio.sleep(0.1)
+        program = NodeClient(site)
+        await program.publish({"topic": "old", "mqtt_expiry": 1}, b"expired", retain=True)
+        await program.publish({"topic": "t"}, b"message")
+        await program.publish({"topic": "value"}, b"value", retain=True)
+        await program.publish({"topic": "t"}, b"last")
+        await trio.sleep(2)
+        site.start()
+        await trio.sleep(1)
+    assert (site.seen(), site.retained()) == (["message", "value", "last"], {"value": "value"})
+    assert site.notices() == [("expired", "old")]
+
+
+@virtual_time
+async def test_a_gap_notice_needs_no_later_event_and_survives_a_restart_of_the_bridge():
+    async with mesh(1) as [site]:
+        site.stop_bridge()
+        site.broker.crash()
+        await trio.sleep(0.1)
+        await NodeClient(site).publish({"topic": "t"}, b"x", lifetime=0.5)
+        await trio.sleep(1)
+        site.start_bridge()
+        await trio.sleep(4)
+        site.stop_bridge()
+        await trio.sleep(0.1)
+        site.start()
+        await trio.sleep(4)
+    assert site.notices() == [("expired", None)]
+
+
 @virtual_time
 async def test_a_gap_notice_reaches_the_log_and_the_broker_even_across_a_restart():
     async with mesh() as (a, b):
@@ -393,3 +475,14 @@ async def test_the_bridge_waits_for_its_node_until_sigterm(tmp_path):
             await trio.sleep(1)
             signal.raise_signal(signal.SIGTERM)
     assert [line.partition(":")[0] for line in log] == ["waiting for the node"]
+
+
+@pytest.mark.parametrize("is_named", [True, False])
+@virtual_time
+async def test_a_waiting_bridge_names_the_socket_at_which_it_waits(tmp_path, monkeypatch, is_named):
+    monkeypatch.setenv(paths.VARIABLE, str(tmp_path / "default"))
+    control = tmp_path / "named" if is_named else None
+    log = []
+    with trio.move_on_after(1):
+        await bridge.Bridge(control, tmp_path / "db", BrokerAddress("broker", 1), [], [], log.append).serve()
+    assert log == [f"waiting for the node: none answers at {control if is_named else 'the default socket'}"]

@@ -5,6 +5,7 @@ import trio
 
 from roamcast.node.client.mqtt import bridge
 from roamcast.node.client.mqtt.message import Message
+from roamcast.node.client.mqtt.retained import RECORDS, WRITERS
 from tests.node.support.mqtt_world import NodeClient, mesh
 from tests.support.trio_tests import trio_test
 
@@ -91,6 +92,19 @@ async def test_a_value_of_unknown_age_replaces_only_one_of_the_same_host():
         await trio.sleep(12)
     assert a.retained() == b.retained() == {"own": "stored", "foreign": "mesh", "equal": "stored", "new": "stored"}
     assert a.seen() == ["mesh"]
+
+
+@pytest.mark.parametrize("restarted", ["bridge", "broker"])
+@virtual_time
+async def test_a_missed_write_is_of_unknown_age_only_at_the_first_contact_with_a_broker(restarted):
+    async with mesh(1) as [site]:
+        site.stop_bridge() if restarted == "bridge" else site.broker.crash()
+        await trio.sleep(0.1)
+        site.write("t", "missed", qos=0)
+        site.start()
+        await trio.sleep(3)
+        version = int(site.broker.stored[RECORDS + "t"].payload.split()[0])
+    assert version >= 2 * WRITERS, "only an undated value has the lowest tick"
 
 
 @virtual_time

@@ -1,0 +1,123 @@
+"""The events that an outbox publishes for its messages, in virtual time."""
+
+import contextlib
+import math
+from unittest.mock import patch
+
+import pytest
+import trio
+
+from roamcast.node.client.errors import ClientError, NotStoredError
+from roamcast.node.client.mqtt import outbox
+from roamcast.node.client.mqtt.message import BEST_EFFORT_LIFETIME, DROPPED, Message
+from roamcast.node.wire.options import MAX_LIFETIME
+from tests.node.support.mqtt_world import NodeClient, mesh
+from tests.support.trio_tests import trio_test
+
+virtual_time = trio_test(virtual_time=True)
+
+
+class Sender(NodeClient):
+    """An outbox with its client. `events` has the topic of each event, followed by the reason of a placeholder."""
+
+    def __init__(self, site):
+        super().__init__(site)
+        self.warnings = []
+        self.outbox = outbox.Outbox("broker", self.warnings.append)
+        self.events = []
+        self.lifetimes = []
+
+    async def publish(self, attributes, payload, **options):
+        await super().publish(attributes, payload, **options)
+        self.events.append(f"{attributes['topic']} {attributes.get(DROPPED, '')}".strip())
+        self.lifetimes.append(options["lifetime"])
+
+    def put(self, topics, expires_in=math.inf, stale_in=math.inf):
+        """Queue a message for each letter. A finite `stale_in` (s) stands for QoS 0."""
+        now = trio.current_time()
+        for topic in topics:
+            self.outbox.put(Message(topic, b"x", False, expires_at=now + expires_in, stale_at=now + stale_in))
+
+
+@contextlib.asynccontextmanager
+async def running_sender():
+    async with mesh(1, bridged=False) as [site], trio.open_nursery() as nursery:
+        sender = Sender(site)
+        nursery.start_soon(sender.outbox.run, sender)
+        yield sender
+        await trio.sleep(2)
+        nursery.cancel_scope.cancel()
+
+
+@virtual_time
+async def test_each_overflow_leaves_one_placeholder_per_topic_for_a_limited_number_of_topics(monkeypatch):
+    monkeypatch.setattr(outbox, "MAX_MESSAGES", 2)
+    async with running_sender() as sender:
+        for _ in range(2):
+            sender.put("aaaabc", stale_in=BEST_EFFORT_LIFETIME)
+            sender.put("d")
+            await trio.sleep(1)
+    assert sender.events == ["a", "a", "a overflow", "b overflow", "d"] * 2
+
+
+@virtual_time
+async def test_the_expired_messages_of_a_topic_share_a_placeholder_until_a_message_crosses_or_the_queue_empties():
+    async with running_sender() as sender:
+        sender.put("aba", expires_in=-1)
+        sender.put("a")
+        sender.put("ab", expires_in=-1)
+        await trio.sleep(1)
+        sender.put("b", expires_in=-1)
+    assert sender.events == ["a expired", "b expired", "a", "a expired", "b expired"]
+
+
+@pytest.mark.parametrize(
+    ("expires_in", "stale_in", "lifetime"),
+    [
+        pytest.param(math.inf, math.inf, None, id="no expiry"),
+        pytest.param(60, math.inf, 60, id="expiry"),
+        pytest.param(2 * MAX_LIFETIME, math.inf, MAX_LIFETIME, id="expiry beyond the longest lifetime"),
+        pytest.param(math.inf, 1, BEST_EFFORT_LIFETIME, id="QoS 0"),
+        pytest.param(1, 1, 1, id="QoS 0 with an earlier expiry"),
+    ],
+)
+@virtual_time
+async def test_an_event_lives_no_longer_than_its_message(expires_in, stale_in, lifetime):
+    async with running_sender() as sender:
+        sender.put("a", expires_in, stale_in)
+    assert sender.lifetimes == [lifetime]
+
+
+@virtual_time
+async def test_a_full_disk_outdates_messages_with_qos_0_but_congestion_does_not():
+    async with running_sender() as sender:
+        with patch.object(NodeClient, "congested", True):
+            sender.put("ab", stale_in=0.5)
+            await trio.sleep(3)
+        with patch.object(NodeClient, "publish", side_effect=NotStoredError("disk full")):
+            sender.put("cc", stale_in=0.5)
+            sender.put("d")
+            await trio.sleep(2.5)
+    assert sender.events == ["a", "b", "c expired", "d"]
+
+
+@virtual_time
+async def test_a_placeholder_that_a_crashed_node_may_have_lost_is_published_again():
+    async with mesh(1, bridged=False) as [site]:
+        sender = Sender(site)
+        sender.put("a", expires_in=-1)
+        with patch.object(sender, "sync", side_effect=ClientError("went away")), pytest.raises(ClientError):
+            await sender.outbox.run(sender)
+        with trio.move_on_after(1):
+            await sender.outbox.run(sender)
+    assert sender.events == ["a expired"] * 2
+
+
+@virtual_time
+async def test_a_refused_message_holds_up_no_others_even_if_its_placeholder_is_refused_too():
+    async with running_sender() as sender:
+        with patch.object(NodeClient, "publish", side_effect=ClientError("not advertised")):
+            sender.put("a")
+            await trio.sleep(1)
+        sender.put("b")
+    assert (sender.events, sender.warnings) == (["b"], ["a: dropped a message: not advertised"])
