@@ -79,6 +79,16 @@ def test_closing_ends_all_loops_and_several_durable_receivers_get_advice(node, p
     assert ["confirm=False" in message for message in caplog.messages] == [True] * catch_up
 
 
+def test_a_short_timeout_ends_the_wait_before_the_next_poll(node, pool):
+    with Client(node.socket) as client:
+        assert pool.submit(client.receive, 0.01).result(WAIT) is None
+
+
+def test_a_thread_sends_an_event_that_exceeds_the_sockets_buffer(node, pool):
+    with Client(node.socket, 2 * WAIT) as client:
+        assert pool.submit(client.publish, {"large": True}, LARGE).result(WAIT)
+
+
 def test_a_callback_may_wait_for_another_thread_that_uses_the_client(node, pool):
     answers = []
     with Client(node.socket, on_lost=lambda _: answers.append(pool.submit(client.status).result(WAIT))) as client:

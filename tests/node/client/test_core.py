@@ -1,10 +1,11 @@
 """The client's session across lost connections, without sockets."""
 
 import json
+import threading
 
 import pytest
 
-from roamcast.node.client.core import Session
+from roamcast.node.client.core import Session, unlocked
 from roamcast.node.client.errors import ClientError, NotStoredError, OutcomeUnknownError
 from roamcast.node.host.control.protocol import encode
 
@@ -99,3 +100,77 @@ def test_a_full_node_is_retried_but_a_version_mismatch_is_not(session):
     feed(session, GREETING | {"roamcast": 2})
     with pytest.raises(ClientError, match="version"):
         session.check_open()
+
+
+@pytest.mark.parametrize("fields", [{"do": "status"}, PUBLISH | {"synced": False}])
+def test_only_synced_publications_wait_for_a_shared_sync(session, fields):
+    for _ in range(2):
+        session.submit(fields)
+    assert answer_all(session) == [fields] * 2
+
+
+def test_a_publication_during_a_request_shares_a_sync_unless_the_node_refuses_it(session):
+    session.submit({"do": "status"})
+    session.data_sent(len(session.data_to_send()))
+    request = session.submit(PUBLISH)
+    feed(session, {"ok": True})
+    data = session.data_to_send()
+    session.data_sent(len(data))
+    assert json.loads(data) == PUBLISH | {"synced": False}
+    feed(session, {"ok": False, "error": "not advertised"})
+    assert not session.data_to_send()
+    with pytest.raises(ClientError, match="not advertised"):
+        session.result(request, 1)
+
+
+@pytest.mark.parametrize(("fields", "unsent"), [({"do": "status"}, 0), (PUBLISH, 1)])
+def test_a_request_that_cannot_have_published_an_event_is_repeated_first(session, fields, unsent):
+    session.submit(fields)
+    session.data_sent(len(session.data_to_send()) - unsent)
+    session.submit({"do": "sync"})
+    session.connection_lost()
+    feed(session, GREETING)
+    assert answer_all(session) == [fields, {"do": "sync"}]
+
+
+def test_a_request_can_be_withdrawn_until_it_is_sent(session):
+    requests = [session.submit({"do": operation}) for operation in ("status", "sync")]
+    session.data_to_send()
+    for request in requests:
+        session.withdraw(request)
+    assert answer_all(session) == [{"do": "status"}]
+
+
+def test_restoring_the_filters_does_not_count_as_progress_of_the_programs_requests(session):
+    session.submit({"do": "subscribe", "filter": "a = 1"})
+    answer_all(session)
+    session.connection_lost()
+    feed(session, GREETING)
+    assert (len(answer_all(session)), session.replies) == (1, 1)
+
+
+def test_a_client_that_does_not_reconnect_still_waits_for_its_first_node():
+    session = Session("node.sock", False, None)
+    session.connection_lost()
+    session.check_open()
+    feed(session, GREETING)
+    session.connection_lost()
+    with pytest.raises(ClientError, match="the node went away"):
+        session.check_open()
+
+
+def test_a_timeout_tells_a_silent_node_from_one_that_has_gone(session):
+    assert "did not answer" in str(Session("node.sock", True, None).timeout_error(1))
+    assert "did not answer" in str(session.timeout_error(1))
+    session.connection_lost()
+    assert "went away and did not return" in str(session.timeout_error(1))
+
+
+def test_a_callback_runs_without_the_lock_which_is_held_again_even_after_an_error():
+    def callback(notice):
+        raise LookupError(notice, lock.locked())
+
+    lock = threading.Lock()
+    with lock, pytest.raises(LookupError) as caught:
+        unlocked(lock, callback)("notice")
+    assert caught.value.args == ("notice", False)
