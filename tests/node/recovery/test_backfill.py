@@ -19,7 +19,8 @@ from roamcast.node.recovery import backfill
 from roamcast.node.recovery.backfill import RecentEvents
 from roamcast.node.routing.propagation import REPAIR_WINDOW
 from roamcast.node.types import LinkId, Peer
-from tests.node.support.budget_nodes import BudgetHost
+from roamcast.node.wire.events import size_of
+from tests.node.support.budget_nodes import BudgetHost, Charges
 from tests.node.support.client_world import event_store
 from tests.node.support.radio_world import RadioWorld
 from tests.node.support.tree_world import Env, TreeWorld
@@ -307,3 +308,37 @@ def test_an_offer_waits_for_the_recovery_budget_and_the_link_stays_pending():
     assert (sent, sender.is_pending(LINK)) == ([], True)
     host.wait(0.6)
     assert len(sent) == 1
+
+
+def lone_sender():
+    """Return a host, its sender with one stored event, and the links and messages of its offers."""
+    host = BudgetHost()
+    offers = []
+    channels = SimpleNamespace(send=lambda links, offer: offers.append((*links, offer)))
+    sender = backfill.Backfill(host.env, EventCache(host), host.budget, channels, 10.0, lambda *forwarded: None)
+    sender.add(event(1, size=1000), None, None, [])
+    return host, sender, offers
+
+
+def test_links_get_their_offers_in_the_order_of_asking_unless_they_close_before():
+    host, sender, offers = lone_sender()
+    closed = LinkId(0, 3, 9)
+    host.budget.charge(1.0)
+    for link in (OTHER, closed, LINK):
+        sender.start(link, [ALL], 0.0)
+    sender.remove_link(closed)
+    host.wait(2)
+    assert [link for link, _ in offers] == [OTHER, LINK]
+    assert [sender.is_pending(link) for link in (OTHER, closed, LINK)] == [True, False, True]
+
+
+@pytest.mark.parametrize("is_wanted", [False, True])
+def test_the_budget_pays_for_an_offer_and_for_the_events_that_the_peer_wants(is_wanted):
+    host, sender, offers = lone_sender()
+    charges = Charges(host.budget)
+    sender.start(LINK, [ALL], 0.0)
+    sender.request_received(LINK, wire.EventRequest(int(is_wanted)))
+    [(_, offer)] = offers
+    sizes = [len(wire.encode_message(offer))] + [size_of(event(1, size=1000))] * is_wanted
+    assert charges.recovery == pytest.approx(sum(map(host.load.unicast_airtime, sizes)))
+    assert not sender.is_pending(LINK)

@@ -3,6 +3,9 @@
 import pytest
 
 from roamcast.node import wire
+from roamcast.node.recovery.carry.contacts import NEGOTIATION_BYTES
+from roamcast.node.types import Peer
+from tests.node.support.budget_nodes import Charges
 from tests.node.support.carrier_host import PEER, CarrierHost
 from tests.node.support.lossy_air import event
 
@@ -148,3 +151,50 @@ def test_a_request_on_the_wrong_channel_is_dropped_and_a_lost_neighbor_closes_bo
     assert host.drops == {"misplaced": 1}
     host.carrier.neighbor_down(PEER, "silent")
     assert tokens(host) == []
+
+
+def test_neighbors_wait_in_line_for_the_budget_and_a_lost_one_leaves_the_line():
+    host = CarrierHost(event(1), peers=4, base_rate=1e5, data_rate=1e5)  # so that one handshake uses up the credit
+    host.budget.may_speculate = lambda: True
+    host.budget.charge(1.0)
+    host.wait(0.125)
+    host.carrier.neighbor_down(Peer(3, 1), "silent")
+    contacted = []
+    for _ in range(3):
+        count = len(host.sent)
+        while len(host.sent) == count:
+            assert host.air.advance(host.now() + 10)
+        contacted.append([node for _, node, _ in host.sent[count:]])
+    assert contacted == [[2], [4], [5]]
+
+
+def test_a_handshake_is_speculation_of_this_node_and_each_neighbor():
+    host = CarrierHost(event(1), peers=2)
+    charges = Charges(host.budget)
+    host.wait(0.125)
+    handshake = 2 * host.budget.load.unicast_airtime(NEGOTIATION_BYTES)
+    assert len(host.messages(wire.Contact)) == 2
+    assert (charges.recovery, charges.speculation) == pytest.approx((2 * handshake, 2 * 3 * handshake))
+
+
+@pytest.mark.parametrize("is_loaded", [False, True])
+def test_a_batch_pays_for_its_events_and_is_speculation_only_while_the_routing_is_busy(is_loaded):
+    host, token = offering()
+    host.carrier.is_loaded = lambda: is_loaded
+    charges = Charges(host.budget)
+    host.receive(2, data(token, wire.EventRequest(1)))
+    assert sent(host) == [wire.CarryOffer, wire.Carried]
+    size = len(wire.encode_message(host.messages(wire.Data)[-1].message))
+    airtime = sum(map(host.budget.load.unicast_airtime, [NEGOTIATION_BYTES + size, NEGOTIATION_BYTES]))
+    assert (charges.recovery, charges.speculation) == pytest.approx((airtime, 2 * airtime * is_loaded))
+
+
+@pytest.mark.parametrize(("is_loaded", "offers"), [(False, 2), (True, 1)])
+def test_a_peer_that_wants_events_gets_more_without_room_for_speculation_unless_the_routing_is_busy(is_loaded, offers):
+    host, token = offering()
+    host.carrier.is_loaded = lambda: is_loaded
+    host.carrier.observe(event(2), None)
+    host.budget.charge_speculative(1.0)
+    host.receive(2, data(token, wire.EventRequest(1)))
+    host.receive(2, wire.Ack(1, token, len(sent(host)), 0, 0))
+    assert sent(host).count(wire.CarryOffer) == offers

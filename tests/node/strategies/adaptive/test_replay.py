@@ -4,7 +4,14 @@ from itertools import pairwise
 
 import pytest
 
+from roamcast.node import wire
+from roamcast.node.routing import message_codec
+from roamcast.node.routing.propagation import REPAIR_WINDOW
+from roamcast.node.strategies.adaptive.replay import SPECULATIVE_DELAY
+from roamcast.node.strategies.mesh.mpl.header import Header
+from roamcast.node.wire.events import untagged
 from tests.node.support.adaptive_world import AdaptiveChain, destabilize, shorten_absences
+from tests.node.support.budget_nodes import Charges
 
 LARGE = 5000  # Bytes of an event that is never flooded.
 
@@ -64,6 +71,51 @@ def test_older_events_wait_for_room_to_speculate_and_then_reach_another_partitio
     network.run(20)
     assert set(replayed(network)) == {"0.1.1", "0.1.2"}
     assert not network.missing()
+
+
+def with_an_older_event():
+    """Return two hosts that have just left the tree, long after the first has published an event."""
+    network = AdaptiveChain(2)
+    network.publish(0, size=LARGE)
+    network.run(REPAIR_WINDOW + 1)
+    leave_tree(network)
+    return network
+
+
+def test_an_older_event_waits_for_the_routes_and_counts_as_speculation_of_the_node_and_its_neighbor():
+    network = with_an_older_event()
+    broker = network.brokers[0]
+    charges = Charges(broker.budget)
+    network.run(SPECULATIVE_DELAY - 0.1)
+    assert not replayed(network)
+    airtime = broker.load.unicast_airtime(LARGE)
+    network.run(0.2)
+    assert replayed(network) == ["0.1.1"]
+    assert charges.recovery == pytest.approx(airtime, rel=0.05)
+    assert charges.speculation == pytest.approx(2 * charges.recovery)
+
+
+@pytest.mark.parametrize(("is_stopped", "events"), [(False, ["0.1.1"]), (True, [])])
+def test_an_older_event_waits_for_the_budget_unless_the_replay_is_stopped(is_stopped, events):
+    network = with_an_older_event()
+    network.brokers[0].budget.charge(5.0)
+    network.run(SPECULATIVE_DELAY + 1)
+    assert not replayed(network)
+    if is_stopped:
+        network.brokers[0].routing._mesh.stop()
+    network.run(4)
+    assert replayed(network) == events
+
+
+def test_an_event_that_a_flood_brings_before_its_turn_is_not_replayed():
+    network = with_an_older_event()
+    broker = network.brokers[0]
+    [stored] = broker.store
+    flooded = wire.StrategyEvent(message_codec.encode(Header(False)), 0, untagged(stored.event))
+    broker.hop_handlers[wire.StrategyEvent](network.brokers[1].local, flooded)
+    charges = Charges(broker.budget)
+    network.run(SPECULATIVE_DELAY + 1)
+    assert charges.speculation == 0
 
 
 def test_the_replay_waits_for_the_budget():

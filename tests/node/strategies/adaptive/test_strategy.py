@@ -226,6 +226,21 @@ def test_a_region_waits_for_its_unstable_node_and_returns_as_a_whole():
     assert network.modes() == "ttt"
 
 
+def test_a_node_has_next_hops_and_a_backlog_of_floods_only_without_the_tree():
+    network = AdaptiveChain(3)
+    routing = network.brokers[0].routing
+    assert (routing.neighbor_towards(2), routing.has_backlog()) == (None, False)
+    destabilize(network.brokers[0])
+    network.run(5)
+    assert (routing.neighbor_towards(2), routing.has_backlog()) == (1, False)
+    routing._mesh._two_hop.turnover = 0.9  # makes floods cheaper than unicasts
+    for _ in range(120):
+        network.publish(0, size=1000)
+    while not routing.has_backlog():
+        assert network.advance(network.time + 1)
+        assert network.time < 12
+
+
 def is_overtaken(*numbers):
     """Return for each pair of epoch and sequence number whether its event counts as overtaken."""
     routing = AdaptiveChain(1).brokers[0].routing
@@ -235,6 +250,10 @@ def is_overtaken(*numbers):
 def test_an_event_is_overtaken_if_one_of_the_next_64_has_come_first():
     assert is_overtaken((1, 1), (1, 5), (1, 3), (1, 4), (1, 6)) == [False, False, True, True, False]
     assert is_overtaken((1, 66), (1, 2), (1, 1)) == [False, True, False]
+
+
+def test_an_event_with_the_latest_number_is_not_overtaken():
+    assert is_overtaken((1, 5), (1, 5), (1, 4)) == [False, False, True]
 
 
 def test_neither_a_restart_nor_a_forged_number_makes_later_events_look_overtaken():

@@ -5,7 +5,7 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.strategies.mesh.mpl.history import MAX_ENTRIES, History, split_tags, wire_size
 from roamcast.node.strategies.mesh.mpl.requests import MAX_REQUESTED, Listing, Requests
-from tests.node.support.budget_nodes import BudgetNode, saturate
+from tests.node.support.budget_nodes import BudgetNode, Charges, saturate
 
 SMALL = Listing(0.0, is_large=False)
 
@@ -122,3 +122,14 @@ def test_the_requests_and_their_repairs_take_the_share_of_the_budget(is_saturate
     airtime = repairs * load.broadcast_airtime(wire_size(node.event(0, size)))
     airtime += sum(load.broadcast_airtime(wire.encoded_size(request)) for _, request in node.broadcasts)
     assert airtime == pytest.approx(4 * share, rel=0.04)
+
+
+def test_a_request_pays_for_itself_and_for_a_repair_of_each_event():
+    node = Node()
+    node.history.add(node.event(0, 500), node.time)
+    charges = Charges(node.budget)
+    node.requests.add(3, {b"aaa": SMALL, b"bbb": SMALL}, 0.0)
+    node.run(0.03)
+    [(_, request)] = node.broadcasts
+    sizes = [wire.encoded_size(request), *[wire_size(node.event(0, 500))] * 2]
+    assert charges.recovery == pytest.approx(sum(map(node.budget.load.broadcast_airtime, sizes)))

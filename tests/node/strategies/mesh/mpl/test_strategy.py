@@ -5,6 +5,7 @@ from __future__ import annotations
 import random
 from collections import Counter
 from itertools import combinations
+from unittest.mock import patch
 
 import pytest
 
@@ -13,6 +14,7 @@ from roamcast.node.routing import message_codec
 from roamcast.node.strategies.mesh.mpl.header import Header
 from roamcast.node.types import Peer
 from tests.node.support import memory
+from tests.node.support.budget_nodes import Charges
 from tests.node.support.radio_world import RadioWorld
 
 SIGNED = {"secret": "emulated", "signatures": True}
@@ -106,6 +108,43 @@ def test_only_the_named_neighbor_answers_a_request_and_does_so_at_once():
         mesh.hop_handlers[wire.MplRequest](Peer(1, 1), wire.MplRequest(recipient, entry.tag))
         network.run(0.5)
         assert [round(record["t"] - start, 3) for record in network.of_kind("event_sent")] == delays
+
+
+@pytest.mark.parametrize(
+    ("header", "copies"), [(Header(False), 0), (Header(True), 2), (Header(False, is_fallback=True), 2)]
+)
+def test_each_copy_of_a_repair_or_a_fallback_flood_counts_against_the_own_floods(header, copies):
+    broker = Network(1).brokers[0]
+    message = wire.StrategyEvent(message_codec.encode(header), 0, wire.Event(9, 1, 1, 0.0, 1, {"n": 0}, b""))
+    with patch.object(broker.budget, "overheard", wraps=broker.budget.overheard) as overheard:
+        for sender in (1, 2):
+            broker.hop_handlers[wire.StrategyEvent](Peer(sender, 1), message)
+    assert overheard.call_count == copies
+
+
+@pytest.mark.parametrize(
+    ("size", "debt", "recipients", "is_charged"),
+    [
+        pytest.param(100, 0.0, [None], False, id="small"),
+        pytest.param(100, 5.0, [None], False, id="small, in debt"),
+        pytest.param(3000, 0.0, [1], True, id="large"),
+        pytest.param(3000, 5.0, [], False, id="large, in debt"),
+    ],
+)
+def test_a_repair_counts_as_recovery_and_its_sender_pays_only_for_a_large_one(size, debt, recipients, is_charged):
+    network = cell(2)
+    network.publish(0, size=size, interval=0.5)
+    network.records.clear()
+    broker = network.brokers[0]
+    assert broker.load.neighborhood().recovery == 0
+    broker.budget.charge(debt)
+    charges = Charges(broker.budget)
+    [entry] = broker.routing._history.entries
+    broker.hop_handlers[wire.MplRequest](Peer(1, 1), wire.MplRequest(0, entry.tag))
+    network.run(0.1)
+    assert [record["recipient"] for record in network.of_kind("event_sent")] == recipients
+    assert charges.recovery == pytest.approx(is_charged * broker.load.unicast_airtime(size), rel=0.05)
+    assert broker.load.neighborhood().recovery > 0
 
 
 def test_a_stranger_is_greeted_at_most_every_four_seconds():

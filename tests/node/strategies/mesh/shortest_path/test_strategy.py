@@ -13,7 +13,7 @@ from roamcast.node.strategies.mesh.mpl.history import MAX_ENTRIES
 from roamcast.node.strategies.mesh.shortest_path import distances, strategy
 from roamcast.node.types import Peer
 from tests.node.support import memory
-from tests.node.support.budget_nodes import saturate
+from tests.node.support.budget_nodes import Charges, saturate
 from tests.node.support.mesh_world import MeshWorld, clique
 
 A, B = "kind = 'a'", "kind = 'b'"
@@ -248,6 +248,47 @@ def test_fallback_floods_stop_with_the_budget_and_the_held_events_arrive_later()
     world.link(0, 1)
     world.run(8)
     assert sorted(world.delivered[1]) == list(range(150))
+
+
+def test_a_fallback_flood_is_speculation_of_each_neighbor():
+    world = MeshWorld(4, (0, 1), (2, 0, 3), subscribers={1: A}, settle=3.0)
+    world.unlink(0, 1)
+    world.run(10)
+    broker = world.brokers[0]
+    charges = Charges(broker.budget)
+    world.publish(0, size=SIZE, wait=0.0)
+    assert charges.speculation == pytest.approx(2 * broker.load.broadcast_airtime(SIZE), rel=0.1)
+
+
+def test_a_held_event_is_charged_for_each_of_its_branches():
+    world = MeshWorld(3, (1, 0, 2), subscribers={1: A, 2: A})
+    broker = world.brokers[0]
+    charges = Charges(broker.budget)
+    airtime = broker.load.unicast_airtime(LARGE)
+    for host in (1, 2):
+        world.unlink(0, host)
+    world.run(6)
+    world.publish(0, size=LARGE)
+    world.link(1, 0, 2)
+    world.run(3)
+    assert world.delivered[1] == world.delivered[2] == [0]
+    assert charges.recovery == pytest.approx(2 * airtime, rel=0.25)  # the first branch may raise the price
+
+
+def test_a_fresh_event_is_no_recovery():
+    world = MeshWorld(2, (0, 1), subscribers={1: A}, settle=4.0)
+    world.publish(0, size=LARGE)
+    assert (world.delivered[1], world.brokers[0].load.neighborhood().recovery) == ([0], 0)
+
+
+@pytest.mark.parametrize(("is_late", "hops"), [(False, [(0, None)]), (True, [])])
+def test_only_a_fresh_event_is_flooded_at_a_dead_end(is_late, hops):
+    world = MeshWorld(2, (0, 1), settle=3.0)
+    header = message_codec.encode(strategy.Header(is_late, (99,)))
+    message = wire.StrategyEvent(header, 0, wire.Event(9, 1, 1, 0.0, 1, {"n": 0}, b""))
+    world.brokers[0].routing.routed_handlers[wire.StrategyEvent]((1, 0), message)
+    world.run(0.2)
+    assert world.hops() == hops
 
 
 def test_a_node_that_overhears_fallback_floods_starts_none_of_its_own_for_a_while():
