@@ -21,6 +21,15 @@ def test_the_publications_during_one_commit_share_the_next():
     assert world.acknowledged == {first, *others}
 
 
+def test_a_device_tells_when_its_event_is_committed():
+    world = chain(1, devices=[0])
+    world.publish()
+    rows = []
+    world.brokers[0].when_committed(lambda error: rows.append(len(world.disks[0].tables["log"])))
+    world.run(2 * COMMIT_TIME)
+    assert rows == [1]
+
+
 def test_a_later_publication_does_not_postpone_the_commit_that_is_due():
     world = chain(1)
     events = set()

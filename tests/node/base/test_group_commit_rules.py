@@ -59,6 +59,7 @@ def test_an_urgent_commit_starts_at_once_and_the_next_one_after_the_minimum_inte
         node.put(key, is_urgent=True)
         seconds.append(node.seconds_until_stored(key))
     assert seconds == pytest.approx([COMMIT_TIME, MIN_INTERVAL])
+    assert seconds[1] < LAZY_DELAY
 
 
 def test_a_change_during_a_commit_is_not_urgent_for_that_reason():

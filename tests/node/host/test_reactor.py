@@ -50,6 +50,27 @@ def test_timers_fire_in_order_and_never_early(run):
     assert min(lateness) >= 0
 
 
+def test_an_idle_reactor_neither_spins_nor_oversleeps(run, monkeypatch):
+    def count_pass(reactor, ready):
+        counts[-1] += 1
+        return run_pass(reactor, ready)
+
+    async def main() -> None:
+        for _ in range(3):
+            counts.append(0)
+            began = monotonic()
+            await passes(0.01)
+            durations.append(monotonic() - began)
+
+    counts = [0]
+    durations = []
+    run_pass = Reactor._run_pass
+    monkeypatch.setattr(Reactor, "_run_pass", count_pass)
+    run(main)
+    assert max(counts) < 30
+    assert min(durations) < 0.9  # one of the three escapes any stall of the machine
+
+
 def test_cancelled_timers_do_not_pile_up(run):
     async def main() -> None:
         group = CallbackGroup()

@@ -149,6 +149,20 @@ def test_the_shortest_round_trip_is_forgotten_after_a_minute(later, factor):
     assert monitor.unicast_factor(later) == pytest.approx(factor, rel=0.01)
 
 
+def test_a_shorter_round_trip_lowers_the_hosts_delay_at_once_and_a_longer_one_does_not_raise_it():
+    monitor = CongestionMonitor(1e6)
+    for round_trip in (0.009, 0.006, *[0.009] * 1000):
+        monitor.sample_unicast(0.002, round_trip, 1000.0)
+    assert monitor.unicast_factor(1000.0) == pytest.approx(1.5, rel=0.01)
+
+
+def test_the_unicasts_of_four_seconds_ago_weigh_less_by_a_factor_of_e():
+    monitor = CongestionMonitor(1e6)
+    monitor.sample_unicast(10.0, math.inf, 1000.0)
+    monitor.sample_unicast(10.0, 10.0, 1004.0)
+    assert monitor.unicast_factor(1004.0) == pytest.approx((8 / math.e + 1) / (1 / math.e + 1), rel=0.001)
+
+
 @pytest.mark.parametrize(("reported", "share"), [(0.0, 0), (0.2, 0), (0.3, 0.5), (0.4, 1), (2.0, 1)])
 def test_long_round_trips_excuse_silence_only_as_far_as_the_neighborhood_reports_a_load(reported, share):
     monitor = CongestionMonitor(1e6)

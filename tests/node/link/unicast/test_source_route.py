@@ -8,9 +8,12 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
+from roamcast.node.link.unicast import source_route
 from roamcast.node.link.unicast.fragments import FRAGMENT_BYTES
-from roamcast.node.link.unicast.source_route import MAX_QUEUED_FRAGMENTS, SourceRouter
-from roamcast.node.types import Peer
+from roamcast.node.link.unicast.relay import ACK_TIMEOUTS, Relay
+from roamcast.node.link.unicast.source_route import MAX_QUEUED_FRAGMENTS, MAX_WAIT, SourceRouter
+from roamcast.node.types import Peer, SendFailure
+from tests.node.support.lossy_air import LoneHost, event
 from tests.node.support.radio_world import RadioWorld
 
 LOCAL = 2
@@ -131,3 +134,66 @@ def test_only_the_forwarded_messages_of_recovery_are_reported_with_their_size(co
     for message in (MESSAGE, wire.RoutedFragment(1, 0, 2, bytes(500))):
         core.source_router.relay_handlers[wire.Routed](Peer(1, 1), wire.Routed((1, LOCAL, 9), message))
     assert sizes == [len(wire.encode_message(core.relayed[1][1]))]
+
+
+def lone_router():
+    """Return host 1, whose neighbor 2 never answers, and its source router."""
+    host = LoneHost()
+    host.hello(2, 1, 2, 3)
+    return host, SourceRouter(host, Relay(host, host.neighbors, host.monitor), host)
+
+
+def test_a_reply_in_fragments_is_reported_once_as_recovery():
+    host, router = lone_router()
+    sizes = []
+    router.on_recovery = sizes.append
+    router.send((1, 2), LONG)
+    host.wait(0.01)
+    assert sizes == [len(wire.encode_message(LONG))]
+
+
+def test_all_reroutable_messages_for_a_silent_neighbor_come_back_after_one_try():
+    host, router = lone_router()
+    failures = []
+    for number in range(3):
+        router.send_paced((1, 2), event(number), failures.append)
+    host.wait(0.5)
+    assert (failures, len(host.messages(wire.Relay))) == ([SendFailure.NO_ACK] * 3, 1)
+
+
+def test_a_direct_message_comes_back_only_after_all_tries():
+    host, router = lone_router()
+    failures = []
+    router.send_direct(2, event(1), failures.append)
+    host.wait(0.5)
+    assert (failures, len(host.messages(wire.Relay))) == ([SendFailure.NO_ACK], len(ACK_TIMEOUTS))
+
+
+def test_a_reroutable_message_comes_back_when_it_has_waited_too_long():
+    host, router = lone_router()
+    failures = []
+    for number in range(10):
+        router.send_paced((1, 2), event(number))
+    router.send_paced((1, 2), event(10), failures.append)
+    host.wait(MAX_WAIT - 0.01)
+    assert not failures
+    host.wait(0.02)
+    assert failures == [SendFailure.QUEUE_FULL]
+
+
+@pytest.mark.parametrize(("source", "returned"), [(1, "new"), (5, "oldest")])
+def test_a_full_queue_hands_back_a_message_of_the_longest_flow_but_not_from_within_the_call(
+    monkeypatch, source, returned
+):
+    monkeypatch.setattr(source_route, "MAX_PACED_FRAGMENTS", 3)
+    host, router = lone_router()
+    failures = []
+
+    def send(name, message):
+        return router.send_paced((1, 2), message, lambda failure: failures.append((name, failure)))
+
+    for number, name in enumerate(["oldest", "second", "third"]):
+        send(name, event(number))
+    assert (send("new", event(3, source=source)), failures) == (returned != "new", [])
+    host.wait(0)
+    assert failures == [(returned, SendFailure.QUEUE_FULL)]
