@@ -141,6 +141,15 @@ def test_the_leader_wakes_the_receivers_and_the_one_caller_whose_reply_has_arriv
     assert (other.waiter.is_awake, answered.result) == (True, {"n": 2})
 
 
+def test_a_leader_that_goes_on_waiting_for_its_reply_wakes_the_receiver_of_an_event(node):
+    node.connect()
+    leader, receiver = node.request("status"), node.receive()
+    node.send(EVENT)
+    leader.resume()
+    assert leader.waiter is not None
+    assert receiver.waiter.is_awake
+
+
 def test_a_reply_wakes_its_caller_but_not_one_that_has_given_up(node):
     node.connect()
     leader = node.receive()

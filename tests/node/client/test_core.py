@@ -166,6 +166,13 @@ def test_a_timeout_tells_a_silent_node_from_one_that_has_gone(session):
     assert "went away and did not return" in str(session.timeout_error(1))
 
 
+def test_only_the_events_that_find_the_queue_full_count_as_lost(session, monkeypatch):
+    monkeypatch.setattr("roamcast.node.client.inbox.MAX_QUEUED_EVENTS", 2)
+    for _ in range(3):
+        feed(session, {"event": "1.1.1", "attributes": {}, "payload": "", "hops": 0, "published": 0.0})
+    assert session.lost == 1
+
+
 def test_a_callback_runs_without_the_lock_which_is_held_again_even_after_an_error():
     def callback(notice):
         raise LookupError(notice, lock.locked())

@@ -285,6 +285,32 @@ async def test_only_a_best_effort_event_is_published_with_qos_0():
 
 
 @virtual_time
+async def test_the_broker_does_not_return_a_forwarded_message_to_the_bridge():
+    async with mesh(1) as [site]:
+        await NodeClient(site).publish({"topic": "t"}, b"x")
+        await trio.sleep(1.5 * LATENCY)
+        assert site.seen() == ["x"]
+        assert not [message for message in site.broker.queue.values() if message.topic == "t"]
+
+
+@virtual_time
+async def test_a_restarted_bridge_passes_the_sessions_backlog_to_the_node_before_it_takes_its_snapshot():
+    async with mesh(1) as [site]:
+        site.stop_bridge()
+        await trio.sleep(0.1)
+        site.log.clear()
+        site.is_congested = True
+        for text in "abcde":
+            site.write("t", text, retain=False)
+        site.start()
+        await trio.sleep(3)
+        assert not site.logged("bridging")
+        site.is_congested = False
+        await trio.sleep(2)
+    assert site.logged("bridging") == 1
+
+
+@virtual_time
 async def test_a_stopped_bridge_repeats_at_most_one_batch(monkeypatch):
     monkeypatch.setattr(bridge, "MAX_BATCH", 3)
     async with mesh(1) as [site]:

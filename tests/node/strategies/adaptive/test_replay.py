@@ -7,6 +7,7 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.routing import message_codec
 from roamcast.node.routing.propagation import REPAIR_WINDOW
+from roamcast.node.strategies.adaptive.mode import Mode
 from roamcast.node.strategies.adaptive.replay import SPECULATIVE_DELAY
 from roamcast.node.strategies.mesh.mpl.header import Header
 from roamcast.node.wire.events import untagged
@@ -46,6 +47,25 @@ def test_recent_events_are_sent_again_at_their_original_pace():
     network.run(15)
     times = [record["t"] for record in network.of_kind("event_sent", 0)]
     assert [later - earlier for earlier, later in pairwise(times)] == pytest.approx([1.5, 1.5], abs=0.01)
+
+
+def test_the_events_of_the_last_moment_are_sent_again_within_a_moment():
+    network = AdaptiveChain(2)
+    for _ in range(2):
+        network.publish(0)
+        network.run(0.2)
+    unstable = wire.Mode(Mode.BROADCAST, 0, 0, 0)
+    network.brokers[0].hop_handlers[wire.Mode](network.brokers[1].local, unstable)
+    network.run(0.5)
+    assert replayed(network) == ["0.1.2", "0.1.1"]
+
+
+def test_a_recent_event_is_not_sent_once_more_with_the_older_ones():
+    network = AdaptiveChain(2)
+    network.publish(0, size=LARGE)
+    leave_tree(network)
+    network.run(SPECULATIVE_DELAY + 2)
+    assert replayed(network) == ["0.1.1"]
 
 
 def test_an_old_event_is_sent_again_soon_because_it_would_expire_at_its_original_pace():
