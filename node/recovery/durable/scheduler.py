@@ -92,9 +92,11 @@ class FetchScheduler:
     def add(self, stream: Stream, delay: float) -> None:
         """Fetch for a stream after a delay, for as long as the stream is behind and its publisher seems reachable."""
         now = self._env.now()
-        if stream in self._transfers:
-            self._transfers[stream].expires_at = now + PATIENCE
-            self._transfers[stream].is_probe = False
+        transfer = self._transfers.get(stream)
+        # A probe that still waits for the budget is replaced.
+        if transfer is not None and (transfer.requests or not transfer.is_probe):
+            transfer.expires_at = now + PATIENCE
+            transfer.is_probe = False
         else:
             if any(transfer.has_backlog for transfer in self._transfers.values()):
                 # The backlog has probably collided with a broadcast, and would also collide with its repair. Do not
@@ -107,13 +109,11 @@ class FetchScheduler:
         """Use the fresh route of a heartbeat: retry a request, or probe a publisher at which the stream has no slot.
 
         Most probes find nothing, and their number grows with the square of the hosts, so they count as speculative.
+        A probe waits for that budget, because a restart triggers the heartbeats of all publishers at once.
         """
         now = self._env.now()
         transfer = self._transfers.get(stream)
-        if transfer is None and stream.is_behind() and self._budget.may_speculate():
-            # The probes of others cannot be overheard, so this one counts as if every subscriber's node sent it.
-            hop = 2 * self._budget.load.unicast_airtime(MESSAGE_BYTES)
-            self._budget.charge_speculative(PROBE_WEIGHT * stream.hops * hop * self._subscriber_count())
+        if transfer is None and stream.is_behind():
             self._transfers[stream] = _Transfer(now, now + PATIENCE, is_probe=True)
         elif transfer is not None and transfer.failures > 1:
             transfer.failures = 0
@@ -173,7 +173,10 @@ class FetchScheduler:
             if not stream.is_behind() or now > transfer.expires_at:
                 self.cancel(stream)
             elif transfer.due_at <= now + MIN_PAUSE:
-                due.append((stream, transfer))
+                if transfer.is_probe and not self._budget.may_speculate():
+                    transfer.due_at = now + RETRY_DELAYS[0]
+                else:
+                    due.append((stream, transfer))
         if due and now + MIN_PAUSE >= self._free_at:
             self._request(*min(due, key=lambda pair: pair[1].due_at))
         self._schedule()
@@ -192,6 +195,9 @@ class FetchScheduler:
         transfer.failures += 1
         if transfer.is_probe:
             transfer.expires_at = transfer.due_at - 2 * MIN_PAUSE
+            # The probes of others cannot be overheard, so this one counts as if every subscriber's node sent it.
+            hop = 2 * self._budget.load.unicast_airtime(MESSAGE_BYTES)
+            self._budget.charge_speculative(PROBE_WEIGHT * stream.hops * hop * self._subscriber_count())
         transfer.had_route = self._send(request.message._replace(is_retry=is_retry))
         if transfer.had_route:
             self._budget.charge(fetch_airtime(self._budget.load, request.message))

@@ -5,6 +5,7 @@ from itertools import pairwise
 import pytest
 
 from roamcast.node import wire
+from roamcast.node.link.recovery_budget import SPECULATIVE_BURST_TIME, SPECULATIVE_SHARE
 from roamcast.node.recovery.durable.cursor import Cursor
 from roamcast.node.recovery.durable.log_server import MAX_BATCH_BYTES
 from roamcast.node.recovery.durable.scheduler import (
@@ -93,6 +94,16 @@ def test_a_probe_is_speculation_on_every_hop_and_for_every_subscriber_and_is_not
     node.run(30)
     round_trip = 2 * node.budget.load.unicast_airtime(MESSAGE_BYTES)
     assert charges.speculation == pytest.approx(PROBE_WEIGHT * 3 * 5 * round_trip)
+    assert len(node.requests) == 1
+
+
+def test_a_probe_waits_for_the_budget_and_not_for_the_next_heartbeat():
+    node = LoneSubscriber(has_slot=False)
+    node.budget.charge_speculative(SPECULATIVE_SHARE * (SPECULATIVE_BURST_TIME + 3))
+    node.hear(heartbeat(5))
+    node.run(2)
+    assert not node.requests
+    node.run(10)
     assert len(node.requests) == 1
 
 
