@@ -4,7 +4,8 @@ All were simulated. `roaming` was then cut short like a killed run, and `field` 
 and with uncertain clocks. The records are stored, so that a change to the node does not change the expected values.
 The latencies of `field` were recomputed from its delivery times, to include those below the clock error.
 The metrics of overhead, the tree and roaming were recomputed for the window, and those of recovery to include backfill.
-So were the losses of `field` in the last seconds before a crash, which are unknown. The records lack the airtime of ACKs.
+So were the losses of `field` in the last seconds before a crash, which are unknown.
+The records lack the airtime of ACKs.
 """
 
 from __future__ import annotations
