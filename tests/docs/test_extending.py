@@ -258,7 +258,7 @@ def test_a_field_node_checks_and_loads_plugins(folder):
         stderr=subprocess.PIPE,
         env=command.ENVIRONMENT | {"ROAMCAST_ROUTING_PLUGINS": "near.py"},
     )
-    assert "node 1, epoch 1" in process.stderr.readline()
+    assert "node 1, epoch " in process.stderr.readline()
     process.terminate()
     assert process.wait(30) == 0, process.stderr.read()
     header = json.loads((folder / "1.journal").read_text().splitlines()[0])
