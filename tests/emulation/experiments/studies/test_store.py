@@ -12,10 +12,11 @@ from tests.support.module_shadowing import as_installed, poisoned
 from tests.support.study import STUDY, write_study
 
 SWEEP = "sweep", "mine.toml"
+REPRODUCE = "reproduce", "self-stabilizing", "--figure", "3.3", "--seeds", "1"
 
 
 @pytest.mark.expensive
-@pytest.mark.parametrize("words", [("reproduce", "self-stabilizing", "--figure", "3.10"), SWEEP], ids=lambda w: w[0])
+@pytest.mark.parametrize("words", [REPRODUCE, SWEEP], ids=lambda w: w[0])
 def test_output_symlinks_are_not_written_through_or_echoed(tmp_path, words):
     write_study(tmp_path, STUDY.replace("1-2", "1-1"))
     (file := tmp_path / "victim").write_text("root:hush")
@@ -36,9 +37,7 @@ def test_output_symlinks_are_not_written_through_or_echoed(tmp_path, words):
 
 
 @pytest.mark.expensive
-@pytest.mark.parametrize(
-    "words", [("reproduce", "location", "--figure", "speed", "--seeds", "1"), SWEEP], ids=lambda w: w[0]
-)
+@pytest.mark.parametrize("words", [REPRODUCE, SWEEP], ids=lambda w: w[0])
 def test_files_in_the_working_directory_are_not_imported(tmp_path, words):
     (folder := tmp_path / "theirs").mkdir()
     write_study(poisoned(folder, marker := tmp_path / "ran"))
