@@ -27,7 +27,9 @@ def publish(folder, config, sizes, attributes=None):
 
     async def run(radio):
         port = HostEnvironment(settings, radio, 1)
-        with closing(ControlServer(folder / "c", daemon.make_broker(settings, port), port.tick)) as control:
+        broker = daemon.make_broker(settings, port)
+        broker.start()
+        with closing(ControlServer(folder / "c", broker, port.tick)) as control:
             async with trio.open_nursery() as nursery:
                 nursery.start_soon(control.serve)
                 await trio.to_thread.run_sync(program)
