@@ -19,7 +19,7 @@ from roamcast.node.environment import Runtime
 from roamcast.node.link.fair_queue import flow_of_message
 from roamcast.node.link.reliable.segment import QueuedMessage
 from roamcast.node.types import NodeId
-from roamcast.node.wire.events import BufferedEvent, record_fields, version_of
+from roamcast.node.wire.events import BufferedEvent, EventVersion, record_fields, version_of
 from roamcast.node.wire.options import options_of
 
 WINDOW_BYTES = 16384  # a flow pauses while this many are unacknowledged
@@ -33,11 +33,10 @@ DropCallback = Callable[[list["Entry"], str], object]  # receives the dropped en
 class Entry:
     """A buffered event. Stored encoded, because decoded attributes can take many times the memory."""
 
-    __slots__ = ("_encoded", "published_at", "flow", "late", "lifetime", "message", "serial", "since", "version")
+    __slots__ = ("_encoded", "published_at", "flow", "late", "lifetime", "message", "serial", "since")
 
     def __init__(self, buffered: BufferedEvent, since: float = 0.0, late: bool = False) -> None:
         self._encoded = wire.encode_message(buffered.event)
-        self.version = version_of(buffered.event)
         self.published_at = buffered.published_at
         self.lifetime = options_of(buffered.event).lifetime  # s
         self.since = since  # s, when it entered the buffer
@@ -61,6 +60,10 @@ class Entry:
         event = wire.decode_message(self._encoded)
         assert isinstance(event, wire.Event)
         return event
+
+    @property
+    def version(self) -> EventVersion:
+        return version_of(self.event)
 
     @property
     def buffered(self) -> BufferedEvent:

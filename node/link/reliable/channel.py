@@ -480,6 +480,7 @@ class Channel:
         elif 0 < ahead < MAX_WINDOW:
             if isinstance(content, wire.Data):
                 content = wire.ChannelFragment((), True, wire.encode_message(content.message))
+            content.encoded = b""  # the cached encoding would hold the data a second time
             self.reorder_buffer[sequence] = content
         # A duplicate means that our ACK was lost. After a gap, an ACK lets the peer retransmit at once.
         window_may_be_full = self.unacknowledged >= ACK_THRESHOLD or self.unacknowledged_bytes >= MIN_WINDOW_BYTES
