@@ -62,7 +62,7 @@ def walk_drive_walk(folder: Path, seed: int) -> dict[str, Any]:
         return DRIVING if DRIVE_START <= t < DRIVE_END else WALKING
 
     rng = random.Random(seed)
-    duration = DRIVE_END + 50
+    duration = DRIVE_END + 150
     hosts = [random_waypoint(rng, duration, speeds) for _ in range(MOVING_HOSTS)]
     return scenario(folder / f"walk-drive-walk-{seed}.movements", hosts, duration, seed)
 
