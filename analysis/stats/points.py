@@ -138,7 +138,7 @@ def _check_size(points: pd.DataFrame, metric: str) -> None:
     ):
         if count > limit:
             raise AnalysisError(
-                f"found {count} {noun} for one figure; at most {limit} can be told apart: give a key to `panels=`, "
+                f"found {count} {noun} for one figure; at most {limit} are legible: give a key to `panels=`, "
                 "or choose another x axis or fewer runs"
             )
 

@@ -64,7 +64,7 @@ class MediumProcess:
         plan.poll.register(channel.fileno(), select.EPOLLIN)
 
     def self_check(self) -> None:
-        """Carry the probes of the self-check, with the hosts where they are at time 0, until told to end."""
+        """Carry the probes of the self-check, with the hosts where they are at time 0, until it is stopped."""
         scheduler = RealTimeScheduler()
         self.carrier.self_check(scheduler)
         self._channel.send({"probing": True})

@@ -92,7 +92,7 @@ def management_traffic(fleet: Fleet, run: str) -> dict[int, Counter[str]]:
 
 
 def _scenario_times(copies: Path) -> ScenarioTimes | None:
-    """Return the times in the local copies of a run, or None if no device was told when the scenario begins."""
+    """Return the times in the local copies of a run, or None if no device has the scenario's start time."""
     starts = {}
     for path in copies.glob(f"*/{agent.SCENARIO_STARTS.name}"):
         with suppress(ValueError):  # an interrupted download

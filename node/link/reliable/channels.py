@@ -17,7 +17,8 @@ A forged DATA or ACK can leave the two ends with different sequence numbers. The
 the tree replaces it. An idle receiver repeats its ACK, so that this happens before the next event needs the link.
 
 A channel is *open*, then possibly *failed*, and finally removed by `close`. A failed channel neither sends nor
-delivers, and its owner is told once. A message that is not droppable is delivered, or else the link fails or is closed.
+delivers, and its owner is notified once. A message that is not droppable is delivered, or else the link fails or is
+closed.
 """
 
 from __future__ import annotations

@@ -33,7 +33,7 @@ POLL_INTERVAL = 0.002
 # this one.
 FRAGMENT_SPACING = 3
 # A queue counts as a backlog once a message has waited this many seconds. That is a tenth of MAX_WAIT, so publishers
-# are told to slow down well before messages are handed back.
+# learn of the congestion well before messages are handed back.
 BACKLOG_DELAY = 0.1
 # A message with `on_failure` is handed back after waiting this many seconds, so that fresh ones need not wait as long.
 MAX_WAIT = 1.0

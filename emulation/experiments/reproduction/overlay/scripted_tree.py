@@ -59,8 +59,8 @@ class Script:
     def replace(self, reconfiguration_id: LinkId, near: Edge, far: Edge, name_path: bool = True) -> LinkId:
         """Replace a link that was cut: `near` = (its near end, near end of the new link), `far` likewise.
 
-        Without `name_path`, as a tree that could not find out: path None, and the far old end is not told. The new link
-        may then join other parts than those of the lost one.
+        Without `name_path`, as a tree that could not find out: path None, and the far old end is not notified. The new
+        link may then join other parts than those of the lost one.
         """
         route = (*self.path(*near), *reversed(self.path(*far))) if name_path else None
         before = self._current_parents()

@@ -109,7 +109,7 @@ class Experiment:
         self._schedule()
 
     def make_optimizers(self, contexts: list[optimize.Context]) -> list[Optimizer]:
-        """One for each broker, as the node builds them, but with caches that need not be told of each event."""
+        """One for each broker, as the node builds them, but with caches that need not see each event."""
         config = self._settings.config()
         if config.optimize == "none":
             return []
