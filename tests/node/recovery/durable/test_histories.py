@@ -178,7 +178,14 @@ class History:
         assert sent["HEARTBEAT"] <= 2 * hosts * (hosts * world.time / HEARTBEAT_INTERVAL + 2 * boots)
         assert sent["PUBLISHER_FOUND"] + sent["PUBLISHER_SEARCH"] <= 2 * hosts * world.time
         assert sent["LOG_REQUEST"] + sent["LOG_REPLY"] <= 4 * hosts * len(self.published)
+        received = len(world.of_kind("event_received"))
         world.run(HEARTBEAT_INTERVAL)
+        # Without the tree, summaries reach further back as they become rarer. An old event that they reveal is new
+        # input, and may cause a request.
+        if len(world.of_kind("event_received")) > received:
+            world.run(world.config.backfill_window)
+            sent = world.sent()
+            world.run(HEARTBEAT_INTERVAL)
         assert not (world.sent() - sent).keys() & {"LOG_REQUEST", "LOG_REPLY", "PUBLISHER_SEARCH"}, "never settles"
 
 
