@@ -28,8 +28,10 @@ pytestmark = [
     pytest.mark.skipif(platform.machine() != "x86_64", reason="the root is built for this machine's processor"),
 ]
 WORLDS = ["hwsim", "mininet"]
+# Hosts that meet need up to 3 s to become neighbors. With a deadline that short, the phase of their beacons would
+# decide about all events that wait for the contact.
 EIGHT_HOSTS = """
-run = { duration = 30, warm_up = 7, deadline = 3 }
+run = { duration = 32, warm_up = 7, deadline = 5 }
 hosts.count = 8
 mobility = { model = "random_waypoint", area = [450, 450], speed = 10, pause = 0 }
 radio.range = 150
