@@ -9,7 +9,7 @@ import pytest
 
 import roamcast
 from tests.support.command import here
-from tests.support.study import BASE
+from tests.support.inputs.study import BASE
 
 CHURN = {"uptime": 10, "downtime": 2}
 

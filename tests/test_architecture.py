@@ -38,7 +38,7 @@ RECONCILER_VARIANTS = (
     "node/reconcile/*.py",
     "emulation/experiments/reproduction/**/*.py",
     "tests/node/reconcile/*.py",
-    "tests/node/support/faulty_reconcilers.py",
+    "tests/node/support/reconcile/faulty_reconcilers.py",
 )
 
 

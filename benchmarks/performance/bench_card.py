@@ -18,7 +18,7 @@ from pathlib import Path
 from benchmarks import measured
 from roamcast import Client
 from roamcast.node.host.keys import keyfile
-from tests.node.support.field_hosts import bridged, environment, inside, received, serves, until
+from tests.node.support.host.field_hosts import bridged, environment, inside, received, serves, until
 
 PAGE = measured.ROOT / "docs" / "results" / "performance.md"
 COMMAND = "benchmarks/performance/bench_card.py --write"

@@ -16,7 +16,7 @@ from benchmarks import measured
 from benchmarks.performance.bench_field import ROOT, Node, ip
 from roamcast.node.client import Client
 from roamcast.node.host.keys import keyfile
-from tests.node.support.field_hosts import serves, until
+from tests.node.support.host.field_hosts import serves, until
 
 COMMAND = "benchmarks/performance/bench_node_memory.py --write"
 HEADER = "| `encryption` | deliveries | resident at the start, MB | at the end | of that, not libraries |\n"

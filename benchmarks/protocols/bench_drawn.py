@@ -14,7 +14,7 @@ from statistics import mean, median
 
 from benchmarks import measured
 from benchmarks.runs import Metrics, measure_all
-from tests.support.drawn_scenarios import draw
+from tests.support.inputs.drawn_scenarios import draw
 
 PAGE = measured.ROOT / "docs/results/which-protocol.md"
 COMMAND = "benchmarks/protocols/bench_drawn.py --write"

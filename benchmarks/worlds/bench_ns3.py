@@ -10,7 +10,7 @@ from __future__ import annotations
 import argparse
 
 from benchmarks import measured
-from tests.support.ns3_reference import ROWS, Row
+from tests.support.medium.ns3_reference import ROWS, Row
 
 PAGE = measured.ROOT / "docs/results/radio.md"
 COMMAND = "benchmarks/worlds/bench_ns3.py --write"

@@ -15,9 +15,9 @@ from roamcast.cli.console import escape, raw, safe_stdout
 from roamcast.diagnostics import Diagnostic
 from roamcast.node import wire
 from roamcast.node.types import Peer
-from tests.node.support.field_hosts import PATIENCE, own_port, serves, until
+from tests.node.support.host.field_hosts import PATIENCE, own_port, serves, until
 from tests.support.command import ROOT, here, roamcast, start
-from tests.support.frames import frame
+from tests.support.inputs.frames import frame
 
 PARK = (ROOT / "topologies" / "park-12.toml").read_text()
 # ESC, C1 controls, bidirectional overrides, zero-width characters, line separators and tags

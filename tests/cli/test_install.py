@@ -22,7 +22,7 @@ from packaging.requirements import Requirement
 
 from roamcast.cli.bootstrap import pip
 from roamcast.cli.main import commands
-from tests.node.support.field_hosts import own_port
+from tests.node.support.host.field_hosts import own_port
 from tests.support.checkout import PACKAGES, ROOT, copy_checkout, lose_symlinks, relative, tracked_files
 
 pytestmark = pytest.mark.expensive

@@ -32,7 +32,7 @@ from roamcast.node import __version__
 from tests.support.checkout import ROOT, copy_checkout, lose_symlinks
 from tests.support.guest import NOBODY
 from tests.support.java import fake_java
-from tests.support.mounts import own_mounts
+from tests.support.machines.mounts import own_mounts
 
 pytestmark = pytest.mark.expensive
 

@@ -11,7 +11,7 @@ import subprocess
 import pytest
 
 from tests.support.checkout import ROOT
-from tests.support.vagrant import FILE, TEXT, scripts
+from tests.support.machines.vagrant import FILE, TEXT, scripts
 
 
 @pytest.mark.expensive

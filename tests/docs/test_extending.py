@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.node.support.field_hosts import own_port
+from tests.node.support.host.field_hosts import own_port
 from tests.support import command, pages
 from tests.support.checkout import ROOT, copy_checkout
 from tests.support.netns import needs_netns

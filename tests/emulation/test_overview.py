@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from roamcast.emulation import overview
-from tests.support.scenarios import chain
+from tests.support.inputs.scenarios import chain
 
 
 @pytest.fixture

@@ -14,7 +14,7 @@ from roamcast.mobility import Movement, Trajectory, random_waypoint
 from roamcast.mobility.contacts import find_contacts
 from roamcast.mobility.io.textfile import read_lines
 from tests.support.examples import examples
-from tests.support.traces import TRACES
+from tests.support.inputs.traces import TRACES
 
 NAMES = ["gm25", "manh30", "rpgm40", "rwp100_strip", "rwp3d_15", "rwp50_ped", "ssrwp30", "static20"]
 

@@ -15,7 +15,7 @@ from roamcast import mobility
 from roamcast.mobility import Movement, TraceError
 from roamcast.mobility.geo import Origin
 from roamcast.mobility.obstacles import site
-from tests.support import corpus
+from tests.support.inputs import corpus
 
 DRIVE = "around-visnjan-with-car"
 TRACES = [

@@ -10,7 +10,7 @@ import pytest
 from roamcast import mobility, topologies
 from roamcast.emulation import runner
 from tests.support.command import here
-from tests.support.traces import (
+from tests.support.inputs.traces import (
     TRACES,
     codes,
     read,

@@ -21,7 +21,7 @@ from roamcast.emulation import runner
 from roamcast.emulation.experiments.studies import study
 from roamcast.mobility import plugins
 from roamcast.node.schema import plugins as plugin_loader
-from tests.support.scenarios import codes
+from tests.support.inputs.scenarios import codes
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = (ROOT / "docs/how-to/simulate/plugins.md").read_text(encoding="utf-8")

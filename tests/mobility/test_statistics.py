@@ -12,7 +12,7 @@ from scipy.sparse.csgraph import connected_components
 from roamcast import mobility
 from roamcast.mobility import Movement, Trajectory, statistics
 from roamcast.mobility.contacts import CONTACT
-from tests.support.traces import TRACES
+from tests.support.inputs.traces import TRACES
 
 REFERENCE = TRACES / "reference"
 MOVING = ("gm25", "manh30", "rpgm40", "rwp100_strip", "rwp3d_15", "rwp50_ped", "ssrwp30")

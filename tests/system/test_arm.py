@@ -13,8 +13,8 @@ import tomli_w
 
 from roamcast.node.client import Client
 from roamcast.node.host.keys import keyfile, roster
-from tests.node.support.field_hosts import PATIENCE, ROOT, environment, own_port, received, serves, until
-from tests.support import arm_python
+from tests.node.support.host.field_hosts import PATIENCE, ROOT, environment, own_port, received, serves, until
+from tests.support.machines import arm_python
 from tests.support.real_time import safety
 
 pytestmark = [pytest.mark.expensive, pytest.mark.needs(*arm_python.PROGRAMS)]

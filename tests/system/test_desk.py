@@ -16,8 +16,8 @@ from roamcast.emulation.field.clocks import alignment
 from roamcast.emulation.field.collect import collect
 from roamcast.emulation.workload.plan import all_events
 from roamcast.node.client import Client
-from tests.node.support.field_hosts import Host, as_root, bridged, environment
-from tests.support import walks
+from tests.node.support.host.field_hosts import Host, as_root, bridged, environment
+from tests.support.inputs import walks
 
 pytestmark = [pytest.mark.expensive, pytest.mark.needs("ip", "nsenter"), pytest.mark.real_time, as_root]
 HOUR = 3600.0

@@ -22,8 +22,8 @@ from roamcast.node.client import Client
 from roamcast.node.config import NodeConfig
 from roamcast.node.host.recording.logs import rotated_files
 from roamcast.node.schema.record_values import RECORD_SYNC_INTERVAL
-from tests.node.support.field_hosts import Host, as_root, environment, hosts, received
-from tests.support.field_logs import lines
+from tests.node.support.host.field_hosts import Host, as_root, environment, hosts, received
+from tests.support.inputs.field_logs import lines
 from tests.support.runs import of_kind
 
 __all__ = ["hosts"]  # a fixture

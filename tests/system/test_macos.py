@@ -1,6 +1,6 @@
 """The laptop's commands work without the interfaces that only Linux has (tests/support/macos).
 
-The test bed (tests/support/testbed.py) runs `fleet` in the same way.
+The test bed (tests/support/machines/testbed.py) runs `fleet` in the same way.
 """
 
 import os

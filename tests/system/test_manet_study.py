@@ -13,7 +13,7 @@ from roamcast.emulation.observe import observe
 from tests.analysis.support.captures import decode_bytes
 from tests.support import runs
 from tests.support.command import ROOT, here
-from tests.support.scenarios import SCENARIOS, codes
+from tests.support.inputs.scenarios import SCENARIOS, codes
 
 PARK = ROOT / "topologies" / "park-12.toml"
 

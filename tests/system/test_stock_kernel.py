@@ -16,10 +16,11 @@ import pytest
 
 from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io.run import read
-from tests.support import access_points, pages, runs, vagrant, virtual_machine
-from tests.support.debian_root import CHECKOUT, run_in
+from tests.support import access_points, pages, runs
 from tests.support.guest import require_mininet
-from tests.support.virtual_machine import VirtualMachine
+from tests.support.machines import vagrant, virtual_machine
+from tests.support.machines.debian_root import CHECKOUT, run_in
+from tests.support.machines.virtual_machine import VirtualMachine
 
 pytestmark = [
     pytest.mark.wifi,

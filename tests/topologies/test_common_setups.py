@@ -8,7 +8,7 @@ from roamcast import topologies
 from roamcast.emulation import runner
 from tests.support import runs
 from tests.support.command import here
-from tests.support.scenarios import SCENARIOS
+from tests.support.inputs.scenarios import SCENARIOS
 
 
 def test_a_fixed_host_with_its_own_range_stands_among_moving_ones(tmp_path):

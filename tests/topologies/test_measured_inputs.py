@@ -8,7 +8,7 @@ from roamcast.emulation.experiments.studies.backends import measure_scenario
 from roamcast.topologies.scenario.errors import ScenarioError
 from roamcast.topologies.scenario.summary import unmeasured_flow_events
 from tests.support.command import here
-from tests.support.scenarios import SCENARIOS, codes
+from tests.support.inputs.scenarios import SCENARIOS, codes
 
 
 def load(name, overrides=()):

@@ -12,7 +12,7 @@ from roamcast import topologies
 from roamcast.emulation import runner
 from roamcast.topologies.scenario import study
 from roamcast.topologies.scenario.lint.radio import max_range
-from tests.support.scenarios import codes
+from tests.support.inputs.scenarios import codes
 
 FOLDER = Path(__file__).resolve().parents[2] / "topologies"
 TRACES = Path(__file__).resolve().parents[1] / "data" / "traces"

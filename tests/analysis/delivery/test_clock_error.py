@@ -13,7 +13,7 @@ from roamcast.analysis.io.run import MeasurementConfig
 from roamcast.analysis.report.html import render
 from roamcast.emulation.field.collect import collect
 from roamcast.node.config import NodeConfig
-from tests.support.field_logs import HASH, WALK, WANTED, record, write
+from tests.support.inputs.field_logs import HASH, WALK, WANTED, record, write
 
 CLOCK_ZERO = {0: 0.0, 1: -5.5, 2: 3.25}  # true time at which each node's clock began; node 1 lives longest
 SECONDS = 40

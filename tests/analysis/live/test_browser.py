@@ -16,7 +16,8 @@ from roamcast.analysis.live.snapshot import LiveMap
 from roamcast.analysis.report.server import ReportServer
 from tests.analysis.support.browser import chromium
 from tests.analysis.support.devices import device
-from tests.support import netns, walks
+from tests.support import netns
+from tests.support.inputs import walks
 
 pytestmark = [pytest.mark.expensive, *netns.NETNS_MARKS]
 # Keeps the colors that the map has stroked, because a ring lasts only a second.

@@ -12,7 +12,7 @@ from roamcast.analysis.live.run import follow_run
 from roamcast.analysis.live.snapshot import LiveMap, stress_layout
 from tests.analysis.support.devices import device
 from tests.analysis.support.rundirs import Log
-from tests.support.field_logs import line_of, record
+from tests.support.inputs.field_logs import line_of, record
 
 
 def links(data: dict, layer: str) -> list[tuple[int, int]]:

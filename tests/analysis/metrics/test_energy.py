@@ -6,7 +6,7 @@ from roamcast.analysis.metrics.energy import energy_facts
 from roamcast.analysis.metrics.facts import Sent
 from roamcast.analysis.metrics.registry import compute_metrics
 from roamcast.topologies.scenario.schema.radio import UnitDiskRadio
-from tests.support.air import Air, line
+from tests.support.medium.air import Air, line
 
 # 100 bytes and 64 of headers: a preamble of 20 us, and symbols of 4 us at 6 or 24 Mbit/s.
 BROADCAST = 244e-6

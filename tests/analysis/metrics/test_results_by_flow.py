@@ -7,8 +7,8 @@ import pytest
 from roamcast import analysis, topologies
 from roamcast.analysis.driver import analyse_run
 from roamcast.emulation.experiments.studies.backends import measure_scenario
+from tests.support.inputs.scenarios import SCENARIOS
 from tests.support.runs import run
-from tests.support.scenarios import SCENARIOS
 
 TWO_FLOWS = SCENARIOS / "two-flows.toml"
 pytestmark = pytest.mark.expensive

@@ -10,7 +10,7 @@ from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.report.text import SAFETY
 from roamcast.emulation.field.collect import collect
 from roamcast.node.schema.record_values import RECORD_SYNC_INTERVAL
-from tests.support import field_logs, walks
+from tests.support.inputs import field_logs, walks
 
 pytestmark = pytest.mark.expensive
 

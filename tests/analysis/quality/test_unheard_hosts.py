@@ -5,8 +5,8 @@ import pytest
 from roamcast import topologies
 from roamcast.analysis.driver import analyse_run
 from roamcast.emulation.experiments.studies.backends import measure_scenario
+from tests.support.inputs.scenarios import SCENARIOS
 from tests.support.runs import run
-from tests.support.scenarios import SCENARIOS
 
 LISTENER = SCENARIOS / "unheard-listener.toml"
 pytestmark = pytest.mark.extended

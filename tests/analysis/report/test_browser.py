@@ -21,7 +21,7 @@ from tests.analysis.support.browser import chromium
 from tests.analysis.support.rundirs import network
 from tests.analysis.support.simulated import BREAK, handoff, link_break, lossy_flood
 from tests.support.command import here
-from tests.support.scenarios import chain, flow
+from tests.support.inputs.scenarios import chain, flow
 
 pytestmark = pytest.mark.expensive
 

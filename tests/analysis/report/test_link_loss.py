@@ -11,7 +11,7 @@ from roamcast.analysis.io import run as run_directory
 from roamcast.analysis.report.link_loss import link_loss
 from roamcast.emulation.field.collect import collect
 from roamcast.mobility.io.trace import MOVEMENTS
-from tests.support import walks
+from tests.support.inputs import walks
 
 RATIOS = {("0", "1"): 1.0, ("1", "0"): 0.6, ("1", "2"): 0.8, ("2", "1"): 0.8}
 WALK = """

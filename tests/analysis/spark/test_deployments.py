@@ -13,7 +13,7 @@ from roamcast.analysis.io.filesystem import as_path
 from roamcast.analysis.io.warehouse import Warehouse
 from tests.analysis.support import servers
 from tests.support.command import ENVIRONMENT, here, roamcast
-from tests.support.study import BASE, write_study
+from tests.support.inputs.study import BASE, write_study
 
 pytestmark = pytest.mark.expensive
 

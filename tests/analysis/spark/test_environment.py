@@ -12,7 +12,7 @@ from roamcast.analysis import analyse
 from roamcast.analysis.report.text import Summary
 from tests.analysis.support.rundirs import network
 from tests.support.command import ENVIRONMENT, ROOT
-from tests.support.mounts import own_mounts
+from tests.support.machines.mounts import own_mounts
 
 pytestmark = pytest.mark.expensive
 

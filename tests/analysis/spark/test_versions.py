@@ -15,7 +15,7 @@ from roamcast.analysis.spark import versions
 from roamcast.cli.bootstrap import pip
 from tests.analysis.support import reference, servers
 from tests.support.command import ROOT, here
-from tests.support.study import write_study
+from tests.support.inputs.study import write_study
 
 # Commands on the embedded Spark, and then a large run in the analyst's own session. All share one JVM.
 PROGRAM = """

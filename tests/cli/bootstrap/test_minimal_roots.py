@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.checkout import ROOT
-from tests.support.debian_root import CHECKOUT, CODENAMES, PATHS, create, run_in
+from tests.support.machines.debian_root import CHECKOUT, CODENAMES, PATHS, create, run_in
 
 pytestmark = [
     pytest.mark.expensive,

@@ -9,7 +9,7 @@ import pytest
 
 from roamcast.cli.main import main
 from tests.support.command import ROOT, here
-from tests.support.scenarios import SCENARIOS
+from tests.support.inputs.scenarios import SCENARIOS
 
 PARK = (ROOT / "topologies" / "park-12.toml").read_text()
 

@@ -11,8 +11,8 @@ import threading
 import pytest
 
 from roamcast.node.client import Client
-from tests.node.support.field_hosts import PATIENCE, environment, until
-from tests.node.support.loopback_node import node, nodes, roamcast
+from tests.node.support.host.field_hosts import PATIENCE, environment, until
+from tests.node.support.host.loopback_node import node, nodes, roamcast
 
 __all__ = ["node", "nodes"]  # fixtures
 

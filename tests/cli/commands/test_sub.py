@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcast.node.filters import FilterError, parse, why_unsatisfiable
-from tests.node.support.loopback_node import Node
+from tests.node.support.host.loopback_node import Node
 from tests.support.command import here
 
 

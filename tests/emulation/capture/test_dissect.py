@@ -19,7 +19,7 @@ from roamcast.node import filters, schema, wire
 from roamcast.node.types import Peer
 from tests.analysis.support import captures
 from tests.node.support.mac import MAC_CONTEXT
-from tests.support.frames import frame
+from tests.support.inputs.frames import frame
 
 PAGE = Path(__file__).resolve().parents[3] / "docs/how-to/analyse/captures.md"
 VERSION = schema.header().version

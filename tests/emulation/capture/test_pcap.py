@@ -15,8 +15,8 @@ from roamcast import topologies
 from roamcast.emulation import addresses, runner
 from roamcast.emulation.capture import pcap
 from roamcast.emulation.capture.pcap import read
-from tests.support.air import Air, line
 from tests.support.examples import examples
+from tests.support.medium.air import Air, line
 
 EPOCH = 1_767_225_600.0
 PORT = 4710

@@ -15,10 +15,10 @@ import pytest
 
 from roamcast.emulation.field.collect import CollectError, collect
 from roamcast.node.config import NodeConfig
-from tests.node.support.field_hosts import environment
-from tests.support import field_logs
+from tests.node.support.host.field_hosts import environment
 from tests.support.command import here
-from tests.support.field_logs import (
+from tests.support.inputs import field_logs
+from tests.support.inputs.field_logs import (
     WALK,
     node_records,
     record,

@@ -10,8 +10,8 @@ from roamcast.emulation.field.contacts import observe
 from roamcast.emulation.field.history import History
 from roamcast.node.config import NodeConfig
 from roamcast.node.schema.record_values import MAX_UNSYNCED_TIME
-from tests.support import walks
-from tests.support.field_logs import record
+from tests.support.inputs import walks
+from tests.support.inputs.field_logs import record
 
 
 def history(node: int, *records: tuple[float, str, dict]) -> History:

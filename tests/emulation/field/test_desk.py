@@ -14,8 +14,8 @@ from roamcast.emulation.field import desk
 from roamcast.emulation.field.clocks.alignment import DATAGRAMS, Clock, Observations
 from roamcast.emulation.field.collect import collect
 from roamcast.node.host import DaemonError, schedule
-from tests.support import walks
-from tests.support.field_logs import node_records, record, with_records, write, written
+from tests.support.inputs import walks
+from tests.support.inputs.field_logs import node_records, record, with_records, write, written
 
 NODES = [10, 11, 12, 13, 14, 15]
 

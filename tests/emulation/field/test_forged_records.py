@@ -7,7 +7,7 @@ import pytest
 from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as runs
 from roamcast.emulation.field.collect import collect
-from tests.support.field_logs import WALK, delivery, node_records, notes, record, with_records, write
+from tests.support.inputs.field_logs import WALK, delivery, node_records, notes, record, with_records, write
 
 
 @pytest.mark.extended_after(3)

@@ -14,7 +14,7 @@ from roamcast.emulation.field.collect import collect
 from roamcast.node.config import NodeConfig
 from roamcast.node.schema.config import shared_settings
 from tests.support.command import here
-from tests.support.field_logs import WALK, node_records, notes, record, reporting, with_traffic, write
+from tests.support.inputs.field_logs import WALK, node_records, notes, record, reporting, with_traffic, write
 
 
 def test_an_identity_conflict_is_reported_for_the_id_in_the_record(tmp_path):

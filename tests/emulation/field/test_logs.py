@@ -20,7 +20,7 @@ from roamcast.node.overlay.exchange.participant import FALLBACKS, REFUSALS
 from roamcast.node.schema.duplicate_records import DELIVERY_KINDS, UNIQUE_KINDS
 from roamcast.node.schema.record_values import enumerations
 from tests.analysis.support.ingest import ingest_text
-from tests.support.field_logs import (
+from tests.support.inputs.field_logs import (
     WALK,
     delivery,
     line_of,

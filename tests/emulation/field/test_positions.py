@@ -10,7 +10,7 @@ import pytest
 from roamcast.analysis.io.run import read
 from roamcast.analysis.report.map import bounding_box, read_trajectories
 from roamcast.emulation.field.collect import CollectError, collect
-from tests.support.field_logs import WALK, node_records, record, with_records, write
+from tests.support.inputs.field_logs import WALK, node_records, record, with_records, write
 
 NORTH = 1 / 111_190  # degrees per m, at 48° N
 DAY = 86_400

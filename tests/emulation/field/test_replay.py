@@ -11,9 +11,9 @@ from roamcast.emulation import runner
 from roamcast.emulation.field.collect import collect
 from roamcast.emulation.workload.plan import all_events
 from roamcast.node.config import NodeConfig
-from tests.support import walks
-from tests.support.field_logs import HASH, WANTED, node_records, record, with_records, write
 from tests.support.guest import require_mininet, roamcast
+from tests.support.inputs import walks
+from tests.support.inputs.field_logs import HASH, WANTED, node_records, record, with_records, write
 
 POWER_CUT = [{"at": 30.0, "host": 2, "action": "crash"}, {"at": 45.0, "host": 2, "action": "start"}]
 

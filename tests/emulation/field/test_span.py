@@ -7,7 +7,7 @@ import pytest
 
 from roamcast.emulation.field.collect import collect
 from roamcast.emulation.field.span import ScenarioStart, ScenarioTimes
-from tests.support.field_logs import WALK, node_records, record, with_records, with_traffic, write, written
+from tests.support.inputs.field_logs import WALK, node_records, record, with_records, with_traffic, write, written
 
 BEGINS = WALK + 500  # The Unix time of the scenario's time 0 by the laptop's clock, which is ahead of the devices'.
 NEXT_DAY = WALK + 86400

@@ -3,7 +3,7 @@
 import pytest
 
 from roamcast.emulation.radio.busy_time import BusyTime
-from tests.support.air import Air, line
+from tests.support.medium.air import Air, line
 
 
 def test_a_frame_is_divided_between_two_reports():

@@ -7,8 +7,8 @@ import random
 import pytest
 
 from roamcast.node.schema.ieee80211 import DIFS, OVERHEAD_BYTES, SLOT, Phy
-from tests.support.air import Air, line
-from tests.support.contention import in_the_standard, on_the_medium
+from tests.support.medium.air import Air, line
+from tests.support.medium.contention import in_the_standard, on_the_medium
 
 NANOSECOND = 1e-9
 

@@ -6,7 +6,7 @@ from roamcast import topologies
 from roamcast.analysis.driver import analyse_run
 from roamcast.emulation.experiments.studies.backends import measure_scenario
 from tests.support import runs
-from tests.support.scenarios import SCENARIOS
+from tests.support.inputs.scenarios import SCENARIOS
 
 WALL = SCENARIOS / "wall.toml"
 pytestmark = pytest.mark.extended

@@ -17,8 +17,8 @@ from roamcast.mobility import Movement, Trajectory, random_waypoint
 from roamcast.node.schema import ieee80211
 from roamcast.node.schema.ieee80211 import Phy
 from roamcast.topologies.scenario.schema.radio import LINK_EXISTS
-from tests.support.air import Air, line, standing
 from tests.support.examples import examples
+from tests.support.medium.air import Air, line, standing
 
 
 def test_a_broadcast_reaches_all_in_range_and_nobody_else():

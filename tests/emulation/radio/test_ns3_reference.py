@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.support.ns3_reference import ROWS, flood, pairs
+from tests.support.medium.ns3_reference import ROWS, flood, pairs
 
 
 @pytest.mark.parametrize(

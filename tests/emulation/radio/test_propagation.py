@@ -7,8 +7,8 @@ from scipy import stats
 
 from roamcast.emulation.radio.medium import propagation_of
 from roamcast.topologies.scenario.lint.radio import half_range
-from tests.support.air import Air, standing
-from tests.support.scenarios import chain
+from tests.support.inputs.scenarios import chain
+from tests.support.medium.air import Air, standing
 
 # The defaults of ns-2, whose range is known to be 250 m.
 WAVELENGTH = 299_792_458 / 914e6  # m

@@ -8,7 +8,7 @@ from roamcast import topologies
 from roamcast.emulation.experiments.studies.backends import measure_scenario
 from roamcast.emulation.radio.medium import propagation_of
 from tests.support.command import here
-from tests.support.scenarios import SCENARIOS
+from tests.support.inputs.scenarios import SCENARIOS
 
 RANGE = SCENARIOS / "two-ray-range.toml"
 

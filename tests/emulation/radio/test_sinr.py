@@ -8,7 +8,7 @@ import pytest
 from roamcast.emulation.radio.medium import propagation_of
 from roamcast.mobility import random_waypoint
 from roamcast.topologies.scenario.schema.radio import LogDistanceRadio
-from tests.support.air import Air, line, standing
+from tests.support.medium.air import Air, line, standing
 
 STEADY = {"model": "log_distance", "shadowing": 0, "fading": 0}
 

@@ -8,7 +8,7 @@ from collections import Counter
 import pytest
 
 from roamcast.emulation.realtime.frame_log import FrameLog
-from tests.support.air import Air, line
+from tests.support.medium.air import Air, line
 
 FRAMES = 400
 

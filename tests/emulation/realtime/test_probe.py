@@ -9,7 +9,7 @@ from roamcast.emulation.radio.medium import propagation_of
 from roamcast.emulation.realtime import probe
 from roamcast.mobility import LinkTable, Movement
 from roamcast.topologies.scenario.schema.radio import LogDistanceRadio, UnitDiskRadio
-from tests.support.air import Air, line, standing
+from tests.support.medium.air import Air, line, standing
 
 
 def test_expected_reception_of_a_row():

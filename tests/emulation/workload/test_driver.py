@@ -7,7 +7,7 @@ import pytest
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.workload.driver import Driver
 from roamcast.topologies.scenario.schema.workload import Publish, Subscribe
-from tests.support.workloads import client_calls, table
+from tests.support.inputs.workloads import client_calls, table
 
 
 def test_explicit_entries_happen_at_their_times():

@@ -10,7 +10,7 @@ from roamcast.emulation.experiments.studies.backends import measure_scenario
 from roamcast.emulation.workload import flows, plan
 from roamcast.topologies.scenario.errors import ScenarioError
 from roamcast.topologies.scenario.schema.workload import Flows
-from tests.support.scenarios import chain, codes, flow
+from tests.support.inputs.scenarios import chain, codes, flow
 
 
 def events_by_pair(scenario):

@@ -3,7 +3,7 @@
 import pytest
 
 from roamcast.emulation import runner
-from tests.support.scenarios import chain, codes, flow
+from tests.support.inputs.scenarios import chain, codes, flow
 
 SUBSCRIBE = "workload.subscribe[0]"
 PUBLISH = "workload.publish[0]"

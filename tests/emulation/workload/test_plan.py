@@ -13,9 +13,9 @@ from roamcast.emulation import runner
 from roamcast.emulation.workload import plan
 from roamcast.emulation.workload.plan import table_events
 from roamcast.topologies.scenario.schema.workload import Publish
-from tests.support.scenario_files import load_with_files
-from tests.support.scenarios import chain, codes, flow
-from tests.support.workloads import client_calls, table
+from tests.support.inputs.scenario_files import load_with_files
+from tests.support.inputs.scenarios import chain, codes, flow
+from tests.support.inputs.workloads import client_calls, table
 
 PAGE = Path(__file__).resolve().parents[3] / "docs/how-to/simulate/workloads.md"
 HOSTS = "[hosts]\ncount = 4\n[mobility]\narea = [100, 100]\n"

@@ -14,7 +14,7 @@ from roamcast.emulation.workload import sampling
 from roamcast.emulation.workload.plan import table_events
 from roamcast.topologies.scenario.schema.distributions import Walk
 from roamcast.topologies.scenario.schema.workload import Publish
-from tests.support.workloads import client_calls, table
+from tests.support.inputs.workloads import client_calls, table
 
 SIGMAS = 4.5  # tolerance in standard deviations; the seed was not tuned
 

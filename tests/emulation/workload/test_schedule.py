@@ -13,7 +13,7 @@ from roamcast import topologies
 from roamcast.emulation.workload import plan, schedule
 from roamcast.emulation.workload.plan import table_events
 from roamcast.topologies.scenario.schema.workload import Publish, Subscribe
-from tests.support.workloads import client_calls, table
+from tests.support.inputs.workloads import client_calls, table
 
 SIGMAS = 4.5  # tolerance in standard deviations; the seed was not tuned
 

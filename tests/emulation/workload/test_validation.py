@@ -11,7 +11,7 @@ from roamcast.node.base import capacity
 from roamcast.node.routing.local_clients import MAX_PAYLOAD
 from roamcast.topologies import ScenarioError
 from roamcast.topologies.scenario.schema.workload import MAX_FILTERS, Publish, Subscribe
-from tests.support.workloads import table
+from tests.support.inputs.workloads import table
 
 
 @pytest.mark.parametrize(

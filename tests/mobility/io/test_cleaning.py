@@ -11,7 +11,7 @@ from roamcast import mobility, topologies
 from roamcast.emulation import runner
 from roamcast.mobility import Movement, TraceError, Trajectory
 from roamcast.mobility.geo import Origin
-from tests.support.traces import (
+from tests.support.inputs.traces import (
     codes,
     read,
     x_at,

@@ -15,7 +15,7 @@ from roamcast.mobility.geo import Origin
 from roamcast.mobility.io.base import Capabilities, Target
 from roamcast.mobility.io.conversion import fit
 from tests.support.examples import examples
-from tests.support.traces import (
+from tests.support.inputs.traces import (
     sample,
     waypoints,
     x_at,

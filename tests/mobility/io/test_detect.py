@@ -9,7 +9,7 @@ import pytest
 
 from roamcast import mobility
 from roamcast.mobility import TraceError
-from tests.support.traces import (
+from tests.support.inputs.traces import (
     TRACES,
     read,
     refusal,

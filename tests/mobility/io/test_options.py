@@ -7,7 +7,7 @@ import argparse
 import pytest
 
 from roamcast.mobility.io.options import flags
-from tests.support.traces import (
+from tests.support.inputs.traces import (
     read,
     refusal,
 )

@@ -13,7 +13,7 @@ import pytest
 
 from roamcast import mobility
 from roamcast.mobility.io.textfile import read_lines
-from tests.support.traces import TRACES
+from tests.support.inputs.traces import TRACES
 
 FOLDERS = ("bonnmotion", "ns2", "odd")
 FORMATS = {"BonnMotion movements": "bonnmotion", "ns-2 movement": "ns2"}  # keyed by the start of the description

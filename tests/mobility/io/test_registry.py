@@ -23,7 +23,7 @@ from roamcast.mobility.geo import Origin
 from roamcast.mobility.io.base import Head, Match
 from roamcast.mobility.io.textfile import open_bytes
 from tests.support.examples import examples
-from tests.support.traces import TRACES
+from tests.support.inputs.traces import TRACES
 
 FACTS = {
     path: facts for path, facts in json.loads((TRACES / "expected.json").read_text()).items() if "read_as" in facts

@@ -8,7 +8,7 @@ import pytest
 from roamcast.mobility import Options
 from roamcast.mobility.io.base import Source
 from roamcast.mobility.io.samples import Samples
-from tests.support.traces import (
+from tests.support.inputs.traces import (
     codes,
     read,
     read_log,

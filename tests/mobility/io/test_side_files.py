@@ -7,7 +7,7 @@ import gzip
 import pytest
 
 from roamcast import topologies
-from tests.support.traces import (
+from tests.support.inputs.traces import (
     ACTIVITY,
     CARS,
     PLACED,

@@ -19,7 +19,7 @@ from roamcast.mobility import TraceError
 from roamcast.mobility.io import textfile
 from roamcast.mobility.io.textfile import write_files
 from tests.support.command import ENVIRONMENT
-from tests.support.traces import (
+from tests.support.inputs.traces import (
     sentence,
 )
 

@@ -7,7 +7,7 @@ import pytest
 import shapely
 
 from roamcast.mobility.obstacles.attenuation import Footprint, WallIndex
-from tests.support.maps import (
+from tests.support.inputs.maps import (
     path_loss,
 )
 

@@ -17,9 +17,9 @@ from pyproj import Geod
 from roamcast.mobility import TraceError
 from roamcast.mobility.geo import Origin
 from roamcast.mobility.obstacles import site
-from tests.support import corpus
 from tests.support.examples import examples
-from tests.support.maps import (
+from tests.support.inputs import corpus
+from tests.support.inputs.maps import (
     HOUSE,
     HUT,
     UNIT,

@@ -9,7 +9,7 @@ from roamcast.emulation.experiments.studies.backends import measure_scenario
 from roamcast.mobility import TraceError
 from roamcast.mobility.geo import Origin
 from roamcast.mobility.obstacles import site
-from tests.support.maps import across
+from tests.support.inputs.maps import across
 
 SQUARE = "-10,-10 10,-10 10,10 -10,10 -10,-10"
 # UTM's central meridian of zone 32 is at 9 degrees east and x = 500 km, where lengths are scaled by 0.9996.

@@ -7,7 +7,7 @@ import math
 from roamcast.node import wire
 from roamcast.node.wire.events import ENTRY_OVERHEAD
 from tests.node.support.client_world import event_store
-from tests.node.support.tree_world import Env
+from tests.node.support.reconcile.tree_world import Env
 
 
 def event(number):

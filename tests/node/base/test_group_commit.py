@@ -6,7 +6,7 @@ from roamcast.node.base.group_commit import MIN_INTERVAL
 from roamcast.node.routing.local_clients import StorageUnavailableError
 from roamcast.node.storage import StorageError
 from roamcast.node.storage.memory import COMMIT_TIME, MemoryStorage
-from tests.node.support.durable_world import WRITER, chain
+from tests.node.support.recovery.durable_world import WRITER, chain
 
 
 def test_the_publications_during_one_commit_share_the_next():

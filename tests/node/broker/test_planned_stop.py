@@ -3,8 +3,8 @@
 import pytest
 
 from roamcast.node.broker.planned_stop import DEADLINE
-from tests.node.support.adaptive_world import destabilize
 from tests.node.support.stop_world import StopWorld, grid, ring
+from tests.node.support.strategies.adaptive_world import destabilize
 
 
 def check_drain(world, stops=1):

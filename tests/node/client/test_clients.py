@@ -18,7 +18,7 @@ from roamcast import AsyncClient, Client, ClientError
 from roamcast.node.client.checkpoint_file import CheckpointFile
 from roamcast.node.host.control import protocol
 from roamcast.node.routing import local_clients
-from tests.node.support.loopback_node import Node
+from tests.node.support.host.loopback_node import Node
 from tests.node.support.nested_event import READING
 from tests.support import pages
 from tests.support.command import here, start

@@ -14,8 +14,8 @@ import pytest
 
 from roamcast import AsyncClient, Client, ClientError
 from roamcast.node.client import blocking
-from tests.node.support.field_hosts import until
-from tests.node.support.loopback_node import Node
+from tests.node.support.host.field_hosts import until
+from tests.node.support.host.loopback_node import Node
 
 WAIT = 30.0  # s
 LARGE = bytes(256 * 1024)  # more than a socket's buffer takes

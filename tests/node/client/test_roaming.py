@@ -22,7 +22,7 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.host import DaemonError
 from roamcast.node.host.files import file_lock
 from roamcast.node.host.network.udp import SAMPLE
-from tests.node.support.field_hosts import as_root
+from tests.node.support.host.field_hosts import as_root
 from tests.support.namespace import in_new_namespace
 
 

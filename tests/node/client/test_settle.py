@@ -8,7 +8,7 @@ import pytest
 
 from roamcast.node.client import Client
 from roamcast.node.host.control import protocol
-from tests.node.support.field_hosts import PATIENCE, as_root, hosts, joined, three
+from tests.node.support.host.field_hosts import PATIENCE, as_root, hosts, joined, three
 
 __all__ = ["hosts", "three"]  # fixtures
 

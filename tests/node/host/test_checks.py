@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from roamcast.node.host import checks
-from tests.node.support.iw_output import HWSIM, MANET, PHY, REG
+from tests.node.support.host.iw_output import HWSIM, MANET, PHY, REG
 from tests.support import guest
 from tests.support.command import here
 

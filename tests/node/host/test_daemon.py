@@ -22,7 +22,7 @@ import pytest
 
 from roamcast.node.client import Client, ClientError
 from roamcast.node.host.control import protocol
-from tests.node.support.field_hosts import (
+from tests.node.support.host.field_hosts import (
     PATIENCE,
     QUICK,
     Host,

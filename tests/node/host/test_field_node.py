@@ -11,7 +11,7 @@ import pytest
 
 from roamcast.cli.commands.node import add_arguments
 from roamcast.node.client import Client
-from tests.node.support.field_hosts import (
+from tests.node.support.host.field_hosts import (
     PATIENCE,
     as_root,
     environment,

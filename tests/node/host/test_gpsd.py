@@ -12,7 +12,7 @@ import pytest
 from roamcast.node.host import settings
 from roamcast.node.host.gpsd import parse_fix
 from roamcast.node.host.recording.journal_replay import replay
-from tests.node.support.field_hosts import environment, until
+from tests.node.support.host.field_hosts import environment, until
 from tests.support.gpsd import START, gpsfake, write_nmea
 
 

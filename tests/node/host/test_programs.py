@@ -18,8 +18,8 @@ import pytest
 from roamcast.node.base import capacity
 from roamcast.node.client import Client, ClientError
 from roamcast.node.host.control.server import MAX_CONNECTIONS
-from tests.node.support.field_hosts import PATIENCE, environment, serves, until
-from tests.node.support.loopback_node import node, nodes, roamcast
+from tests.node.support.host.field_hosts import PATIENCE, environment, serves, until
+from tests.node.support.host.loopback_node import node, nodes, roamcast
 from tests.support.command import here, start
 
 __all__ = ["node", "nodes"]  # fixtures

@@ -13,8 +13,8 @@ from roamcast import Client
 from roamcast.node.client.errors import NotStoredError
 from roamcast.node.host import boot, sqlite_storage
 from roamcast.node.host.reactor import CallbackGroup
-from tests.node.support.field_hosts import PATIENCE, until
-from tests.node.support.loopback_node import node, nodes
+from tests.node.support.host.field_hosts import PATIENCE, until
+from tests.node.support.host.loopback_node import node, nodes
 
 __all__ = ["node", "nodes"]  # fixtures
 

@@ -9,7 +9,7 @@ import pytest
 
 from roamcast.cli.commands import sub as sub_command
 from roamcast.node.client import Client
-from tests.node.support.loopback_node import Node
+from tests.node.support.host.loopback_node import Node
 
 
 @pytest.fixture

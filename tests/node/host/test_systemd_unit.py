@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.node.support.field_hosts import (
+from tests.node.support.host.field_hosts import (
     environment,
 )
 

@@ -8,8 +8,8 @@ from roamcast.node import wire
 from roamcast.node.link.airtime import broadcast_cost, transfer_cost
 from roamcast.node.link.discovery.neighbors import MAX_NEIGHBORS
 from roamcast.node.types import Peer
-from tests.node.support.budget_nodes import BudgetHost, report
-from tests.node.support.mesh_world import MeshWorld
+from tests.node.support.recovery.budget_nodes import BudgetHost, report
+from tests.node.support.strategies.mesh_world import MeshWorld
 
 A = "kind = 'a'"
 

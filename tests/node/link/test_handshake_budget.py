@@ -9,7 +9,7 @@ import pytest
 from roamcast.emulation.experiments.studies import backends
 from roamcast.node import wire
 from tests.node.support.radio_world import RadioWorld
-from tests.support.drawn_scenarios import draw
+from tests.support.inputs.drawn_scenarios import draw
 
 
 class Cell(RadioWorld):

@@ -8,8 +8,8 @@ import pytest
 
 from roamcast import topologies
 from roamcast.emulation.observe import observe
-from tests.support.air import Air, line
-from tests.support.scenarios import SCENARIOS
+from tests.support.inputs.scenarios import SCENARIOS
+from tests.support.medium.air import Air, line
 
 pytestmark = pytest.mark.expensive
 

@@ -4,7 +4,7 @@ from functools import partial
 
 import pytest
 
-from tests.node.support.budget_nodes import BudgetHost, report
+from tests.node.support.recovery.budget_nodes import BudgetHost, report
 
 FRAME = 0.005
 

@@ -11,7 +11,7 @@ from roamcast.node import wire
 from roamcast.node.overlay.maodv.repair import BACKOFF_SLOT, BUSY_BACKOFF, DENSE_CELL, DENSE_CELL_REPLIES, MAX_BACKOFF
 from tests.node.support.intruder import Intruder
 from tests.node.support.radio_world import RadioWorld
-from tests.support.crowded_cell import cell, settling
+from tests.support.inputs.crowded_cell import cell, settling
 
 REQUESTS = 60
 

@@ -6,7 +6,7 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.overlay.maodv.height import MODULUS, Height
-from tests.node.support.maodv_world import LINE, converged
+from tests.node.support.overlay.maodv_world import LINE, converged
 
 FORK = [*LINE, (4, 5), (2, 6), (6, 7)]
 

@@ -16,7 +16,7 @@ from roamcast.node.overlay.maodv.repair import path_to_common_ancestor, reconfig
 from roamcast.node.overlay.maodv.state import MAX_PATH, TreeState
 from roamcast.node.types import LinkId, Peer
 from tests.node.support.mac import MAC_CONTEXT, verify_and_decode
-from tests.node.support.maodv_world import LINE, Walkers, World, converged
+from tests.node.support.overlay.maodv_world import LINE, Walkers, World, converged
 from tests.support.examples import examples
 
 

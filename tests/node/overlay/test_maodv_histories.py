@@ -9,8 +9,8 @@ import pytest
 from roamcast.node.overlay.maodv import merge, repair, tree
 from roamcast.node.overlay.maodv.state import TreeState
 from roamcast.node.util.fsm import transition
-from tests.node.support import maodv_world
-from tests.node.support.maodv_world import Walkers
+from tests.node.support.overlay import maodv_world
+from tests.node.support.overlay.maodv_world import Walkers
 
 DELAYS = [(0.001, 0.01), (0.001, 0.2), (0.01, 0.5)]  # s; the last is far beyond the relay's timeout
 LOSSES = [0.0, 0.05, 0.2, 0.4]

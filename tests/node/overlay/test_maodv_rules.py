@@ -18,7 +18,7 @@ from roamcast.node.overlay.maodv.merge import (
 )
 from roamcast.node.overlay.maodv.repair import Candidate
 from roamcast.node.types import LinkId, Peer
-from tests.node.support.maodv_world import LINE, converged
+from tests.node.support.overlay.maodv_world import LINE, converged
 
 HIGH = 2**40  # above every node
 RING = [(0, 1), (1, 2), (2, 3), (3, 4), (4, 0)]

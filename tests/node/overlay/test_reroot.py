@@ -14,7 +14,7 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.overlay import Plan
 from roamcast.node.types import LinkId, Peer
-from tests.node.support.reroot_world import World
+from tests.node.support.overlay.reroot_world import World
 
 
 def meshed(seed, **options):

@@ -13,8 +13,8 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.broker.core import RECONCILERS
 from roamcast.node.filters import parse
-from tests.node.support.figures import FIGURES, Net
-from tests.node.support.timed_world import LINK, TimedWorld
+from tests.node.support.reconcile.figures import FIGURES, Net
+from tests.node.support.reconcile.timed_world import LINK, TimedWorld
 
 FILTERS = [parse(f'kind = "{kind}"') for kind in "abc"]
 T_U = 0.15

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 
-from tests.node.support import histories
-from tests.node.support.faulty_reconcilers import MUTANTS
+from tests.node.support.reconcile import histories
+from tests.node.support.reconcile.faulty_reconcilers import MUTANTS
 
 # Needs an UNSUB that crosses REC: about three histories in a thousand. test_path.py has such a history.
 RARE = {"PathThatLosesTheIgnoreTable": (histories.races, 3000)}

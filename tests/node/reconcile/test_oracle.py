@@ -11,8 +11,8 @@ from hypothesis import given, settings
 
 from roamcast.node.broker.core import RECONCILERS
 from roamcast.node.reconcile.strawman import Strawman
-from tests.node.support import histories
-from tests.node.support.faulty_reconcilers import MUTANTS
+from tests.node.support.reconcile import histories
+from tests.node.support.reconcile.faulty_reconcilers import MUTANTS
 from tests.support.examples import examples
 
 

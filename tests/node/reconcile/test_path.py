@@ -10,9 +10,9 @@ from roamcast.node.reconcile import MAX_RECONFIGURATIONS, head_end_index
 from roamcast.node.reconcile.path import ReconfigurationPath
 from roamcast.node.reconcile.reservation import PathState
 from roamcast.node.types import LinkId
-from tests.node.support import histories
-from tests.node.support.faulty_reconcilers import MUTANTS
-from tests.node.support.figure_6 import (
+from tests.node.support.reconcile import histories
+from tests.node.support.reconcile.faulty_reconcilers import MUTANTS
+from tests.node.support.reconcile.figure_6 import (
     BLACK,
     GRAY,
     T_U,
@@ -30,7 +30,7 @@ from tests.node.support.figure_6 import (
     processed,
     watch,
 )
-from tests.node.support.timed_world import LINK, T_REP, TimedWorld
+from tests.node.support.reconcile.timed_world import LINK, T_REP, TimedWorld
 
 HEAD, TAIL = (A, E, F, C), (D, G, B)
 

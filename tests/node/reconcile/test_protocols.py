@@ -17,7 +17,7 @@ from roamcast.node.reconcile.path import ReconfigurationPath
 from roamcast.node.reconcile.strawman import Strawman
 from roamcast.node.reconcile.timed import Timed
 from roamcast.node.types import LinkId
-from tests.node.support.figure_6 import (
+from tests.node.support.reconcile.figure_6 import (
     BLACK,
     GRAY,
     T_S,
@@ -36,7 +36,7 @@ from tests.node.support.figure_6 import (
     processed,
     watch,
 )
-from tests.node.support.timed_world import LINK, T_REP, TimedWorld
+from tests.node.support.reconcile.timed_world import LINK, T_REP, TimedWorld
 
 
 # ---- all protocols

@@ -5,7 +5,7 @@ from __future__ import annotations
 from roamcast.node import wire
 from roamcast.node.filters import parse
 from roamcast.node.reconcile.strawman import Strawman
-from tests.node.support.tree_world import TreeWorld
+from tests.node.support.reconcile.tree_world import TreeWorld
 
 A, B = parse('kind = "a"'), parse('kind = "b"')
 

@@ -20,10 +20,10 @@ from roamcast.node.recovery.backfill import RecentEvents
 from roamcast.node.routing.propagation import REPAIR_WINDOW
 from roamcast.node.types import LinkId, Peer
 from roamcast.node.wire.events import size_of
-from tests.node.support.budget_nodes import BudgetHost, Charges
 from tests.node.support.client_world import event_store
 from tests.node.support.radio_world import RadioWorld
-from tests.node.support.tree_world import Env, TreeWorld
+from tests.node.support.reconcile.tree_world import Env, TreeWorld
+from tests.node.support.recovery.budget_nodes import BudgetHost, Charges
 
 LINK = LinkId(0, 1, 9)
 OTHER = LinkId(0, 2, 9)

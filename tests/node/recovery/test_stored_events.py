@@ -11,8 +11,8 @@ from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.report.html import render
 from roamcast.emulation.experiments.studies.backends import measure_scenario
 from roamcast.node import schema
+from tests.support.inputs.scenarios import SCENARIOS, codes
 from tests.support.runs import LIBRARY, of_kind, run
-from tests.support.scenarios import SCENARIOS, codes
 
 VALVE = {"hosts": [0], "at": 10, "retain": True, "event": {"kind": "valve"}}
 PICTURE = {"hosts": [0], "at": 10, "payload": 262144, "event": {"kind": "picture"}}

@@ -24,7 +24,7 @@ from roamcast.node.routing.local_clients import RequestError
 from roamcast.node.routing.resync import MAX_DIGESTS
 from roamcast.node.routing.table import batches
 from tests.node.support.radio_world import RadioWorld, chain
-from tests.node.support.tree_world import TreeWorld
+from tests.node.support.reconcile.tree_world import TreeWorld
 
 WINDOW = 4.0  # s of backfill, and of lingering
 

@@ -8,8 +8,8 @@ import pytest
 
 from roamcast.node.broker.core import RECONCILERS
 from roamcast.node.config import NodeConfig
-from tests.node.support import histories
-from tests.node.support.advertised_histories import AdvertisedHistory, drawn
+from tests.node.support.reconcile import histories
+from tests.node.support.reconcile.advertised_histories import AdvertisedHistory, drawn
 
 FORWARDINGS = ("simple", "identity", "covering", "merging")
 

@@ -9,7 +9,7 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.filters import Filter, language, parse
 from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, batches
-from tests.node.support.exchange_world import ExchangeWorld
+from tests.node.support.overlay.exchange_world import ExchangeWorld
 from tests.node.support.radio_world import send_on_link, tree_of
 
 

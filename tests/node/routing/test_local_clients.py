@@ -8,7 +8,7 @@ from roamcast.node.base import capacity
 from roamcast.node.filters import FilterError, parse
 from roamcast.node.routing.local_clients import MAX_PAYLOAD, RequestError
 from roamcast.node.types import EventId
-from tests.node.support.tree_world import TreeWorld
+from tests.node.support.reconcile.tree_world import TreeWorld
 
 
 def single_node():

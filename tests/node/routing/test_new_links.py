@@ -11,7 +11,7 @@ from roamcast.node.routing.overrides import Overrides
 from roamcast.node.routing.propagation import SINCE_UNIT
 from roamcast.node.routing.table import SubscriptionTable, digest_of
 from roamcast.node.types import LinkId
-from tests.node.support.tree_world import TreeWorld
+from tests.node.support.reconcile.tree_world import TreeWorld
 
 A, B = parse('kind = "a"'), parse('kind = "b"')
 NEW = LinkId(0, 2, 9)

@@ -17,7 +17,7 @@ from roamcast.node.filters import Filter, covers, overlaps, parse
 from roamcast.node.routing.advertisements import AdvertisedForwarding
 from roamcast.node.routing.overrides import ALL_FILTERS
 from roamcast.node.types import LinkId
-from tests.node.support.tree_world import TICK, TreeWorld
+from tests.node.support.reconcile.tree_world import TICK, TreeWorld
 
 NARROW = parse("x = 1")
 WIDE = parse("x in [0, 1, 2]")

@@ -7,7 +7,7 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.filters import parse
 from roamcast.node.routing import resync
-from tests.node.support.tree_world import TreeWorld
+from tests.node.support.reconcile.tree_world import TreeWorld
 
 GRAY = parse('kind = "gray"')
 

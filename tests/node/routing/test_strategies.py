@@ -15,9 +15,9 @@ from roamcast.node.reconcile.strawman import Strawman
 from roamcast.node.routing.event import EventForwarding
 from roamcast.node.routing.hierarchical import HierarchicalForwarding
 from roamcast.node.routing.strategy import MAX_HOPS
-from tests.node.support import histories
 from tests.node.support.radio_world import RadioWorld
-from tests.node.support.tree_world import TreeWorld
+from tests.node.support.reconcile import histories
+from tests.node.support.reconcile.tree_world import TreeWorld
 from tests.support.examples import examples
 
 BLACK = parse('kind = "black"')

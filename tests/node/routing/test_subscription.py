@@ -8,7 +8,7 @@ from roamcast.node import wire
 from roamcast.node.base import capacity
 from roamcast.node.filters import parse
 from roamcast.node.routing.announcements import announced
-from tests.node.support.tree_world import TreeWorld
+from tests.node.support.reconcile.tree_world import TreeWorld
 
 GRAY = parse('kind = "gray"')
 STAR = [(0, 1), (0, 2), (0, 3)]

@@ -13,8 +13,8 @@ from roamcast.node.broker.core import RECONCILERS
 from roamcast.node.recovery.backfill import RecentEvents
 from roamcast.node.routing import tree_strategy
 from roamcast.node.routing.subscription import SubscriptionForwarding
-from tests.node.support.faulty_reconcilers import MUTANTS
-from tests.node.support.transient_oracle import (
+from tests.node.support.reconcile.faulty_reconcilers import MUTANTS
+from tests.node.support.reconcile.transient_oracle import (
     exchange,
 )
 

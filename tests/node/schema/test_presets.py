@@ -17,7 +17,7 @@ from roamcast.node.schema.key import quote
 from roamcast.topologies.scenario.lint import unused
 from tests.node.support.radio_world import RadioWorld
 from tests.support.command import here
-from tests.support.study import BASE, STUDY, write_study
+from tests.support.inputs.study import BASE, STUDY, write_study
 
 PRESET = {"preset": "published"}
 PUBLISHED = {

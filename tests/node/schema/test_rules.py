@@ -9,7 +9,7 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.host import startup
 from roamcast.node.schema import config
 from tests.support.command import here
-from tests.support.study import BASE, STUDY, write_study
+from tests.support.inputs.study import BASE, STUDY, write_study
 
 NOTE = 'node.overhearing is off because of node.recovery = "push"'
 WARNING = 'node.overhearing: has no effect without node.recovery = "none"'

@@ -14,7 +14,7 @@ from roamcast.node.broker.broker import Broker
 from roamcast.node.link.auth.keys import Key, Keyring
 from roamcast.node.roaming.device import Device
 from roamcast.node.types import LinkId, Peer
-from tests.node.support.fixed_world import address
+from tests.node.support.overlay.fixed_world import address
 from tests.node.support.radio_world import RadioWorld
 
 SECRET = "emulated"

@@ -8,7 +8,7 @@ from roamcast.node import wire
 from roamcast.node.recovery.durable.participant import DurableParticipant
 from tests.node.security.fuzzer import Fuzzer
 from tests.node.security.network import RECOVERY_TIME, Network
-from tests.node.support.durable_world import chain
+from tests.node.support.recovery.durable_world import chain
 
 
 @pytest.mark.parametrize("seed", range(12))

@@ -12,8 +12,8 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.host.network.udp import UdpTransport
 from roamcast.node.host.settings import Settings
-from tests.node.support.field_hosts import PATIENCE, as_root, ip
-from tests.node.support.radio_namespace import in_namespace, radio_up
+from tests.node.support.host.field_hosts import PATIENCE, as_root, ip
+from tests.node.support.host.radio_namespace import in_namespace, radio_up
 
 pytestmark = [as_root, pytest.mark.extended]
 

@@ -7,8 +7,8 @@ import stat
 import pytest
 
 from roamcast.node.client import Client
-from tests.node.support.field_hosts import PATIENCE
-from tests.node.support.loopback_node import Node
+from tests.node.support.host.field_hosts import PATIENCE
+from tests.node.support.host.loopback_node import Node
 
 BAD_REQUESTS = {
     "not UTF-8": b"\xff\xfe",

@@ -5,7 +5,7 @@ import subprocess
 import pytest
 
 from tests.node.security.real_attacks import run_trial
-from tests.node.support.field_hosts import as_root
+from tests.node.support.host.field_hosts import as_root
 from tests.support.real_time import MAX_LATENCY, report_stall, safety
 
 pytestmark = [as_root, pytest.mark.expensive, pytest.mark.real_time, pytest.mark.needs("ip", "unshare")]

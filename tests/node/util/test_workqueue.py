@@ -17,7 +17,7 @@ from roamcast.node.routing.announcements.announced import WILDCARD
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import HOST_BUDGET, SLICE_INTERVAL, Lane, WorkQueue
 from tests.node.support.radio_world import RadioWorld
-from tests.node.support.tree_world import Env
+from tests.node.support.reconcile.tree_world import Env
 
 
 def queue_with(budget):

@@ -6,7 +6,7 @@ import pytest
 
 from roamcast import topologies
 from roamcast.topologies.scenario.errors import ScenarioError
-from tests.support.scenarios import chain, codes
+from tests.support.inputs.scenarios import chain, codes
 
 GROUP = {"groups.weak": {"hosts": [1, 2], "battery": 20, "node": {"cache_bytes": 5000, "selfish": True}}}
 

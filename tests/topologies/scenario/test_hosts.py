@@ -11,7 +11,7 @@ from roamcast.cli import hosts
 from roamcast.cli.errors import UserError
 from roamcast.topologies import ScenarioError
 from roamcast.topologies.scenario.hosts import HostError, Naming
-from tests.support.host_references import PLACES, scenario
+from tests.support.inputs.host_references import PLACES, scenario
 
 NUMBERS = {"ids": 1, "names": 0}  # the host that 1 refers to
 

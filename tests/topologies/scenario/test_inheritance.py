@@ -12,7 +12,7 @@ from roamcast.mobility.models import MODELS
 from roamcast.topologies import ScenarioError
 from roamcast.topologies.scenario import loader, study
 from roamcast.topologies.scenario.inheritance import merge
-from tests.support.scenario_files import load_with_files
+from tests.support.inputs.scenario_files import load_with_files
 
 PARK = """
 [run]

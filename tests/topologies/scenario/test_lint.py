@@ -13,8 +13,8 @@ from roamcast.analysis.quality.run_files import check_files
 from roamcast.emulation import runner
 from roamcast.emulation.observe import observe
 from roamcast.topologies.scenario import lint, summary
-from tests.support.scenario_files import load_with_files
-from tests.support.scenarios import SCENARIOS, chain, codes, flow
+from tests.support.inputs.scenario_files import load_with_files
+from tests.support.inputs.scenarios import SCENARIOS, chain, codes, flow
 
 LOG = {"radio.model": "log_distance"}
 FAR = {"mobility.positions": [[0, 0], [100, 0], [900, 0]]}

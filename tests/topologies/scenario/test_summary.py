@@ -6,7 +6,7 @@ import pytest
 
 from roamcast.topologies.scenario.schema.worlds import MAX_LOSS_RATES
 from roamcast.topologies.scenario.summary import unmeasured_flow_events, wmediumd_approximations
-from tests.support.scenarios import chain
+from tests.support.inputs.scenarios import chain
 
 WEAKER = "both directions of a link get the quality of the weaker one"
 ROUNDED = "delivery ratios are rounded to multiples of 0.05"

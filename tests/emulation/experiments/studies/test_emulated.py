@@ -18,8 +18,8 @@ from roamcast.emulation.worlds.base import WorldError
 from tests.support import guest
 from tests.support.command import here
 from tests.support.guest import processes, until
+from tests.support.inputs.study import write_study
 from tests.support.netns import LIMITS, needs_netns
-from tests.support.study import write_study
 from tests.support.workers import sleep_or_exit
 
 PAIR = """

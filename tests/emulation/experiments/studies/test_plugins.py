@@ -12,7 +12,7 @@ from roamcast.analysis import AnalysisError, load
 from roamcast.analysis.metrics import registry
 from roamcast.emulation.experiments.studies import study
 from tests.support import command
-from tests.support.study import write_study
+from tests.support.inputs.study import write_study
 
 STRATEGY = """from roamcast.node.strategies.strategy import MeshStrategy
 from rule import probability

@@ -9,7 +9,7 @@ from roamcast.analysis import load
 from roamcast.analysis.report.server import find_runs
 from roamcast.emulation import runner
 from tests.support.command import here
-from tests.support.study import BASE
+from tests.support.inputs.study import BASE
 
 
 @pytest.mark.expensive

@@ -9,7 +9,7 @@ from roamcast.emulation.experiments.studies import backends
 from roamcast.emulation.experiments.studies import study as sweep
 from roamcast.emulation.experiments.studies.study import _key, _tables, _values
 from roamcast.topologies.scenario import study
-from tests.support.scenario_files import cbr, load_with_files
+from tests.support.inputs.scenario_files import cbr, load_with_files
 
 RUN = "[run]\nduration = 60\n"
 THREE_HOSTS = RUN + "[hosts]\ncount = 3\n[mobility]\narea = [300, 200]\n"

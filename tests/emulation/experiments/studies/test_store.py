@@ -8,8 +8,8 @@ import pytest
 
 from tests.support.checkout import ROOT
 from tests.support.command import ENVIRONMENT, here
+from tests.support.inputs.study import STUDY, write_study
 from tests.support.module_shadowing import as_installed, poisoned
-from tests.support.study import STUDY, write_study
 
 SWEEP = "sweep", "mine.toml"
 REPRODUCE = "reproduce", "self-stabilizing", "--figure", "3.3", "--seeds", "1"

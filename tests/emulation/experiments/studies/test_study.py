@@ -18,7 +18,7 @@ from roamcast.emulation.experiments.studies import backends, store, study
 from roamcast.mobility import plugins
 from roamcast.topologies.scenario import study as studies
 from tests.support.command import here, roamcast, start
-from tests.support.study import BASE, STUDY, write_study
+from tests.support.inputs.study import BASE, STUDY, write_study
 
 FILES = ("runs.parquet", "runs.csv", "columns.csv")
 

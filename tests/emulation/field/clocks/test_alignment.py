@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from roamcast.emulation.field import lint
 from roamcast.emulation.field.clocks.alignment import DATAGRAMS, MACHINE, ONE_WAY, REFERENCE, WALL, Observations, align
 from roamcast.emulation.field.clocks.suspend import Suspensions
-from tests.support.clocks import WALL_CLOCK, A, B, C, Field, field_of, meet, random_walk
+from tests.support.inputs.clocks import WALL_CLOCK, A, B, C, Field, field_of, meet, random_walk
 
 
 def test_two_drifting_clocks_are_aligned():

@@ -8,7 +8,7 @@ import random
 import pytest
 
 from roamcast.emulation.field.clocks.alignment import DATAGRAMS, align
-from tests.support.clocks import A, B, C, Field, field_of, meet, random_walk
+from tests.support.inputs.clocks import A, B, C, Field, field_of, meet, random_walk
 
 
 def forge(field: Field, a, b, late, span=(0, math.inf), times: int = 1, instead: bool = False) -> None:

@@ -14,7 +14,7 @@ from roamcast.emulation.field.clocks.suspend import Jump, Suspensions
 from roamcast.emulation.field.collect import CollectResult, collect
 from roamcast.node.config import NodeConfig
 from roamcast.node.host.recording.log_compaction import compact
-from tests.support.field_logs import (
+from tests.support.inputs.field_logs import (
     WALK,
     node_records,
     record,

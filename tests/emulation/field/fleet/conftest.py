@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from tests.support import testbed
+from tests.support.machines import testbed
 
 
 @pytest.fixture(scope="session")

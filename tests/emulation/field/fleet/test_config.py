@@ -10,8 +10,8 @@ from roamcast.emulation.field.fleet import bundle, config
 from roamcast.emulation.field.fleet.device import agent
 from roamcast.node.host import settings
 from roamcast.topologies import ScenarioError
-from tests.support.field_logs import node_records, record, with_records, write
-from tests.support.fleet_file import load
+from tests.support.inputs.field_logs import node_records, record, with_records, write
+from tests.support.inputs.fleet_file import load
 
 
 def test_a_device_gets_the_preset_and_the_keys_that_override_it(tmp_path):

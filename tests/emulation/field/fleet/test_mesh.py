@@ -15,8 +15,8 @@ from roamcast.emulation.field.fleet.management import command
 from roamcast.node import schema
 from roamcast.node.schema.ieee80211 import EXTRA_HEADER_BYTES, STANDARDS
 from tests.analysis.support.browser import chromium
-from tests.support import testbed
 from tests.support.command import ENVIRONMENT, here, start
+from tests.support.machines import testbed
 
 pytestmark = [pytest.mark.expensive, pytest.mark.needs(*testbed.PROGRAMS, "chromedriver")]
 PORT = schema.header().port + 1

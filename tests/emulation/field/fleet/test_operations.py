@@ -11,10 +11,10 @@ import pytest
 
 from roamcast.emulation.field.fleet import config, ssh, status, units
 from roamcast.emulation.field.fleet.device import agent, player
-from tests.node.support.field_hosts import until
-from tests.support import testbed
+from tests.node.support.host.field_hosts import until
 from tests.support.command import ENVIRONMENT, here, start
-from tests.support.field_logs import written
+from tests.support.inputs.field_logs import written
+from tests.support.machines import testbed
 from tests.support.real_time import safety
 
 pytestmark = [pytest.mark.expensive, pytest.mark.needs(*testbed.PROGRAMS)]

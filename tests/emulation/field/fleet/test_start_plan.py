@@ -8,7 +8,7 @@ from roamcast.emulation.field import desk
 from roamcast.emulation.field.fleet import start_plan
 from roamcast.emulation.field.fleet.device import agent
 from roamcast.emulation.field.fleet.management.command import Run
-from tests.support.fleet_file import load
+from tests.support.inputs.fleet_file import load
 
 NOW = 1_800_000_000.0
 RUN = Run("20270115-075820", NOW - 100, 1800.0)

@@ -4,7 +4,7 @@ import pytest
 
 from roamcast.emulation.field.fleet import status, wheelhouse
 from roamcast.node import __version__
-from tests.support.fleet_file import load
+from tests.support.inputs.fleet_file import load
 
 
 @pytest.fixture(scope="module")

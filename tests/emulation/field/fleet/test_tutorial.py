@@ -9,8 +9,9 @@ import tomllib
 import pytest
 
 from roamcast import analysis
-from tests.support import pages, testbed
+from tests.support import pages
 from tests.support.command import here
+from tests.support.machines import testbed
 
 COMMANDS = [shlex.split(line)[1:] for block in pages.blocks(testbed.TUTORIAL, "sh") for line in block.splitlines()]
 POWER_CUT = 2

@@ -6,7 +6,8 @@ import pytest
 
 from roamcast.emulation.field.fleet import bundle, config
 from roamcast.emulation.field.fleet.device import agent
-from tests.support import pages, testbed
+from tests.support import pages
+from tests.support.machines import testbed
 
 
 @pytest.fixture(scope="module")

@@ -2,8 +2,9 @@
 
 import pytest
 
-from tests.support import pages, testbed
+from tests.support import pages
 from tests.support.command import here
+from tests.support.machines import testbed
 
 
 @pytest.fixture(autouse=True)

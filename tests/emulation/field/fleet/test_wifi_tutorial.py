@@ -12,8 +12,9 @@ from pathlib import Path
 import pytest
 
 from tests.emulation.field.fleet import wifi_tutorial
-from tests.support import guest, pages, radio_testbed, testbed
+from tests.support import guest, pages
 from tests.support.command import here
+from tests.support.machines import radio_testbed, testbed
 
 pytestmark = [pytest.mark.wifi, pytest.mark.needs(*testbed.PROGRAMS, "iw", "apt-get")]
 

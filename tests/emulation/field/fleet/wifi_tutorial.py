@@ -16,9 +16,10 @@ from pathlib import Path
 
 from roamcast.emulation.field.fleet.device import agent
 from roamcast.node.host import systemd
-from tests.support import pages, testbed
+from tests.support import pages
 from tests.support.command import here
-from tests.support.radio_testbed import RadioBed
+from tests.support.machines import testbed
+from tests.support.machines.radio_testbed import RadioBed
 
 OTHER_CELL = "02:00:00:00:00:01"
 BROKEN_IW = '#!/bin/sh\ncase "$*" in *"ibss join"*) echo "failed (-95)"; exit 1;; esac\nexec /usr/sbin/iw "$@"\n'

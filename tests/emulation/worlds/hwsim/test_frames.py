@@ -21,7 +21,7 @@ from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.worlds.hwsim import frames, radio
 from roamcast.emulation.worlds.hwsim.devices import RadioFrame
 from roamcast.topologies.scenario.schema.radio import LogDistanceRadio, UnitDiskRadio
-from tests.support.air import line, standing, with_losses
+from tests.support.medium.air import line, standing, with_losses
 
 FAMILY = 30
 

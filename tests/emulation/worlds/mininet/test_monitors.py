@@ -15,8 +15,8 @@ from roamcast.emulation.linux import kernel, netlink
 from roamcast.emulation.realtime.plan import Interface, Plan
 from roamcast.emulation.worlds.mininet import monitors
 from roamcast.emulation.worlds.mininet.world import BACKEND
+from tests.support.inputs.scenarios import chain
 from tests.support.namespace import in_new_namespace
-from tests.support.scenarios import chain
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to listen to an interface")
 

@@ -21,7 +21,7 @@ from roamcast.node import wire
 from roamcast.node.schema.ieee80211 import DSSS, OFDM
 from tests.support import runs
 from tests.support.guest import require_mininet, roamcast
-from tests.support.maps import HOUSE_GEOJSON
+from tests.support.inputs.maps import HOUSE_GEOJSON
 
 MININET = {"run.world": "mininet"}
 FADING = {"radio": {"model": "log_distance"}}

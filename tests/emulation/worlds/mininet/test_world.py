@@ -21,8 +21,8 @@ from roamcast.node import wire
 from roamcast.node.client import Client
 from roamcast.topologies import load
 from tests.support import runs
-from tests.support.external_device import device, node
 from tests.support.guest import environment
+from tests.support.machines.external_device import device, node
 
 TIMEOUT = 300.0  # s: a station takes seconds to make on a slow machine
 RANGE = 150.0

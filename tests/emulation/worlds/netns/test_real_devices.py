@@ -14,9 +14,9 @@ import pytest
 from roamcast.emulation import addresses
 from roamcast.emulation.capture import pcap
 from roamcast.emulation.worlds.netns.world import BACKEND
-from tests.node.support import field_hosts
+from tests.node.support.host import field_hosts
 from tests.support import runs
-from tests.support.external_device import (
+from tests.support.machines.external_device import (
     PORT,
     TIMEOUT,
     device,

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from roamcast import mobility
-from tests.support.traces import (
+from tests.support.inputs.traces import (
     read,
     refusal,
 )

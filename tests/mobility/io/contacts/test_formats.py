@@ -12,7 +12,7 @@ import pytest
 from roamcast import mobility
 from roamcast.mobility import CONTACT, Movement, TraceError, Trajectory
 from roamcast.mobility.io.contacts.common import named_contacts
-from tests.support.traces import TRACES
+from tests.support.inputs.traces import TRACES
 
 ONE = "contacts/one_s_connectivity.txt"
 DTNSIM2 = "contacts/one_s_dtnsim2.txt"

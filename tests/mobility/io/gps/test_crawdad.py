@@ -8,7 +8,7 @@ import pytest
 
 from roamcast import mobility
 from roamcast.mobility import TraceError
-from tests.support.traces import (
+from tests.support.inputs.traces import (
     TRACES,
     degrees,
     times_by_host,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 
-from tests.support.traces import (
+from tests.support.inputs.traces import (
     read_log,
     refusal,
     times_by_host,

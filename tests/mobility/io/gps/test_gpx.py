@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from roamcast import mobility
-from tests.support.traces import (
+from tests.support.inputs.traces import (
     FACTS,
     TRACES,
     codes,

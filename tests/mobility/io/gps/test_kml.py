@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.support.traces import (
+from tests.support.inputs.traces import (
     read,
     read_log,
     refusal,

@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 import pytest
 
 from roamcast import mobility
-from tests.support.traces import (
+from tests.support.inputs.traces import (
     raw_sample,
     read,
     read_log,

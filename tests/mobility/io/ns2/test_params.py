@@ -6,7 +6,7 @@ import gzip
 
 import pytest
 
-from tests.support.traces import (
+from tests.support.inputs.traces import (
     PLACED,
     codes,
     read,

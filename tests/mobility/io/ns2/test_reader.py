@@ -11,7 +11,7 @@ from roamcast import mobility, topologies
 from roamcast.emulation import runner
 from roamcast.mobility.io.textfile import write_files
 from tests.support.command import here
-from tests.support.traces import (
+from tests.support.inputs.traces import (
     ACTIVITY,
     CARS,
     PLACED,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.support.traces import (
+from tests.support.inputs.traces import (
     codes,
     read,
     refusal,

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from roamcast.mobility import TraceError
-from tests.support.traces import (
+from tests.support.inputs.traces import (
     read,
     refusal,
     sample,

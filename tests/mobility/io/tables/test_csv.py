@@ -8,7 +8,7 @@ from roamcast import mobility
 from roamcast.emulation.experiments.studies import study
 from roamcast.mobility import TraceError
 from roamcast.mobility.io.values import iso
-from tests.support.traces import (
+from tests.support.inputs.traces import (
     codes,
     degrees,
     read,

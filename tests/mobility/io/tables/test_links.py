@@ -8,7 +8,7 @@ import pytest
 
 from roamcast import mobility
 from roamcast.mobility.io.tables import links
-from tests.support.traces import read, refusal
+from tests.support.inputs.traces import read, refusal
 
 K7 = """{"location": "roof", "start_date": "2020-03-01 10:00:00", "node_count": 3, "channels": [11, 12]}
 datetime,src,dst,channel,mean_rssi,pdr,tx_count

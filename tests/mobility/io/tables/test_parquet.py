@@ -12,7 +12,7 @@ import pytest
 
 from roamcast import mobility
 from roamcast.mobility import TraceError
-from tests.support.traces import (
+from tests.support.inputs.traces import (
     times_by_host,
 )
 

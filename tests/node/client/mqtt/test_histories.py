@@ -5,7 +5,7 @@ from itertools import permutations
 
 import pytest
 
-from tests.node.support.mqtt_histories import MODES, VICTIMS, Fault, network, play, random_history
+from tests.node.support.host.mqtt_histories import MODES, VICTIMS, Fault, network, play, random_history
 from tests.support.netns import needs_netns
 
 pytestmark = [

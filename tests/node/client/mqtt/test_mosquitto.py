@@ -19,8 +19,8 @@ from paho.mqtt import client as paho
 from roamcast import Client
 from roamcast.node.client.mqtt.message import BEST_EFFORT_LIFETIME
 from roamcast.node.schema.record_values import RESUMING_CLIENT_PREFIX
-from tests.node.support.field_hosts import own_port, serves
-from tests.node.support.loopback_node import node, nodes
+from tests.node.support.host.field_hosts import own_port, serves
+from tests.node.support.host.loopback_node import node, nodes
 from tests.support import netns, runs
 from tests.support.command import ENVIRONMENT, here
 from tests.support.real_time import safety

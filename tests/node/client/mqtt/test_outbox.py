@@ -11,7 +11,7 @@ from roamcast.node.client.errors import ClientError, NotStoredError
 from roamcast.node.client.mqtt import outbox
 from roamcast.node.client.mqtt.message import BEST_EFFORT_LIFETIME, DROPPED, Message
 from roamcast.node.wire.options import MAX_LIFETIME
-from tests.node.support.mqtt_world import NodeClient, mesh
+from tests.node.support.host.mqtt_world import NodeClient, mesh
 from tests.support.trio_tests import trio_test
 
 virtual_time = trio_test(virtual_time=True)

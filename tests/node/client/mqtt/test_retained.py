@@ -6,7 +6,7 @@ import trio
 from roamcast.node.client.mqtt import bridge
 from roamcast.node.client.mqtt.message import Message
 from roamcast.node.client.mqtt.retained import RECORDS, WRITERS
-from tests.node.support.mqtt_world import NodeClient, mesh
+from tests.node.support.host.mqtt_world import NodeClient, mesh
 from tests.support.trio_tests import trio_test
 
 virtual_time = trio_test(virtual_time=True)

@@ -14,8 +14,8 @@ import pytest
 
 from roamcast import Client, ClientError
 from roamcast.node.host.control import paths, protocol
-from tests.node.support.field_hosts import PATIENCE, as_root, environment, until
-from tests.node.support.loopback_node import Node
+from tests.node.support.host.field_hosts import PATIENCE, as_root, environment, until
+from tests.node.support.host.loopback_node import Node
 from tests.support.command import here
 
 NOBODY = pwd.getpwnam("nobody")

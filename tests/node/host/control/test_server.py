@@ -16,7 +16,7 @@ from roamcast.node import wire
 from roamcast.node.client import Client, ClientError
 from roamcast.node.host.control import protocol
 from roamcast.node.host.control.server import ControlServer
-from tests.node.support.field_hosts import (
+from tests.node.support.host.field_hosts import (
     environment,
 )
 from tests.node.support.roaming_world import World

@@ -6,8 +6,8 @@ import pytest
 
 from roamcast.cli.commands.status import format_status
 from roamcast.node.host.control.status import Totals, node_status
-from tests.node.support.durable_world import subscribed_chain
 from tests.node.support.radio_world import RadioWorld
+from tests.node.support.recovery.durable_world import subscribed_chain
 from tests.node.support.roaming_world import APP, World
 
 

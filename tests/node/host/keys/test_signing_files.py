@@ -22,8 +22,8 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.host.keys import keyfile, roster
 from roamcast.node.link.auth import signing
 from roamcast.node.types import Peer
-from tests.node.support import field_hosts
-from tests.node.support.field_hosts import as_root, hosts, joined, three  # noqa: F401  fixtures
+from tests.node.support.host import field_hosts
+from tests.node.support.host.field_hosts import as_root, hosts, joined, three  # noqa: F401  fixtures
 from tests.support.command import ENVIRONMENT, here
 from tests.support.real_time import safety
 

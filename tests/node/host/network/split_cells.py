@@ -18,7 +18,7 @@ from pathlib import Path
 from roamcast.emulation.linux import kernel
 from roamcast.node.host.network.wifi_watchdog import RESET_AFTER
 from tests.emulation.worlds.hwsim.field import fork, make_radios
-from tests.support.testbed import run
+from tests.support.machines.testbed import run
 
 GROUPS = (1, 1, 1, 2, 2, 2, 4)  # Radios hear each other if these masks overlap.
 LONE = 6

@@ -9,8 +9,8 @@ from scapy.layers.l2 import ARP, Ether
 
 from roamcast.emulation.linux import netlink
 from roamcast.node.host.network import wifi_setup
-from tests.node.support.field_hosts import as_root
-from tests.node.support.radio_namespace import RADIO, in_namespace, radio_up, run_steps
+from tests.node.support.host.field_hosts import as_root
+from tests.node.support.host.radio_namespace import RADIO, in_namespace, radio_up, run_steps
 
 pytestmark = [as_root, pytest.mark.extended]
 

@@ -17,7 +17,7 @@ from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.host.network.udp import TIME_SLICE, UdpTransport
 from roamcast.node.host.recording.record_kinds import is_host_record
 from roamcast.node.host.settings import Settings
-from tests.node.support.field_hosts import (
+from tests.node.support.host.field_hosts import (
     PATIENCE,
     own_port,
 )

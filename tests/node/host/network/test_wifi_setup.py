@@ -15,8 +15,8 @@ import pytest
 
 from roamcast.node.host.network import wifi_setup
 from roamcast.node.host.network.wifi_setup import Interface, Network, Step, WirelessError
-from tests.node.support.field_hosts import environment
-from tests.node.support.iw_output import HWSIM, MANET, PHY, REG
+from tests.node.support.host.field_hosts import environment
+from tests.node.support.host.iw_output import HWSIM, MANET, PHY, REG
 
 PI = """Wiphy phy0
         Supported interface modes:

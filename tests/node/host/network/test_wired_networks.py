@@ -9,7 +9,7 @@ import subprocess
 import pytest
 
 from roamcast.node.client import Client
-from tests.node.support.field_hosts import Host, as_root, hosts, inside, ip, joined, received, until
+from tests.node.support.host.field_hosts import Host, as_root, hosts, inside, ip, joined, received, until
 from tests.support.real_time import safety
 
 __all__ = ["hosts"]  # a fixture

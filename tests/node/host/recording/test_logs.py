@@ -19,7 +19,7 @@ from roamcast.node.host.recording.journal import JournaledBroker
 from roamcast.node.host.recording.journal_replay import replay
 from roamcast.node.host.recording.logs import FieldRecordLog, JournalFile, RecordLog, rotated_files
 from tests.node.support.radio_world import RadioWorld
-from tests.support.field_logs import lines
+from tests.support.inputs.field_logs import lines
 
 BUDGET = 80_000  # bytes
 as_root = pytest.mark.skipif(os.geteuid() != 0, reason="mounting a small disk needs root")

@@ -13,8 +13,8 @@ from roamcast.node.client import Client
 from roamcast.node.config import NodeConfig
 from roamcast.node.host.keys import keyfile
 from roamcast.node.link.auth.keys import Keyring
-from tests.node.support import field_hosts
-from tests.node.support.field_hosts import as_root, hosts, joined, three  # noqa: F401  fixtures
+from tests.node.support.host import field_hosts
+from tests.node.support.host.field_hosts import as_root, hosts, joined, three  # noqa: F401  fixtures
 from tests.support.command import here
 from tests.support.real_time import safety
 

@@ -15,7 +15,7 @@ from roamcast.node.link.unicast.fragments import (
     Fragmenter,
 )
 from tests.node.support.lossy_air import event_of_size
-from tests.node.support.recovery_harness import Clock, tagged_event
+from tests.node.support.recovery.recovery_harness import Clock, tagged_event
 
 
 @given(st.integers(0, 4000), st.randoms(use_true_random=False))

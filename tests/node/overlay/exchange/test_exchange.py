@@ -13,7 +13,7 @@ from roamcast.node.overlay.exchange.coordinator import MAX_ATTEMPTS
 from roamcast.node.overlay.exchange.participant import MAX_EARLY
 from roamcast.node.routing.announcements.simple import with_owners
 from roamcast.node.types import LinkId, Peer
-from tests.node.support.exchange_world import ExchangeWorld
+from tests.node.support.overlay.exchange_world import ExchangeWorld
 
 CYCLE = (0, 1, 2, 3, 4, 5)
 OLD = 2

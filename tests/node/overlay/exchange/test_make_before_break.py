@@ -20,8 +20,8 @@ from roamcast.node.link.quality import Trend
 from roamcast.node.overlay.exchange.spare_search import MAX_SPARES
 from roamcast.node.types import Peer
 from roamcast.node.util.ratelimit import LIMITS
+from tests.node.support.overlay.reroot_world import World
 from tests.node.support.radio_world import chain
-from tests.node.support.reroot_world import World
 
 SENSITIVITY = -91  # dBm below which nothing arrives
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from roamcast.node.broker.core import RECOVERIES
-from tests.node.support.exchange_histories import sweep
+from tests.node.support.overlay.exchange_histories import sweep
 
 
 def test_events_arrive_once_and_in_order():

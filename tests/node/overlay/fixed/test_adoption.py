@@ -3,7 +3,7 @@
 import pytest
 
 from roamcast.node import wire
-from tests.node.support.fixed_world import LoneBroker, contacts
+from tests.node.support.overlay.fixed_world import LoneBroker, contacts
 
 
 def ask(world, node, depth=None, lost=None):

@@ -2,8 +2,8 @@
 
 from roamcast.node import wire
 from roamcast.node.overlay.fixed.endpoint import PeerCache
-from tests.node.support.fixed_world import FixedWorld, LoneBroker, address, contacts
 from tests.node.support.lossy_air import LoneHost
+from tests.node.support.overlay.fixed_world import FixedWorld, LoneBroker, address, contacts
 
 
 def test_a_heard_address_is_shared_and_beats_a_reported_one_for_a_minute():

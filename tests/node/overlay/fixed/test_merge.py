@@ -6,7 +6,7 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.overlay import MAX_DEPTH
-from tests.node.support.fixed_world import LoneBroker, address, contacts
+from tests.node.support.overlay.fixed_world import LoneBroker, address, contacts
 
 
 @pytest.mark.parametrize(("parent", "to_seed", "to_others"), [(None, 72, 4 * 72), (3, 9, 72)])

@@ -3,7 +3,7 @@
 import pytest
 
 from roamcast.node import wire
-from tests.node.support.fixed_world import LoneBroker, address
+from tests.node.support.overlay.fixed_world import LoneBroker, address
 
 
 def pinging():

@@ -9,7 +9,7 @@ import pytest
 from roamcast.node.broker.core import RECONCILERS
 from roamcast.node.overlay.fixed.adoption import Adoption, BoundedJoin
 from roamcast.node.overlay.fixed.repair import Repair
-from tests.node.support.fixed_world import FixedWorld, components
+from tests.node.support.overlay.fixed_world import FixedWorld, components
 
 
 def know_each_other(world: FixedWorld) -> bool:

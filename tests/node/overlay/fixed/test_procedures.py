@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.node.support.fixed_world import FixedWorld
+from tests.node.support.overlay.fixed_world import FixedWorld
 
 
 def grown(count: int, **config) -> FixedWorld:

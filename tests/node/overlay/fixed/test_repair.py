@@ -6,7 +6,7 @@ from roamcast.node import wire
 from roamcast.node.overlay.fixed.repair import local_candidates
 from roamcast.node.overlay.maodv.join import MAX_WALK
 from roamcast.node.types import LinkId
-from tests.node.support.fixed_world import LoneBroker, contacts
+from tests.node.support.overlay.fixed_world import LoneBroker, contacts
 
 LOST = LinkId(3, 5, 7)
 

@@ -1,7 +1,7 @@
 """The reports of siblings and ancestors."""
 
 from roamcast.node import wire
-from tests.node.support.fixed_world import LoneBroker, contacts
+from tests.node.support.overlay.fixed_world import LoneBroker, contacts
 
 
 def test_children_hear_once_of_each_change_among_their_siblings_and_three_ancestors():

@@ -17,9 +17,9 @@ from roamcast.node.filters import parse
 from roamcast.node.filters.zones import AXIS
 from roamcast.node.overlay.optimize.associativity import MAX_ROUTE, MAX_TRIES, MAX_ZONE_FILTERS, REQUEST_TIMEOUT
 from roamcast.node.util.ratelimit import LIMITS
-from tests.node.support.associativity_world import VARIANTS, Network, between
 from tests.node.support.jobs import overlap_size
-from tests.node.support.optimize_world import edge, is_tree
+from tests.node.support.overlay.associativity_world import VARIANTS, Network, between
+from tests.node.support.overlay.optimize_world import edge, is_tree
 
 
 def chain(brokers):

@@ -9,8 +9,8 @@ from itertools import combinations
 import pytest
 
 from roamcast.node.overlay.optimize.associativity import Associativity
-from tests.node.support.exchange_world import Core, ExchangeWorld
-from tests.node.support.optimize_world import is_tree, paths_from
+from tests.node.support.overlay.exchange_world import Core, ExchangeWorld
+from tests.node.support.overlay.optimize_world import is_tree, paths_from
 from tests.node.support.radio_world import RadioWorld
 
 BROKERS = 12

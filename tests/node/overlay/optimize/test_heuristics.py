@@ -14,7 +14,7 @@ from roamcast.node.overlay.optimize.consensus import edge_to_remove
 from roamcast.node.overlay.optimize.heuristic import Cycle
 from roamcast.node.overlay.optimize.interests import MAX_BROKERS
 from roamcast.node.types import LinkId
-from tests.node.support.optimize_world import Problem, World, edge, is_tree, paths_from, random_problem
+from tests.node.support.overlay.optimize_world import Problem, World, edge, is_tree, paths_from, random_problem
 
 HEURISTICS = "ci", "mst", "mit"
 

@@ -17,7 +17,7 @@ from roamcast.node.filters import parse
 from roamcast.node.overlay.optimize.tap import Tap
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.types import EventId
-from tests.node.support.optimize_world import SETTINGS, edge, is_tree, paths_from, random_problem
+from tests.node.support.overlay.optimize_world import SETTINGS, edge, is_tree, paths_from, random_problem
 from tests.node.support.radio_world import RadioWorld
 
 HEURISTICS = "ci", "mst", "mit"

@@ -8,8 +8,8 @@ from roamcast.node.routing.strategy import MAX_HOPS
 from roamcast.node.types import LinkId, Peer
 from roamcast.node.wire.events import size_of
 from roamcast.node.wire.options import EventOptions
-from tests.node.support.carrier_host import PEER, CarrierHost
 from tests.node.support.lossy_air import event
+from tests.node.support.recovery.carrier_host import PEER, CarrierHost
 
 
 def with_options(number, **options):

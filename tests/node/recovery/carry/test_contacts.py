@@ -5,9 +5,9 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.recovery.carry.contacts import NEGOTIATION_BYTES
 from roamcast.node.types import Peer
-from tests.node.support.budget_nodes import Charges
-from tests.node.support.carrier_host import PEER, CarrierHost
 from tests.node.support.lossy_air import event
+from tests.node.support.recovery.budget_nodes import Charges
+from tests.node.support.recovery.carrier_host import PEER, CarrierHost
 
 
 def tokens(host):

@@ -3,9 +3,9 @@
 import pytest
 
 from roamcast.node import wire
-from tests.node.support.carrier_host import PEER, CarrierHost
 from tests.node.support.client_world import ClientWorld
 from tests.node.support.lossy_air import event
+from tests.node.support.recovery.carrier_host import PEER, CarrierHost
 
 SLOW_RADIO = {"base_rate": 1e6, "data_rate": 2e6}
 

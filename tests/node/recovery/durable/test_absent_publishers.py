@@ -11,8 +11,8 @@ from roamcast.node.recovery.durable.participant import HEARTBEAT_INTERVAL, LINGE
 from roamcast.node.recovery.durable.scheduler import FetchScheduler
 from roamcast.node.recovery.durable.stream import MAX_WAIT
 from roamcast.node.roaming.device import STOP_DEADLINE, STOP_POLL_INTERVAL
-from tests.node.support.durable_world import READER, DurableWorld, chain, publish_unrouted, subscribed_chain
-from tests.node.support.lone_subscriber import FILTER
+from tests.node.support.recovery.durable_world import READER, DurableWorld, chain, publish_unrouted, subscribed_chain
+from tests.node.support.recovery.lone_subscriber import FILTER
 
 
 def lags(world, host=1):

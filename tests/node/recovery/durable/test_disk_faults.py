@@ -6,7 +6,7 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.base import group_commit
-from tests.node.support.durable_world import chain, publish_unrouted
+from tests.node.support.recovery.durable_world import chain, publish_unrouted
 
 
 def subscribed_pair(**config):

@@ -6,7 +6,7 @@ from roamcast.node import wire
 from roamcast.node.filters import parse
 from roamcast.node.recovery.durable.reply_entry import Kind
 from roamcast.node.recovery.durable.stream import MAX_WAIT, REORDER_DELAY
-from tests.node.support.lone_subscriber import LoneSubscriber, entry, event, heartbeat
+from tests.node.support.recovery.lone_subscriber import LoneSubscriber, entry, event, heartbeat
 
 
 def fetching(position=(1, 0)):

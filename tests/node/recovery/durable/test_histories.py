@@ -10,8 +10,8 @@ import pytest
 from roamcast.node.recovery.durable.participant import HEARTBEAT_INTERVAL
 from roamcast.node.recovery.durable.stream import MAX_WAIT
 from roamcast.node.routing.local_clients import StorageUnavailableError
-from tests.node.support.adaptive_world import destabilize
-from tests.node.support.durable_world import DurableWorld
+from tests.node.support.recovery.durable_world import DurableWorld
+from tests.node.support.strategies.adaptive_world import destabilize
 
 FILTERS = {"n = 1": {1}, "n = 2": {2}, "n > 3": {4, 5}, "n < 3": {0, 1, 2}, "n exists": set(range(6))}
 STEPS = 60

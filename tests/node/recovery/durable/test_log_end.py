@@ -5,7 +5,7 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.recovery.durable.cursor import LogPosition, Registration
 from roamcast.node.recovery.durable.log_end import LogEnd
-from tests.node.support.lone_subscriber import PUBLISHER, SLOT, cursor_at, heartbeat
+from tests.node.support.recovery.lone_subscriber import PUBLISHER, SLOT, cursor_at, heartbeat
 
 
 def after(message, now=0.0):

@@ -9,8 +9,15 @@ from roamcast.node.recovery.durable.participant import HEARTBEAT_INTERVAL
 from roamcast.node.recovery.durable.scheduler import FetchScheduler
 from roamcast.node.recovery.durable.stream import MAX_WAIT
 from roamcast.node.routing.local_clients import RequestError
-from tests.node.support.adaptive_world import destabilize
-from tests.node.support.durable_world import READER, WRITER, DurableWorld, chain, publish_unrouted, subscribed_chain
+from tests.node.support.recovery.durable_world import (
+    READER,
+    WRITER,
+    DurableWorld,
+    chain,
+    publish_unrouted,
+    subscribed_chain,
+)
+from tests.node.support.strategies.adaptive_world import destabilize
 
 OTHER_CONFIGS = [
     {"secret": "emulated", "signatures": True},

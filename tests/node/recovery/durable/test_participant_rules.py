@@ -4,8 +4,8 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.recovery.durable.participant import ABSENCE, HEARTBEAT_INTERVAL, LINGER, TRIGGER_DELAY
-from tests.node.support.durable_world import READER, DurableWorld
-from tests.node.support.lone_subscriber import FILTER, PUBLISHER, cursor_at, heartbeat
+from tests.node.support.recovery.durable_world import READER, DurableWorld
+from tests.node.support.recovery.lone_subscriber import FILTER, PUBLISHER, cursor_at, heartbeat
 
 SUBSCRIBER_HEARTBEAT = heartbeat(None, has_subscribers=True, filters=(FILTER,))
 

@@ -9,8 +9,8 @@ from roamcast.node.link.unicast.relay import Relay
 from roamcast.node.link.unicast.source_route import SourceRouter
 from roamcast.node.recovery.durable.router import MAX_ROUTE, SEARCH_DELAY, DurableRouter
 from roamcast.node.recovery.durable.scheduler import fetch_airtime
-from tests.node.support.budget_nodes import BudgetHost, Charges
-from tests.node.support.lone_subscriber import FILTER, heartbeat
+from tests.node.support.recovery.budget_nodes import BudgetHost, Charges
+from tests.node.support.recovery.lone_subscriber import FILTER, heartbeat
 
 
 class Host(BudgetHost):

@@ -17,8 +17,8 @@ from roamcast.node.recovery.durable.scheduler import (
     RETRY_DELAYS,
     TURN_TIME,
 )
-from tests.node.support.budget_nodes import Charges
-from tests.node.support.lone_subscriber import LoneSubscriber, entry, heartbeat
+from tests.node.support.recovery.budget_nodes import Charges
+from tests.node.support.recovery.lone_subscriber import LoneSubscriber, entry, heartbeat
 
 
 def answer_after(node, round_trip):

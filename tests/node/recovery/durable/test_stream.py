@@ -6,7 +6,7 @@ from roamcast.node.recovery.durable.reply_entry import Kind
 from roamcast.node.recovery.durable.silence import hash_filters
 from roamcast.node.recovery.durable.stream import MAX_WAIT, REORDER_DELAY
 from roamcast.node.wire.events import size_of
-from tests.node.support.lone_subscriber import FILTER, PUBLISHER, SLOT, LoneSubscriber, entry, event, heartbeat
+from tests.node.support.recovery.lone_subscriber import FILTER, PUBLISHER, SLOT, LoneSubscriber, entry, event, heartbeat
 
 
 def assert_output_after(node, seconds, expected):

@@ -19,7 +19,7 @@ from roamcast.node.recovery.gossip.publisher_pull import PublisherPull
 from roamcast.node.recovery.gossip.push import Push
 from roamcast.node.recovery.gossip.subscriber_pull import SubscriberPull
 from roamcast.node.types import EventId
-from tests.node.support.recovery_harness import (
+from tests.node.support.recovery.recovery_harness import (
     LOCAL,
     RecoveryHarness,
     event,

@@ -20,8 +20,8 @@ from roamcast.node.recovery.gossip.replies import MAX_QUEUED_REPLIES, MAX_RECENT
 from roamcast.node.recovery.gossip.subscriber_pull import SubscriberPull
 from roamcast.node.types import Peer
 from roamcast.node.util.ratelimit import LIMITS
-from tests.node.support.recovery_harness import LOCAL, RecoveryHarness, event, hash_of, tagged
-from tests.node.support.recovery_world import SETTLED, RecoveryWorld
+from tests.node.support.recovery.recovery_harness import LOCAL, RecoveryHarness, event, hash_of, tagged
+from tests.node.support.recovery.recovery_world import SETTLED, RecoveryWorld
 
 A = hash_of("a")
 MILLION = 1_000_000

@@ -15,7 +15,7 @@ from roamcast.node.recovery.gossip.cache import Cache
 from roamcast.node.types import EventId
 from roamcast.node.wire.events import size_of
 from tests.node.support.client_world import event_store
-from tests.node.support.recovery_harness import Clock, tagged_event
+from tests.node.support.recovery.recovery_harness import Clock, tagged_event
 
 A, B = b"a" * 16, b"b" * 16
 

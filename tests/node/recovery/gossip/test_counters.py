@@ -15,7 +15,7 @@ from roamcast.node.recovery.gossip.counters import (
     CounterTable,
     PublisherCounters,
 )
-from tests.node.support.recovery_harness import Clock
+from tests.node.support.recovery.recovery_harness import Clock
 
 A, B = b"a" * 16, b"b" * 16
 

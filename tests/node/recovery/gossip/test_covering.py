@@ -7,7 +7,7 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.filters import parse
 from roamcast.node.recovery.gossip import covered
-from tests.node.support.recovery_world import KINDS, SETTLED, NestedRangesWorld, check_history
+from tests.node.support.recovery.recovery_world import KINDS, SETTLED, NestedRangesWorld, check_history
 
 PULLS = pytest.mark.parametrize("recovery", ["subscriber_pull", "publisher_pull", "combined"])
 NARROW = NestedRangesWorld.filters["a"]

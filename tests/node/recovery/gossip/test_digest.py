@@ -16,7 +16,7 @@ from roamcast.node.recovery.gossip.counters import (
 )
 from roamcast.node.types import Peer
 from tests.node.support.mac import MAC_CONTEXT
-from tests.node.support.recovery_harness import Clock, tagged_event
+from tests.node.support.recovery.recovery_harness import Clock, tagged_event
 
 A, B = b"a" * 16, b"b" * 16
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from roamcast.node.recovery.gossip.lost import MAX_LOSSES, Loss, LostBuffer
-from tests.node.support.recovery_harness import Clock
+from tests.node.support.recovery.recovery_harness import Clock
 
 A, B = b"a" * 16, b"b" * 16
 

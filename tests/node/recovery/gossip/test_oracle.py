@@ -15,7 +15,7 @@ from roamcast.node.broker.core import RECOVERIES
 from roamcast.node.recovery.gossip.combined import Combined
 from roamcast.node.recovery.gossip.push import Push
 from roamcast.node.routing.local_clients import LocalClients
-from tests.node.support.recovery_world import SETTLED, STEPS, RecoveryWorld, check_history, run_history
+from tests.node.support.recovery.recovery_world import SETTLED, STEPS, RecoveryWorld, check_history, run_history
 from tests.support.examples import examples
 
 ALGORITHMS = list(RECOVERIES)

@@ -10,10 +10,10 @@ from roamcast.node import wire
 from roamcast.node.broker.core import RECONCILERS
 from roamcast.node.filters import mergers, parse
 from roamcast.node.routing.table import digest_of
-from tests.node.support import histories
 from tests.node.support.radio_world import RadioWorld
-from tests.node.support.transient_oracle import exchange
-from tests.node.support.tree_world import TreeWorld
+from tests.node.support.reconcile import histories
+from tests.node.support.reconcile.transient_oracle import exchange
+from tests.node.support.reconcile.tree_world import TreeWorld
 
 BOTH = pytest.mark.parametrize("forwarding", ["simple", "merging"])
 PROTOCOLS = pytest.mark.parametrize("protocol", ["strawman", "timed"])

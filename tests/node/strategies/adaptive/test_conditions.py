@@ -4,7 +4,7 @@ from itertools import combinations
 
 import pytest
 
-from tests.node.support.adaptive_world import AdaptiveChain
+from tests.node.support.strategies.adaptive_world import AdaptiveChain
 
 
 def cell(hosts, **config):

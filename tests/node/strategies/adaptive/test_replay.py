@@ -11,8 +11,8 @@ from roamcast.node.strategies.adaptive.mode import Mode
 from roamcast.node.strategies.adaptive.replay import SPECULATIVE_DELAY
 from roamcast.node.strategies.mesh.mpl.header import Header
 from roamcast.node.wire.events import untagged
-from tests.node.support.adaptive_world import AdaptiveChain, destabilize, shorten_absences
-from tests.node.support.budget_nodes import Charges
+from tests.node.support.recovery.budget_nodes import Charges
+from tests.node.support.strategies.adaptive_world import AdaptiveChain, destabilize, shorten_absences
 
 LARGE = 5000  # Bytes of an event that is never flooded.
 

@@ -12,8 +12,8 @@ from roamcast.node.routing import message_codec
 from roamcast.node.strategies.adaptive import mode
 from roamcast.node.strategies.mesh.mpl.header import Header
 from roamcast.node.types import Peer
-from tests.node.support.adaptive_world import AdaptiveChain, destabilize, shorten_absences
 from tests.node.support.roaming_world import World
+from tests.node.support.strategies.adaptive_world import AdaptiveChain, destabilize, shorten_absences
 
 SIGNED = {"secret": "emulated", "signatures": True}
 KINDS = range(2)

@@ -3,7 +3,7 @@
 import pytest
 
 from roamcast.node.strategies.baselines.aodv import RouteError, RouteReply, RouteRequest
-from tests.node.support.baseline_world import BaselineWorld
+from tests.node.support.strategies.baseline_world import BaselineWorld
 
 
 def network(hosts, *chains):

@@ -3,7 +3,7 @@
 import pytest
 
 from roamcast.node.strategies.baselines.odmrp import JoinReply
-from tests.node.support.baseline_world import BaselineWorld
+from tests.node.support.strategies.baseline_world import BaselineWorld
 
 MEMBER = "kind = 'a'"
 

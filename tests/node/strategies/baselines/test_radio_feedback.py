@@ -9,7 +9,7 @@ from roamcast.emulation.experiments.studies.backends import measure_scenario
 from roamcast.emulation.observe import observe
 from roamcast.node.host.recording.journal_replay import replay
 from tests.support import runs
-from tests.support.scenarios import SCENARIOS
+from tests.support.inputs.scenarios import SCENARIOS
 
 # Host 1 relays until it crashes. By then, a longer path leads over hosts 2 and 4.
 DETOUR = """

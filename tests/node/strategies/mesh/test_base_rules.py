@@ -11,7 +11,7 @@ from roamcast.node.strategies.mesh.event import Event
 from roamcast.node.strategies.mesh.structureless import Header
 from roamcast.node.wire.options import EventOptions
 from tests.node.support.lossy_air import event
-from tests.node.support.mesh_node import MeshNode
+from tests.node.support.strategies.mesh_node import MeshNode
 
 
 def test_a_forwarded_event_gains_a_hop_and_its_waiting_time():

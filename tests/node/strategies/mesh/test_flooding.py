@@ -15,8 +15,8 @@ from roamcast.node.link.unicast import one_hop
 from roamcast.node.schema.config import FLOODING_STRATEGIES
 from roamcast.node.strategies.mesh.mpr import select_relays
 from roamcast.node.types import Peer
-from tests.node.support.mesh_node import MeshNode
 from tests.node.support.radio_world import RadioWorld
+from tests.node.support.strategies.mesh_node import MeshNode
 
 CHAIN = [[100 * k, 0] for k in range(4)]
 ROOM = [[k, 0] for k in range(8)]

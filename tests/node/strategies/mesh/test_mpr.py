@@ -4,7 +4,7 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.types import Peer
-from tests.node.support.mesh_node import MeshNode
+from tests.node.support.strategies.mesh_node import MeshNode
 
 
 @pytest.mark.parametrize(("senders", "sent"), [([2], 1), ([3, 2], 0), ([4], 0), ([4, 2, 2], 1)])

@@ -5,7 +5,7 @@ import pytest
 from roamcast.node.filters import Filter, parse
 from roamcast.node.strategies.mesh import semi_probabilistic
 from roamcast.node.strategies.mesh.semi_probabilistic import Announcement, Routes
-from tests.node.support.mesh_node import MeshNode
+from tests.node.support.strategies.mesh_node import MeshNode
 
 ROUTE = Announcement(subscriber=9, epoch=2, sequence=5, distance=1, filters=(Filter(),))
 

@@ -5,7 +5,7 @@ import pytest
 from roamcast.node.filters import Filter
 from roamcast.node.routing import message_codec
 from roamcast.node.strategies.mesh.structureless import Filters, Header
-from tests.node.support.mesh_node import MeshNode
+from tests.node.support.strategies.mesh_node import MeshNode
 
 
 def having_met(*silences, **config):

@@ -5,8 +5,8 @@ from roamcast.node.base import capacity
 from roamcast.node.filters import parse
 from roamcast.node.strategies.strategy import Event
 from tests.node.support.lossy_air import event
-from tests.node.support.mesh_node import MeshNode
 from tests.node.support.radio_world import RadioWorld
+from tests.node.support.strategies.mesh_node import MeshNode
 
 
 def test_a_node_whose_filters_do_not_fit_gets_everything_until_there_is_room(monkeypatch):

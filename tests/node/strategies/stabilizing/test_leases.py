@@ -15,9 +15,9 @@ from roamcast.node.routing.damage import Damage
 from roamcast.node.schema import stabilization
 from roamcast.node.schema.stabilization import Timing
 from roamcast.node.strategies.stabilizing.renewals import Renewals
-from tests.node.support import lease_oracle
-from tests.node.support.lease_histories import ONE, untouched_history
-from tests.node.support.lease_oracle import ALGORITHMS, EPSILON, FAST, REFRESH, SLOW, World
+from tests.node.support.reconcile import lease_oracle
+from tests.node.support.reconcile.lease_histories import ONE, untouched_history
+from tests.node.support.reconcile.lease_oracle import ALGORITHMS, EPSILON, FAST, REFRESH, SLOW, World
 
 TWO = parse("x = 2")
 WIDE = parse("x > 0")

@@ -8,8 +8,8 @@ import pytest
 
 from roamcast.node.routing.damage import Damage
 from tests.node.support import roaming_world
-from tests.node.support.lease_oracle import ALGORITHMS
 from tests.node.support.radio_world import RadioWorld
+from tests.node.support.reconcile.lease_oracle import ALGORITHMS
 
 LEASED = {"strategy": "leased", "lease": 2.0, "refresh": 1.0}
 BOUND = 2 * 2.0 + 1.0 + 3 * 0.25

@@ -13,10 +13,10 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.filters import parse
 from roamcast.node.routing.damage import Damage
 from roamcast.node.schema import config, stabilization
-from tests.node.support import lease_oracle, wrapper_oracle
-from tests.node.support.lease_oracle import FAST, REFRESH, SLOW, VALUES
 from tests.node.support.radio_world import RadioWorld
-from tests.node.support.wrapper_oracle import FORWARDINGS, SHAPES, World
+from tests.node.support.reconcile import lease_oracle, wrapper_oracle
+from tests.node.support.reconcile.lease_oracle import FAST, REFRESH, SLOW, VALUES
+from tests.node.support.reconcile.wrapper_oracle import FORWARDINGS, SHAPES, World
 
 ONE = parse("x = 1")
 WIDE = parse("x > 0")

@@ -11,7 +11,7 @@ from roamcast.topologies.scenario.errors import ScenarioError
 from roamcast.topologies.scenario.inputs.churn import churn
 from roamcast.topologies.scenario.inputs.churn_model import draw_faults
 from roamcast.topologies.scenario.schema.churn import Churn
-from tests.support.scenarios import chain
+from tests.support.inputs.scenarios import chain
 
 UPTIME = 30.0
 DOWNTIME = 10.0

@@ -7,7 +7,7 @@ import pytest
 
 from roamcast.topologies.scenario.errors import ScenarioError
 from roamcast.topologies.scenario.summary import churn_trace_summary
-from tests.support.scenarios import chain, codes
+from tests.support.inputs.scenarios import chain, codes
 
 
 @pytest.fixture

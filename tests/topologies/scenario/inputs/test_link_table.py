@@ -6,8 +6,8 @@ import pytest
 
 from roamcast import topologies
 from roamcast.emulation.experiments.studies import study
-from tests.support.air import Air
 from tests.support.command import here
+from tests.support.medium.air import Air
 
 HEADER = "time,src,dst,pdr\n"
 LINKS = 'radio.links = "links.csv"\n'

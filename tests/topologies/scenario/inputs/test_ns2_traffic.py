@@ -9,8 +9,8 @@ from roamcast import topologies
 from roamcast.emulation.workload import plan
 from roamcast.topologies.scenario.errors import ScenarioError
 from roamcast.topologies.scenario.summary import traffic_file_summary
-from tests.support.scenario_files import cbr
-from tests.support.scenarios import chain, codes
+from tests.support.inputs.scenario_files import cbr
+from tests.support.inputs.scenarios import chain, codes
 
 TCP = """set tcp_(0) [$ns_ create-connection  TCP $node_(0) TCPSink $node_(1) 0]
 $tcp_(0) set window_ 32

@@ -3,7 +3,7 @@
 import pytest
 
 from roamcast.topologies.scenario.errors import ScenarioError
-from tests.support.scenarios import chain, codes
+from tests.support.inputs.scenarios import chain, codes
 
 
 def load(tmp_path, text, overrides=()):

@@ -6,7 +6,8 @@ import pytest
 from roamcast.emulation.field.fleet import FleetError, bundle, config, mesh
 from roamcast.emulation.field.fleet.device import agent, start_command
 from roamcast.emulation.field.fleet.management import command
-from tests.support import pages, testbed
+from tests.support import pages
+from tests.support.machines import testbed
 
 
 def load(folder, old="", new=""):

@@ -5,7 +5,7 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.strategies.mesh.mpl.history import MAX_ENTRIES, History, split_tags, wire_size
 from roamcast.node.strategies.mesh.mpl.requests import MAX_REQUESTED, Listing, Requests
-from tests.node.support.budget_nodes import BudgetNode, Charges, saturate
+from tests.node.support.recovery.budget_nodes import BudgetNode, Charges, saturate
 
 SMALL = Listing(0.0, is_large=False)
 

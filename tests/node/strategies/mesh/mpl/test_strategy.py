@@ -14,8 +14,8 @@ from roamcast.node.routing import message_codec
 from roamcast.node.strategies.mesh.mpl.header import Header
 from roamcast.node.types import Peer
 from tests.node.support import memory
-from tests.node.support.budget_nodes import Charges
 from tests.node.support.radio_world import RadioWorld
+from tests.node.support.recovery.budget_nodes import Charges
 
 SIGNED = {"secret": "emulated", "signatures": True}
 

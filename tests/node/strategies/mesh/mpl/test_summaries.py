@@ -5,8 +5,8 @@ import pytest
 from roamcast.node.base.event_cache import EventCache
 from roamcast.node.strategies.mesh.mpl.history import MAX_TAGS, History, split_tags
 from roamcast.node.strategies.mesh.mpl.summaries import LARGE, OLDER_SAMPLES, Summaries
-from tests.node.support.budget_nodes import BudgetNode
 from tests.node.support.lone_node import START
+from tests.node.support.recovery.budget_nodes import BudgetNode
 
 
 class Node(BudgetNode):

@@ -3,7 +3,7 @@
 import pytest
 
 from roamcast.node import wire
-from tests.node.support.mesh_world import MeshWorld
+from tests.node.support.strategies.mesh_world import MeshWorld
 
 
 def chain_without_its_middle():

@@ -8,7 +8,7 @@ from roamcast.node import wire
 from roamcast.node.filters import Filter, parse
 from roamcast.node.strategies.mesh.shortest_path.distances import MAX_HOSTS
 from roamcast.node.types import Peer
-from tests.node.support.mesh_world import MeshWorld, clique
+from tests.node.support.strategies.mesh_world import MeshWorld, clique
 
 A, B = "kind = 'a'", "kind = 'b'"
 

@@ -13,8 +13,8 @@ from roamcast.node.strategies.mesh.mpl.history import MAX_ENTRIES
 from roamcast.node.strategies.mesh.shortest_path import distances, strategy
 from roamcast.node.types import Peer
 from tests.node.support import memory
-from tests.node.support.budget_nodes import Charges, saturate
-from tests.node.support.mesh_world import MeshWorld, clique
+from tests.node.support.recovery.budget_nodes import Charges, saturate
+from tests.node.support.strategies.mesh_world import MeshWorld, clique
 
 A, B = "kind = 'a'", "kind = 'b'"
 SIGNED = {"secret": "emulated", "signatures": True}

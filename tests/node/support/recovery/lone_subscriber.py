@@ -1,0 +1,124 @@
+"""A durable subscriber with its streams and its scheduler, whose publishers are played by the test."""
+
+from __future__ import annotations
+
+import cbor2
+
+from roamcast.node import wire
+from roamcast.node.filters import parse
+from roamcast.node.filters.location.locator import Locator
+from roamcast.node.recovery.durable.cursor import Cursor, LogPosition, Registration
+from roamcast.node.recovery.durable.reply_entry import Entry, Kind
+from roamcast.node.recovery.durable.scheduler import FetchScheduler
+from roamcast.node.recovery.durable.subscriber import Context, Subscriber
+from tests.node.support.lone_node import START
+from tests.node.support.recovery.budget_nodes import BudgetNode
+
+PUBLISHER = 7
+FILTER = parse("n > 0")
+SLOT = 0
+CREDIT = 1 << 30  # bytes
+
+
+def event(sequence, epoch=1, size=0, silence=None, publisher=PUBLISHER):
+    """Return an event that matches FILTER. `silence` has the fields of a `Silence`."""
+    silences = b"" if silence is None else cbor2.dumps([silence])
+    return wire.Event(publisher, epoch, sequence, 0.0, 1, {"n": 1}, bytes(size), silences=silences)
+
+
+def heartbeat(sequence, epoch=1, previous=None, hidden=0, **fields):
+    """Return a heartbeat of PUBLISHER, whose latest `hidden` events do not match SLOT."""
+    message = wire.Heartbeat(PUBLISHER, epoch, 0, False, (), sequence, previous, SLOT, bytes([hidden]), (PUBLISHER,))
+    return message._replace(**fields)
+
+
+def entry(sequence, epoch=1, kind=Kind.EVENT, age=0, size=0):
+    """Return an entry of a reply, with an age in ms."""
+    data = wire.encode_message(event(sequence, epoch, size)) if kind is Kind.EVENT else b""
+    return Entry(kind.value, epoch, sequence, age, data)
+
+
+def cursor_at(position):
+    """Return a cursor that has handled all events up to an epoch and sequence number, or none."""
+    cursor = Cursor(PUBLISHER)
+    if position is not None:
+        cursor.advance(LogPosition(*position))
+    return cursor
+
+
+class LoneSubscriber(BudgetNode):
+    """Has subscribed to FILTER ten seconds before the start, and has read the log of PUBLISHER up to `position`.
+
+    Attributes:
+        output: The events and gap notices, in forms such as "1.3", "1.2 late" and "timeout between 1.1 and 1.3".
+        requests: The requests that were sent.
+        request_times: Their times since the start (s, rounded).
+    """
+
+    def __init__(self, position=(1, 0), has_slot=True, must_fetch=False, **config):
+        super().__init__(**config)
+        self.output = []
+        self.requests = []
+        self.request_times = []
+        self.has_route = True
+        self.subscriber_count = 1
+        self.scheduler = FetchScheduler(self, self._send, self.budget, lambda: self.subscriber_count)
+        context = Context(
+            node=self,
+            uptime=self.env.now,
+            scheduler=self.scheduler,
+            locator=Locator(self.env),
+            signatures=None,
+            on_filters_changed=lambda: None,
+        )
+        self.subscriber = Subscriber(context, "reader", self._on_update)
+        self.subscriber.subscribe(FILTER, START - 10)
+        self.cursor = cursor_at(position)
+        if has_slot and position is not None:
+            self.cursor.registration = Registration(self.subscriber.digest, position[0], SLOT)
+        self.subscriber.seek(self.cursor, must_fetch)
+        self.resume()
+
+    def _send(self, request):
+        self.requests.append(request)
+        self.request_times.append(round(self.time - START, 4))
+        return self.has_route
+
+    def _on_update(self, update):
+        if (gap := update.gap) is not None:
+            after = "the start" if gap.after is None else gap.after.partition(".")[2]
+            self.output.append(f"{gap.reason} between {after} and {gap.before.partition('.')[2]}")
+        elif update.event is not None:
+            self.output.append(f"{update.event.epoch}.{update.event.sequence}" + " late" * update.late)
+
+    def pause(self):
+        self.subscriber.grant(-CREDIT)
+
+    def resume(self):
+        self.subscriber.grant(CREDIT)
+        self.run(0)
+
+    def receive(self, *sequences, **fields):
+        """Take fresh events from the routing."""
+        for sequence in sequences:
+            self.subscriber.offer(event(sequence, **fields), None)
+        self.run(0)
+
+    def hear(self, message):
+        """Take a heartbeat."""
+        stream = self.subscriber.stream(message.source)
+        stream.heartbeat_received(message)
+        self.scheduler.heartbeat_received(stream)
+        self.run(0)
+
+    def answer(self, *entries, position=None, end=None):
+        """Answer the latest request. By default, the batch ends with its last entry, and the log with the batch."""
+        request = self.requests[-1]
+        position = position or (entries[-1].epoch, entries[-1].sequence)
+        end = end or position
+        reply = wire.LogReply(0, request.publisher, request.request, entries, position, position == end, end, SLOT, 1)
+        self.scheduler.reply_received(reply, self.time)
+        return reply
+
+    def lag(self):
+        return self.subscriber.stream(PUBLISHER).end.lag(self.cursor)
