@@ -63,7 +63,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
             raise
         print_error(
             f"roamcast: this command needs the Python package {error.name}, which is not installed here; "
-            "run ./roamcast in a checkout, or pip install '.[lab]' there"
+            "install Roamcast again with the extra lab, as in pip install 'WHEEL[lab]' or '.[lab]' in a checkout"
         )
         return USAGE_ERROR
     except KeyboardInterrupt:

@@ -67,10 +67,14 @@ MIN_BROADCAST_INTERVAL = 1.0
 # At most this many broadcast challenges can await replies at the same time.
 MAX_BROADCASTS = math.ceil(NONCE_LIFETIME / MIN_BROADCAST_INTERVAL)
 
+# This mask has one bit for each counter in the replay window.
 _MASK = (1 << REPLAY_WINDOW) - 1
+# These messages establish a peer's freshness, so they are handled even if the peer is not yet verified.
 _HANDSHAKE = (wire.Challenge, wire.Reply)
+# These messages are sent periodically anyway, so their datagrams can carry challenges and replies.
 _BEACONS = (wire.Hello, wire.News, wire.Beat)
-_HANDSHAKE_BYTES = wire.encoded_size(wire.Reply(bytes(NONCE_BYTES)))  # of a challenge or a reply
+# A challenge and a reply each take this many bytes, because both hold one nonce.
+_HANDSHAKE_BYTES = wire.encoded_size(wire.Reply(bytes(NONCE_BYTES)))
 
 Messages = tuple[wire.Message, ...]
 

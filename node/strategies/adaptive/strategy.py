@@ -52,7 +52,7 @@ MESH_MESSAGES = (
 
 
 class AdaptiveForwarding(SubscriptionForwarding):
-    """Forwards events as `modes.mode` says."""
+    """Forwards events as `selector.mode` says."""
 
     def __init__(self, ctx: Context) -> None:
         super().__init__(ctx)
@@ -63,10 +63,10 @@ class AdaptiveForwarding(SubscriptionForwarding):
         self._latest: BoundedDict[NodeId, tuple[int, int]] = BoundedDict(MAX_SOURCES)  # epoch and sequence
         assert ctx.neighbors is not None, "the strategy needs a radio"
         self._estimator = ConditionEstimator(self._env, ctx.neighbors, ctx.is_busy)
-        self.modes = ModeSelector(ctx.endpoint, self._estimator, ctx.budget.load, self._mode_changed)
+        self.selector = ModeSelector(ctx.endpoint, self._estimator, ctx.budget.load, self._mode_changed)
         self._mesh: MeshWithReplay | None = None
         self._mesh_timer: Timer | None = None
-        self.hop_handlers[wire.Mode] = self.modes.report_received
+        self.hop_handlers[wire.Mode] = self.selector.report_received
         for kind in MESH_MESSAGES:
             self.hop_handlers[kind] = self._mesh_message_received
         self.routed_handlers[wire.StrategyEvent] = self._routed_event_received
@@ -77,18 +77,18 @@ class AdaptiveForwarding(SubscriptionForwarding):
         self._estimator.start()
 
     def mode(self) -> str:
-        return self.modes.mode.name.lower()
+        return self.selector.mode.name.lower()
 
     # ---- neighbors
     def beacon_messages(self) -> tuple[wire.Message, ...]:
-        return self.modes.triggered_update()
+        return self.selector.triggered_update()
 
     def beacon_status(self) -> tuple[wire.Message, ...]:
-        report = self.modes.for_beacon()
-        return report if self._mesh is None or self.modes.mode is Mode.TREE else report + self._mesh.beacon_status()
+        report = self.selector.for_beacon()
+        return report if self._mesh is None or self.selector.mode is Mode.TREE else report + self._mesh.beacon_status()
 
     def tracks_links(self) -> bool:
-        return self.modes.mode is not Mode.BROADCAST
+        return self.selector.mode is not Mode.BROADCAST
 
     def neighbor_towards(self, host: NodeId) -> NodeId | None:
         return None if self._mesh is None else self._mesh.neighbor_towards(host)
@@ -119,9 +119,9 @@ class AdaptiveForwarding(SubscriptionForwarding):
         if self._mesh is None:
             return
         filters: list[Filter] = []
-        if self.modes.mode is Mode.DUAL:
+        if self.selector.mode is Mode.DUAL:
             filters.append(WILDCARD)
-        if self.modes.mode is not Mode.TREE:
+        if self.selector.mode is not Mode.TREE:
             for hop, of_hop in self.table.by_hop().items():
                 if type(hop) is str and hop != BROADCAST_HOP:
                     filters += of_hop.values()
@@ -129,7 +129,7 @@ class AdaptiveForwarding(SubscriptionForwarding):
 
     # ---- changes of mode
     def _mode_changed(self, previous: Mode) -> None:
-        mode = self.modes.mode
+        mode = self.selector.mode
         if mode is Mode.BROADCAST:
             self._tree.suspend()
         elif previous is Mode.BROADCAST:
@@ -175,8 +175,8 @@ class AdaptiveForwarding(SubscriptionForwarding):
 
     def next_hops(self, event: AnyEvent, in_link: LinkId | None) -> tuple[list[LinkId], list[str]]:
         links, clients = self.table.match(event.attributes)
-        if self.modes.mode is not Mode.TREE:
-            links = [link for link in links if not self.modes.takes_broadcasts(link.other_end(self._local))]
+        if self.selector.mode is not Mode.TREE:
+            links = [link for link in links if not self.selector.takes_broadcasts(link.other_end(self._local))]
             clients = [client for client in clients if client != BROADCAST_HOP]
         return links, clients
 
@@ -185,18 +185,18 @@ class AdaptiveForwarding(SubscriptionForwarding):
 
         Few nodes have seen a routed event, so a tree that forms again would carry its whole window a second time.
         """
-        if self.modes.mode is Mode.TREE or not self.modes.takes_broadcasts(link.other_end(self._local)):
+        if self.selector.mode is Mode.TREE or not self.selector.takes_broadcasts(link.other_end(self._local)):
             super().backfill(link, filters, since)
 
     def _route(self, event: AnyEvent, in_link: LinkId | None, published_at: float | None = None) -> None:
         """Route an event from a local client or a tree link."""
-        self._route_in_order(event, in_link, published_at)
+        self._route_overtaken_as_late(event, in_link, published_at)
         if self._mesh is not None:
             sender = None if in_link is None else in_link.other_end(self._local)
             self._mesh.inject(event, sender, published_at)
 
     def _mesh_event_received(self, event: AnyEvent, published_at: float | None) -> None:
-        self._route_in_order(event, None, published_at)
+        self._route_overtaken_as_late(event, None, published_at)
 
     def _is_overtaken(self, event: AnyEvent) -> bool:
         """Note a new event, and return whether a later one of its publisher has come first."""
@@ -206,7 +206,7 @@ class AdaptiveForwarding(SubscriptionForwarding):
         self._latest.put(event.source, (event.epoch, event.sequence))
         return False
 
-    def _route_in_order(self, event: AnyEvent, in_link: LinkId | None, published_at: float | None) -> None:
+    def _route_overtaken_as_late(self, event: AnyEvent, in_link: LinkId | None, published_at: float | None) -> None:
         """Treat an overtaken event as late, because clients expect the others in their publisher's order."""
         if self._is_overtaken(event) and published_at is None:
             # Without a tree, an event counts as fresh for LATE_AFTER, and may thus precede a receiver's restart.

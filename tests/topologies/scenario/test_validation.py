@@ -150,7 +150,7 @@ ONE_PROBLEM = [
     ),
     (
         {"tail": "[[faults]]\nat = 1\nhost = 1\n"},
-        'faults[0].action: found nothing; add it ("stop", "crash", "start", "freeze" or "thaw": hand over',
+        'faults[0].action: found nothing; add it ("stop", "crash", "start", "freeze" or "thaw": drain and',
     ),
     # values out of range
     ({"run": "duration = 0"}, "run.duration: found 0; expected above 0"),

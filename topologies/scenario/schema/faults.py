@@ -16,7 +16,7 @@ class HostFault(Section):
     at: NotNegative = Field(description="s: time of the fault")
     host: Host = Field(description="the affected host, by id or name")
     action: Literal["stop", "crash", "start", "freeze", "thaw"] = Field(
-        description="hand over and shut down, crash, restart; suspend and resume (not in sim)"
+        description="drain and shut down, crash, restart; suspend and resume (not in sim)"
     )
     state_from: NotNegative | None = Field(
         None, description='s: with "start", the node comes back with the routing table that it had at this time'
