@@ -32,7 +32,6 @@ def test_outcomes_and_metrics_equal_those_of_the_previous_code(tmp_path, name):
 
 
 @pytest.mark.expensive
-@pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")
 @pytest.mark.parametrize("after", ["uptime", "outcomes", "runs"])
 def test_a_killed_analysis_leaves_no_partial_run_and_a_rerun_completes_it(tmp_path, after):
     path = tiny_run(tmp_path / "run")

@@ -139,9 +139,16 @@ def test_a_backlog_survives_a_closed_pipe_a_cancelled_handler_and_a_wider_filter
 
 
 def test_a_gap_reaches_both_clients_sub_and_the_status(node, tmp_path):
-    for name in ("blocking", "trio", "sub"):
+    names = "blocking", "trio", "sub"
+    for name in names:
         with Client(node.socket, catch_up=tmp_path / name) as client:
             client.subscribe("alarm exists")
+    # A new subscription starts at an estimated time. Only a received event gives all three the same cursor.
+    with Client(node.socket) as writer:
+        first = writer.publish({"alarm": 0})
+    for name in names:
+        with Client(node.socket, catch_up=tmp_path / name) as client:
+            assert client.receive(WAIT).id == first
     with Client(node.socket) as writer:
         writer.publish({"alarm": 1}, lifetime=0.001)
         last = writer.publish({"alarm": 2})
@@ -154,7 +161,7 @@ def test_a_gap_reaches_both_clients_sub_and_the_status(node, tmp_path):
     assert trio.run(receive).id == last
     with Client(node.socket, catch_up=tmp_path / "blocking", on_gap=gaps.append) as client:
         assert client.receive(WAIT).id == last
-    assert [(gap.publisher, gap.before, gap.reason) for gap in gaps] == [(1, last, "expired")] * 2
+    assert [(gap.publisher, gap.after, gap.before, gap.reason) for gap in gaps] == [(1, first, last, "expired")] * 2
     sub = "sub", "--control", node.socket, "--catch-up", "sub", "-C", 1, "-W", WAIT
     assert "repeat that filter" in here(*sub, "alram exists", cwd=tmp_path).stderr
     assert str(gaps[0]) in here(*sub, "alarm exists", cwd=tmp_path).stderr

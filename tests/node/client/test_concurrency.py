@@ -120,7 +120,6 @@ def test_a_signal_handler_publishes_and_closes_during_a_receive(node, pool):
     assert sent
 
 
-@pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
 def test_a_forked_child_gets_advice_and_leaves_the_connection_alone(node):
     with Client(node.socket, reconnect=False) as client:
         if (child := os.fork()) == 0:
