@@ -52,11 +52,12 @@ def scaling(compared: list[Build], rounds: int) -> Table:
 
 
 def netns(compared: list[Build], rounds: int) -> Table:
-    yield "build", "most hosts in a valid run"
-    found: list[int] = []
-    for build in compared:
-        found.append(bench_netns.most_hosts(build.command, build.env, max([bench_netns.FIRST, *found])))
-        yield build.name, found[-1]
+    yield "strategy", "build", "most hosts in a valid run"
+    for strategy in bench_netns.STRATEGIES:
+        hosts = bench_netns.FIRST
+        for build in compared:
+            hosts = bench_netns.most_hosts(strategy, build.command, build.env, hosts or bench_netns.FIRST)
+            yield f"`{strategy}`", build.name, hosts
 
 
 def nodes(compared: list[Build], rounds: int) -> Table:
@@ -77,7 +78,7 @@ PARK = (
 CAPTIONS = {
     "typical": "This is the default node. The times exclude Python's start-up.",
     "scaling": f"The default node runs for {DURATION} s at {PARK}. The times exclude Python's start-up.",
-    "netns": f"The default node runs for {bench_netns.DURATION} s at {PARK}.",
+    "netns": f"Each run lasts {bench_netns.DURATION} s at {PARK}.",
 }
 
 
