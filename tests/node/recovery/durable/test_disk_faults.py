@@ -63,6 +63,29 @@ def test_a_restored_card_causes_a_notice_and_hides_no_new_event():
     assert [gap.reason for gap in program.gaps] == ["log_lost"]
 
 
+def test_a_card_restored_to_an_empty_log_causes_a_notice_with_its_next_event():
+    world = chain(2, backfill_window=0.0)
+    program = world.subscribe(1)
+    world.run(2)
+    image = deepcopy(world.disks[0])
+    world.crash(0)
+    world.boot(0)
+    received = world.publish()
+    world.run(20)
+    world.unlink(0, 1)
+    forgotten = world.publish()
+    world.run(1)
+    world.crash(0)
+    world.disks[0] = image
+    world.power_on(0)
+    world.link(0, 1)
+    world.run(20)
+    fresh = world.publish()
+    world.run(20)
+    assert program.ids == [received, fresh]
+    assert world.reasons(program, forgotten) == {"log_lost"}
+
+
 def test_a_copied_card_starts_an_empty_log_under_its_new_id():
     world = chain(3, backfill_window=0.0)
     world.crash(2)

@@ -227,6 +227,10 @@ class PiHistory(History):
             world.programs.pop(self.dead, None)
         self.hosts = [host for host in self.hosts if host != self.dead]
         super().settle()
+        # A card restored to an empty log does not know that it was a publisher's, and is silent until its next event.
+        for host in sorted({host for host, _ in self.forgotten} - {self.dead}):
+            if not world.brokers[host].durable.log.has_published:
+                self.publish(host)
         world.run(2 * MAX_WAIT - SETTLING_TIME)
 
     def check_completeness(self, host, program):
