@@ -23,12 +23,14 @@ class Database:
 
     Attributes:
         error: The reason why changes cannot be committed at present, or None.
+        has_run_before: Whether the storage was found with this node's header.
         on_open: Called at the start, and again after damage, which drops all uncommitted changes.
     """
 
     def __init__(self, env: Environment, node: NodeId) -> None:
         self.error: StorageError | None = None
         self.is_open = False
+        self.has_run_before = False
         self.on_open: list[Callable[[Opened], None]] = []
         self._env = env
         self._node = node
@@ -61,6 +63,7 @@ class Database:
         header = _HEADER.pack(FORMAT, self._node)
         found = b"".join(row.data for row in storage.read(HEADER, 0, 1))
         if found == header:
+            self.has_run_before = True
             return opened
         if len(found) == _HEADER.size and (owner := _HEADER.unpack(found)[1]) != self._node:
             opened = storage.set_aside(f"found the events of node {owner}, as on a copied card")

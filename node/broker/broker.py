@@ -282,6 +282,8 @@ class Broker:
         """Start all components. Call this once."""
         self.endpoint.start()
         self.database.open()
+        if self.database.has_run_before:
+            self.clients.note_restart()
         # With a group key, beacons carry the challenges.
         needs_beacons = self.routing.needs_beacons or self.carrier is not None or self.endpoint.keyed
         self.core.start(discovery=self.neighbors if needs_beacons else None)

@@ -169,6 +169,8 @@ class Device:
         """Start listening for beacons."""
         self.endpoint.start()
         self.database.open()
+        if self.database.has_run_before:
+            self.clients.note_restart()
         self.endpoint.traffic.start()
         self.env.call_later(self.config.hello_interval * self.env.random.uniform(0.25, 0.5), self._poll)
 

@@ -28,7 +28,7 @@ from roamcast.node.filters import (
 from roamcast.node.filters.location.locator import Locator
 from roamcast.node.link.auth.signatures import Signatures
 from roamcast.node.routing.duplicates import SeenEvents
-from roamcast.node.types import DEVICE_PREFIX, EventId
+from roamcast.node.types import AGE_ERROR, DEVICE_PREFIX, EventId
 from roamcast.node.wire.events import AnyEvent, id_text, key_of, record_fields, untagged
 from roamcast.node.wire.options import NO_OPTIONS, EventOptions, default_key, is_best_effort, options_of
 
@@ -99,11 +99,16 @@ class LocalClients:
         self._delivered = SeenEvents(self._env.now, endpoint.config.signatures, endpoint.limiter)
         self._quota = capacity.FilterQuota(capacity.CLIENT_FILTERS)
         self._sequence = 0
+        self._restarted_at = -math.inf  # s
         self.next_revision: Callable[[str], int] = lambda key: 0  # of a retained value
         self.log_event: Callable[[wire.Event], wire.Event] = lambda event: event  # returns the event to route
 
     def __contains__(self, client: str) -> bool:
         return client in self._clients
+
+    def note_restart(self) -> None:
+        """Note that the node has just started, and that an earlier incarnation may have delivered events."""
+        self._restarted_at = self._env.now()
 
     def attach(self, client: str, deliver: Deliver, recovered: Deliver | None = None) -> None:
         """Register a client, whose `deliver` is called once for each matching event.
@@ -312,7 +317,8 @@ class LocalClients:
         """Pass a matching event to the client's callback and record the outcome. Return False if it is not due.
 
         An event is due once, within its area, if the client had subscribed by its publication. A retained value is due
-        to later subscribers too.
+        to later subscribers too. A late event that seems up to AGE_ERROR newer than a restart is not due, because the
+        previous incarnation may have delivered it.
 
         Args:
             published_at: The estimated publication time (s) of a late event.
@@ -325,7 +331,10 @@ class LocalClients:
         if (
             published_at is not None
             and not options_of(event).is_value
-            and not self.was_subscribed(client, event.attributes, published_at)
+            and (
+                published_at <= self._restarted_at + AGE_ERROR
+                or not self.was_subscribed(client, event.attributes, published_at)
+            )
         ):
             self.report_tombstone(client, event)
             return False

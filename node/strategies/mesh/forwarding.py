@@ -32,6 +32,11 @@ RECENT_EVENTS: Final = 4096
 MAX_SUBSCRIPTION_BYTES: Final = 8192
 
 
+def is_late(event: Event, now: float, started_at: float) -> bool:
+    """Return whether an event is older than LATE_AFTER, or than the node that has received it. Times are in seconds."""
+    return event.published_at < now - LATE_AFTER or event.published_at <= started_at
+
+
 @mypyc_attr(allow_interpreted_subclasses=True)
 class MeshForwarding(Strategy):
     """Receives events from radio neighbors, and leaves to a subclass where they go next.
@@ -48,6 +53,7 @@ class MeshForwarding(Strategy):
             message_codec.check(self.header)
         # Mangled names, so that the attributes of plug-ins cannot collide with them.
         self.__store = ctx.store
+        self.__started_at = self._env.now()
         self.__recent: SeenSet[EventVersion] = SeenSet(RECENT_EVENTS)
         self.__change_pending = False
         self.hop_handlers[wire.StrategyEvent] = lambda sender, envelope: self.__received(sender.node, envelope)
@@ -140,8 +146,8 @@ class MeshForwarding(Strategy):
 
     # ---- receiving
     def _deliver_received(self, event: Event, header: Any) -> None:
-        is_late = event.published_at < self._env.now() - LATE_AFTER
-        self._deliver_locally(event.message, event.published_at if is_late else None)
+        late = is_late(event, self._env.now(), self.__started_at)
+        self._deliver_locally(event.message, event.published_at if late else None)
 
     def __received(self, sender: NodeId, envelope: wire.StrategyEvent) -> None:
         message = envelope.event

@@ -16,7 +16,7 @@ from roamcast.node import wire
 from roamcast.node.link.discovery.neighbors import MAX_NEIGHBORS
 from roamcast.node.routing.strategy import Context
 from roamcast.node.strategies.mesh.event import Event
-from roamcast.node.strategies.mesh.forwarding import LATE_AFTER, MeshForwarding
+from roamcast.node.strategies.mesh.forwarding import MeshForwarding, is_late
 from roamcast.node.strategies.mesh.mpl.header import Header
 from roamcast.node.strategies.mesh.mpl.history import History, split_tags, tag_of, wire_size
 from roamcast.node.strategies.mesh.mpl.requests import Listing, Requests
@@ -24,7 +24,7 @@ from roamcast.node.strategies.mesh.mpl.summaries import LARGE, SETTLING_TIME, SP
 from roamcast.node.strategies.mesh.mpl.summary_comparison import Summary, SummaryComparison
 from roamcast.node.strategies.mesh.mpl.transmitter import Transmitter
 from roamcast.node.strategies.mesh.two_hop import TwoHopNeighbors
-from roamcast.node.types import AGE_ERROR, NodeId, Peer, SendFailure
+from roamcast.node.types import NodeId, Peer, SendFailure
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.wire.events import AnyEvent
 
@@ -109,12 +109,8 @@ class Mpl(MeshForwarding):
         self._transmitter.overheard(tag, sender)
 
     def _deliver_received(self, event: Event, header: Header) -> None:
-        is_late = header.is_repair or event.published_at < self._env.now() - LATE_AFTER
-        if event.published_at <= self._started_at + (AGE_ERROR if is_late else 0.0):
-            # The previous incarnation may have delivered the event, so date it before all subscriptions.
-            self._deliver(event.message, event.published_at - AGE_ERROR)
-        else:
-            self._deliver(event.message, event.published_at if is_late else None)
+        late = header.is_repair or is_late(event, self._env.now(), self._started_at)
+        self._deliver(event.message, event.published_at if late else None)
 
     def _broadcast(self, events: list[Event], is_repair: bool) -> None:
         """Broadcast one event of any size, or several that fit a datagram together."""

@@ -94,6 +94,20 @@ def test_a_full_fragment_queue_drops_events_until_it_has_drained(monkeypatch):
     assert [record["name"] for record in world.of_kind("limit_reached")] == ["broadcast_queue"]
 
 
+@pytest.mark.parametrize(("age", "deliveries"), [(150, 0), (50, 1)])
+def test_a_fresh_copy_of_an_event_from_before_a_restart_is_not_delivered(age, deliveries):
+    world, received = pair()
+    world.run(5)
+    world.crash(1)
+    broker = world.boot(1)
+    broker.attach("app", received.append)
+    broker.subscribe("app", "x = 1")
+    world.run(0.1)
+    world.brokers[0].endpoint.broadcast(wire.StrategyEvent(b"", age, wire.Event(9, 1, 1, 0.0, 1, {"x": 1}, b"")))
+    world.run(0.1)
+    assert len(received) == deliveries
+
+
 def test_fragments_from_before_and_after_a_restart_are_not_joined():
     world, received = pair()
     for counter, (epoch, index) in enumerate([(1, 1), (2, 0), (2, 1)], 1):
