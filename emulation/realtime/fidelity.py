@@ -109,13 +109,13 @@ def internal_losses(name: str, counters: memoryview[int], epochs: int, dropped: 
     """
     messages = []
     for offered, accepted, template in (
-        (INTERFACE_RECEIVED, NODE_RECEIVED, "reached {}'s interface did not reach its node"),
-        (BROADCASTS_SENT, BROADCASTS_READ, "{}'s node sent to all did not leave its interface"),
+        (INTERFACE_RECEIVED, NODE_RECEIVED, "reached {}'s interface did not reach its node: the node fell behind, or"),
+        (BROADCASTS_SENT, BROADCASTS_READ, "{}'s node sent to all did not leave its interface:"),
     ):
         lost = counters[offered] - counters[accepted] - (dropped if offered == INTERFACE_RECEIVED else 0)
         if lost > epochs * LOSS_TOLERANCE[0] + LOSS_TOLERANCE[1] * counters[offered]:
             messages.append(
-                f"{lost} of {counters[offered]} datagrams that {template.format(name)}: something at the host "
+                f"{lost} of {counters[offered]} datagrams that {template.format(name)} something at the host "
                 "drops them, perhaps a firewall, a bridge or a queueing discipline"
             )
     return messages

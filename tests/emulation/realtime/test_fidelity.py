@@ -106,6 +106,7 @@ def test_datagrams_lost_inside_a_host_are_counted():
     )
     came, sent = fidelity.internal_losses("host 3", counters, 1, 0)
     assert came.startswith("500 of 1000 datagrams that reached host 3's interface did not reach its node")
+    assert "the node fell behind, or something at the host drops them" in came
 
 
 def test_the_verdict_names_each_exceeded_limit():
