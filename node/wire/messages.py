@@ -2935,7 +2935,7 @@ class Nrep(Message):
     def __init__(self, number: int, initiator: NodeId, again: bool) -> None:
         self.number: Final = number  # number of the DREQ
         self.initiator: Final = initiator  # the broker that sent the DREQ
-        self.again: Final = again  # another try may succeed: the request was blocked, or it missed a broker
+        self.again: Final = again  # another try may succeed: the request was blocked, met an exchange, or missed a broker
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:

@@ -256,7 +256,8 @@ class Associativity(Optimizer):
         if len(route) + 1 < MAX_ROUTE:
             out_link = yield from self._best_link(link, zone, known, message.threshold)
         if out_link is None:
-            refuse(again=message.missed)
+            # During an exchange, the table may lack filters that are moving to the new link.
+            refuse(again=message.missed or self._ctx.exchanger.busy)
         elif self._blocking(out_link) is not None:
             refuse(again=True)
         else:

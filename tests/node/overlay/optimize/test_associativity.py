@@ -173,6 +173,14 @@ def test_a_request_that_revisits_a_broker_is_refused():
     assert network.log == [(1, 0, wire.Nrep(1, 1, True))]
 
 
+@pytest.mark.parametrize("in_exchange", [False, True])
+def test_a_request_that_finds_no_better_broker_during_an_exchange_may_be_repeated(in_exchange):
+    network = converged(chain(3), {})
+    network.members[1].busy = in_exchange
+    network.forge(0, 1, dreq((0,)))
+    assert network.log == [(1, 0, wire.Nrep(1, 0, in_exchange))]
+
+
 def test_a_reply_frees_the_links_at_once():
     network = converged(chain(3), {2: X})
     network.mute.update((0, 2))
