@@ -139,6 +139,11 @@ class History:
         stored = self.world.brokers[host].durable.log
         return (epoch, sequence) in [stored.position_of(row.key) for row in self.world.disks[host].tables["log"]]
 
+    def has_overflowed(self, event):
+        """Return whether a full log has discarded the event. A crash before the commit brings the event back."""
+        rank = self.world.rank(event)
+        return not self.is_logged(event) or rank <= self.world.discarded.get(rank[0], ())
+
     def is_gone(self, event):
         """Return whether the event's log has died, or was replaced by an older copy."""
         return False
@@ -166,7 +171,7 @@ class History:
         for event in self.published.keys() - set(program.ids):
             if self.is_due(host, event) and not self.is_gone(event):
                 allowed = {"expired"} if self.published[event].lifetime else set()
-                if self.world.config.log_bytes == SMALL_LOG and not self.is_logged(event):
+                if self.world.config.log_bytes == SMALL_LOG and self.has_overflowed(event):
                     allowed.add("overflow")
                 assert allowed & self.world.reasons(program, event), f"host {host} lacks {event}"
 

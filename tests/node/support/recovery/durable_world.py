@@ -84,6 +84,7 @@ class DurableWorld(RadioWorld):
         self.programs = {}
         self.acknowledged = set()  # event ids
         self.incarnations = {}  # their order, by host and epoch
+        self.discarded = {}  # by host: the highest rank that its log had discarded at a crash, even if uncommitted
         self._devices = devices
         self._booted_at = {}  # s, for the hosts that have had a power cut
         self._clock_offsets = {}
@@ -126,6 +127,10 @@ class DurableWorld(RadioWorld):
 
     def crash(self, node):
         self.brokers[node].flush_records()
+        log = self.brokers[node].durable.log
+        if log.truncation is not None and log.truncation.data == b"overflow":
+            epoch, sequence = log.position_of(log.start)
+            self.discarded[node] = max(self.discarded.get(node, ()), self.rank(f"{node}.{epoch}.{sequence}"))
         super().crash(node)
         if node in self.programs:
             self.programs[node].node = None
