@@ -117,7 +117,9 @@ class ReorderBuffer:
         position = LogPosition(event.epoch, event.sequence)
         if cursor.is_handled(position):
             return
-        is_late = is_late or cursor.is_overtaken(position)
+        # A recovered event of another epoch may precede the position, because the log has not placed that epoch yet.
+        is_unplaced = arrival.recovered and cursor.position is not None and not cursor.is_in(event.epoch)
+        is_late = is_late or is_unplaced or cursor.is_overtaken(position)
         first = max(match_before(event, self.slot(event.epoch)) + 1, 0)
         cursor.mark(event.epoch, first, event.sequence)
         self._sink.deliver(cursor, arrival, is_late, is_due=False)

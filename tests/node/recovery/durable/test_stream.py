@@ -191,6 +191,13 @@ def test_the_notice_for_an_unknown_epoch_begins_at_the_position(position, after)
     assert node.output[-1] == "2.3"
 
 
+def test_a_recovered_event_of_an_unknown_epoch_is_late_because_it_may_precede_the_position():
+    node = LoneSubscriber((2, 4))
+    node.run(10)
+    node.subscriber.offer(event(1, epoch=1), node.subscriber._env.now() - 5)
+    assert_output_after(node, MAX_WAIT, ["timeout between 2.4 and 1.1", "1.1 late"])
+
+
 def test_events_that_were_hidden_before_a_delivery_beyond_a_hole_are_not_missing():
     node = LoneSubscriber()
     node.receive(4, silence=[SLOT, 2])
