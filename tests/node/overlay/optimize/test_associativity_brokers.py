@@ -95,13 +95,15 @@ def test_over_radio_similar_neighbors_link_up_and_no_event_is_lost(seed):
     assert is_tree(edges(), BROKERS)
     assert len(world.leaders()) == 1
     assert all(b in world.hears[a] for a, b in edges())
-    alike_in_range = {(a, b) for a in world.hears for b in world.hears[a] if a % GROUPS == b % GROUPS}
-    maximum = BROKERS - len({min(paths_from(alike_in_range, node)) for node in range(BROKERS)})
+    # A broker searches only behind a neighbor of another group.
+    can_improve = any(
+        a % GROUPS == b % GROUPS != paths_from(before, a)[b][1] % GROUPS for a in world.hears for b in world.hears[a]
+    )
     # A request breaks ties at random, so all tries of a search can miss the only similar broker in range.
-    if links_within_groups(edges()) == links_within_groups(before) < maximum:
+    if can_improve and edges() == before:
         for broker in clients:
             broker.optimizer._restart_searches()
         world.run(60)
     done = [one for one in world.of_kind("exchange_ended") if one["initiator"] and one["outcome"] == "done"]
     assert links_within_groups(edges()) - links_within_groups(before) == len(done)
-    assert done or links_within_groups(before) == maximum
+    assert bool(done) == can_improve

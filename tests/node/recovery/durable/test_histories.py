@@ -44,6 +44,7 @@ class History:
         self.hosts = range(self.device + 1)
         self.published = {}  # by event id
         self.subscribed_at = {}  # by host and value of n
+        self.forgotten = set()  # the incarnations that a restored card lacks, by host and number
 
     def run(self):
         world = self.world
@@ -158,9 +159,9 @@ class History:
             rank = self.world.rank(event.id)
             if rank < latest.get(rank[0], rank):
                 assert event.late, f"{event.id} is out of order"
-                assert self.world.reasons(program, event.id) or not self.is_due(host, event.id), (
-                    f"{event.id} was not reported"
-                )
+                # A subscriber that was away gets no notice for the events that a restored card lacks.
+                if self.is_due(host, event.id) and rank[:2] not in self.forgotten:
+                    assert self.world.reasons(program, event.id), f"{event.id} was not reported"
             latest[rank[0]] = max(rank, latest.get(rank[0], rank))
 
     def is_due(self, host, event):
@@ -173,6 +174,9 @@ class History:
                 allowed = {"expired"} if self.published[event].lifetime else set()
                 if self.world.config.log_bytes == SMALL_LOG and self.has_overflowed(event):
                     allowed.add("overflow")
+                    # After a restored card, one notice reaches up to the log's start.
+                    if any(restored == self.world.rank(event)[0] for restored, _ in self.forgotten):
+                        allowed.add("log_lost")
                 assert allowed & self.world.reasons(program, event), f"host {host} lacks {event}"
 
     def check_messages(self):
@@ -200,7 +204,6 @@ class PiHistory(History):
     def __init__(self, seed):
         super().__init__(seed)
         self.images = {}  # by host: a disk, and the number of starts before it was copied
-        self.forgotten = set()  # the incarnations that a restored card lacks, by host and number
         self.dead = None
 
     def weights(self):
