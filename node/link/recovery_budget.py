@@ -32,6 +32,9 @@ MIN_ROOM: Final = 0.1
 GROWTH: Final = 4.0
 # An unused share is saved for this many seconds, which is shorter than the time between two reports.
 BURST_TIME: Final = 0.5
+# A batch that can be divided leaves a debt of at most this many seconds, since the other mechanisms wait that long for
+# their turns. A shorter time would spend more of a small share on offers.
+MAX_BATCH_DEBT: Final = 1.0
 # Speculative recovery may take this share of the time on an idle channel. The share is small because such recovery
 # mostly turns out to be needless, or has a cheaper substitute.
 SPECULATIVE_SHARE: Final = 1 / 12
@@ -73,6 +76,10 @@ class RecoveryBudget:
     def has_credit(self) -> bool:
         """Return whether a turn may go on."""
         return not self._delay()
+
+    def can_afford(self, airtime: float) -> bool:
+        """Return whether a charge of this airtime (s) would be paid off within MAX_BATCH_DEBT."""
+        return self._own.delay(airtime, self._update()) <= MAX_BATCH_DEBT
 
     def charge(self, airtime: float) -> None:
         """Charge the airtime (s) that a turn causes on one hop, with the replies. A negative one is a refund."""

@@ -186,6 +186,16 @@ class Contacts:
             self._charge(0)
             self._radio.unicast(peer.node, wire.Contact(contact.link.link_token, False))
 
+    def _affordable_part(self, batch: list[Replica], request: wire.EventRequest) -> list[Replica]:
+        """Return the start of a batch whose requested events the budget can afford. The first always goes."""
+        size = 0
+        for index, replica in enumerate(batch):
+            if request.wanted >> index & 1:
+                if size and not self._budget.can_afford(self._budget.load.unicast_airtime(size + replica.entry.size)):
+                    return batch[:index]
+                size += replica.entry.size
+        return batch
+
     def _charge(self, size: int) -> None:
         """Charge a handshake or an offer, with the `size` bytes of events that it has moved.
 
@@ -225,7 +235,9 @@ class Contacts:
         elif type(message) is wire.Carried:
             self._events.receive(self._neighbors.two_way[node], message)
         elif type(message) is wire.EventRequest and contact is not None and contact.link == link:
-            batch = contact.offered
+            batch = self._affordable_part(contact.offered, message)
+            if len(batch) < len(contact.offered):
+                contact.cursor = batch[-1].serial  # the rest is offered again
             contact.offered = []
             size = 0
             for carried in self._events.hand_over(batch, message):

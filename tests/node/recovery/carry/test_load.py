@@ -3,8 +3,10 @@
 import pytest
 
 from roamcast.node import wire
+from roamcast.node.types import Peer
 from tests.node.support.client_world import ClientWorld
 from tests.node.support.lossy_air import event
+from tests.node.support.recovery.budget_nodes import saturate
 from tests.node.support.recovery.carrier_host import PEER, CarrierHost
 
 SLOW_RADIO = {"base_rate": 1e6, "data_rate": 2e6}
@@ -100,3 +102,46 @@ def test_a_transfer_under_load_is_speculative_and_delays_the_next_offer(age, off
         host.wait()
         sent = [data.message for data in host.messages(wire.Data) if type(data.message) is wire.CarryOffer]
         assert len({offer.events[0][:3] for offer in sent}) == expected  # without retransmissions
+
+
+def offering_on_a_full_channel():
+    """Return a host that has offered thirty events to PEER, and the link token."""
+    host = CarrierHost(*[event(number, bytes(200)) for number in range(30)], **SLOW_RADIO)
+    host.wait(0.2)
+    token = host.messages(wire.Contact)[0].link_token
+    host.receive(2, wire.Contact(token, True))
+    host.wait(0.3)
+    saturate(host.budget.load)
+    return host, token
+
+
+def sent_in_order(host, kind):
+    """Return the channel's messages of one type, without retransmissions."""
+    messages = {data.recipients: data.message for data in host.messages(wire.Data)}
+    return [message for message in messages.values() if type(message) is kind]
+
+
+def test_a_batch_in_a_crowd_does_not_keep_other_recovery_waiting_for_seconds():
+    host, token = offering_on_a_full_channel()
+    host.neighbors.two_way |= {node: Peer(node, 1) for node in range(3, 10)}  # silent, so they count as senders
+    host.receive(2, wire.Data(((1, token, 0),), wire.EventRequest(2**30 - 1)))
+    turns = []
+    host.budget.request(lambda: turns.append(host.now()))
+    for _ in range(8):
+        saturate(host.budget.load)
+        host.wait(0.25)
+    assert turns
+
+
+@pytest.mark.parametrize("debt", [0, 0.2])
+def test_the_rest_of_a_shortened_batch_is_offered_again(debt):
+    host, token = offering_on_a_full_channel()
+    host.budget.charge(debt)
+    host.receive(2, wire.Data(((1, token, 0),), wire.EventRequest(2**30 - 2)))  # all but the first
+    for _ in range(100):
+        host.wait(0.05)
+        carried = [message.event.sequence for message in sent_in_order(host, wire.Carried)]
+        host.receive(2, wire.Ack(1, token, 1 + len(carried), 0, 0))
+    _, second = sent_in_order(host, wire.CarryOffer)
+    assert (carried == [1]) if debt else (len(carried) > 1)
+    assert carried + [sequence for _, _, sequence, *_ in second.events] == list(range(1, 30))
