@@ -215,7 +215,7 @@ def test_a_command_with_missing_dependencies_names_the_extra(installed):
         done = roamcast(installed, command, *words)
         assert done.returncode == 2, (command, done.stderr)
         assert done.stderr.count("\n") == 1, (command, done.stderr)
-        assert "pip install '.[lab]'" in done.stderr, (command, done.stderr)
+        assert "pip install 'WHEEL[lab]' or '.[lab]' in a checkout" in done.stderr, (command, done.stderr)
     shown = roamcast(installed, "--help")
     assert shown.returncode == 0
     assert all(f"  {command}" in shown.stdout for command in BASE_COMMANDS | arguments.keys())
