@@ -1,84 +1,174 @@
-"""The default node beside three fixed strategies, on ordinary scenarios that are drawn at random.
+"""Finds the drawn scenarios in which a fixed strategy beats the default node.
 
 Run by name: python -m benchmarks.protocols.bench_drawn [--write] [--keep FOLDER] [--draws FIRST LAST]
-Tune on draws 1 to 40, and report on others. --write puts the tables into docs/results/which-protocol.md. A draw takes
-a few processor minutes; with --keep, a second start does only the missing runs.
+Tune on draws 601 to 799, and report on later ones. --write puts the tables into docs/results/which-protocol.md, which
+explains the method. With --keep, a second start does only the missing runs.
 """
 
 from __future__ import annotations
 
 import argparse
 import tempfile
+from dataclasses import dataclass, field
 from pathlib import Path
-from statistics import mean, median
+from statistics import mean
+from typing import NamedTuple
 
 from benchmarks import measured
 from benchmarks.runs import Metrics, measure_all
-from tests.support.inputs.drawn_scenarios import draw
+from roamcast import topologies
+from roamcast.emulation.experiments.studies.backends import tables_of
+from roamcast.emulation.workload import validation
+from tests.support.inputs.drawn_scenarios import Keys, draw
 
 PAGE = measured.ROOT / "docs/results/which-protocol.md"
 COMMAND = "benchmarks/protocols/bench_drawn.py --write"
-DURATION = 200  # s
-SETTINGS = {"default": {}} | {
-    f"`{name}`": {"node.strategy": name} for name in ("subscription", "shortest_path", "counter_flood")
-}
 ALL_DRAWS = "data/draws.csv"
-COLUMNS = {  # heading: metric, scale, digits
-    "% of the bound": ("ratio_to_bound", 100, 1),
-    "p95 latency in ms": ("latency_p95", 1000, 0),
-    "airtime in %": ("airtime_share", 100, 1),
+RIVALS = {
+    "shortest_path": {"node.tree": "none", "node.strategy": "shortest_path"},
+    "subscription": {"node.strategy": "subscription"},
+    "counter_flood": {"node.tree": "none", "node.strategy": "counter_flood"},
+    "aodv": {"node.strategy": "aodv"},
 }
-WORST_DRAWS = 5
-MARGIN = 0.02  # of the bound
-
-Results = dict[str, list[Metrics]]  # by setting, in the order of the draws
-
-
-def percent(share: float) -> str:
-    return f"{100 * share:.1f} %"
-
-
-def summarize(runs: list[Metrics], defaults: list[Metrics]) -> dict[str, object]:
-    """Return one setting's column of the summary, by row label."""
-    pairs = list(zip(runs, defaults, strict=True))
-    ratios = [run["ratio_to_bound"] for run in runs]
-    leads = [run["ratio_to_bound"] - default["ratio_to_bound"] for run, default in pairs]
-    cost = median(run["airtime_share"] / default["airtime_share"] for run, default in pairs)
-    violations = sum(run[key] for run in runs for key in ("twice", "unpublished", "unsubscribed"))
-    return {
-        "mean share of the bound": percent(mean(ratios)),
-        "lowest share": percent(min(ratios)),
-        f"draws over {100 * MARGIN:.0f} points above the default": sum(lead > MARGIN for lead in leads),
-        f"draws over {100 * MARGIN:.0f} points below the default": sum(lead < -MARGIN for lead in leads),
-        "median of the 95th percentiles of latency": f"{1000 * median(run['latency_p95'] for run in runs):,.0f} ms",
-        "median airtime, relative to the default": f"{cost:.2f}",
-        "delivered twice, unpublished or unsubscribed": int(violations),
-    }
+# The rivals run only if the default delivers less than this percentage of the bound, or exceeds AIRTIME_LIMIT.
+DELIVERY_TARGET = 99
+# Above this airtime in percent, a rival may deliver as much at a far lower cost.
+AIRTIME_LIMIT = 30
+# A rival wins if it delivers over this many percentage points more.
+WINNING_LEAD = 2
+# A rival that is less than this many percentage points behind delivers as much, and wins with under half the airtime.
+TIE_MARGIN = 0.5
 
 
-def summary_table(numbers: range, results: Results) -> str:
-    columns = [summarize(runs, results["default"]) for runs in results.values()]
-    rows = [[label, *(column[label] for column in columns)] for label in columns[0]]
-    return measured.table([f"draws {numbers[0]} to {numbers[-1]}", *results], rows)
+class Score(NamedTuple):
+    """The result of one run."""
+
+    delivery: float  # % of the bound
+    airtime: float  # % of the time, summed over all hosts
+    wrong_deliveries: int
+
+    @classmethod
+    def of(cls, metrics: Metrics) -> Score:
+        delivery = 100 * (metrics["ratio_to_bound"] or 0)
+        wrong = metrics["twice"] + metrics["unpublished"] + metrics["unsubscribed"]
+        return cls(delivery, 100 * metrics["airtime_share"], int(wrong))
+
+    def beats(self, other: Score) -> bool:
+        if self.delivery > other.delivery + WINNING_LEAD:
+            return True
+        return self.delivery > other.delivery - TIE_MARGIN and self.airtime < other.airtime / 2
+
+    def __str__(self) -> str:
+        return f"{self.delivery:.1f} ({self.airtime:.0f})"
 
 
-def worst_table(numbers: range, results: Results) -> str:
-    draws = sorted(zip(numbers, *results.values(), strict=True), key=lambda row: row[1]["ratio_to_bound"])
+@dataclass
+class Comparison:
+    """The default node and its rivals on one draw."""
+
+    number: int
+    default: Score
+    rivals: dict[str, Score] = field(default_factory=dict)
+
+    @property
+    def needs_rivals(self) -> bool:
+        return self.default.delivery < DELIVERY_TARGET or self.default.airtime > AIRTIME_LIMIT
+
+    @property
+    def is_loss(self) -> bool:
+        return any(rival.beats(self.default) for rival in self.rivals.values())
+
+    @property
+    def points_behind(self) -> float:
+        """The percentage points by which the best rival delivers more, or 0 if none does."""
+        leads = [rival.delivery - self.default.delivery for rival in self.rivals.values()]
+        return max([0, *leads])
+
+
+def can_serve(keys: Keys) -> bool:
+    """Return whether the scenario's strategy can serve its workload. AODV serves only flows to brokers."""
+    scenario = topologies.build(tables_of(keys))
+    try:
+        validation.check(scenario)
+    except validation.WorkloadError:
+        return False
+    return True
+
+
+def compare(numbers: range, folder: Path) -> list[Comparison]:
+    """Run the default node on all draws, and then the rivals where they may win. Results are kept in `folder`."""
+    defaults = measure_all([draw(number).keys for number in numbers], folder)
+    comparisons = [Comparison(number, Score.of(metrics)) for number, metrics in zip(numbers, defaults, strict=True)]
+    entrants = []
+    runs = []
+    for comparison in comparisons:
+        if not comparison.needs_rivals:
+            continue
+        ordinary = draw(comparison.number).keys | {"workload.catch_up": False}
+        for name, settings in RIVALS.items():
+            keys = ordinary | settings
+            if can_serve(keys):
+                entrants.append((comparison, name))
+                runs.append(keys)
+    for (comparison, name), metrics in zip(entrants, measure_all(runs, folder), strict=True):
+        comparison.rivals[name] = Score.of(metrics)
+    return comparisons
+
+
+def summary_table(comparisons: list[Comparison]) -> str:
+    deliveries = [comparison.default.delivery for comparison in comparisons]
+    losses = [comparison.points_behind for comparison in comparisons if comparison.is_loss]
+    wrong = sum(comparison.default.wrong_deliveries for comparison in comparisons)
     rows = [
-        [number, draw(number).summary, *(percent(run["ratio_to_bound"]) for run in runs)]
-        for number, *runs in draws[:WORST_DRAWS]
+        ["mean share of the bound", f"{mean(deliveries):.1f} %"],
+        ["lowest share", f"{min(deliveries):.1f} %"],
+        ["draws that it loses", f"{len(losses)} of {len(comparisons)}"],
+        ["largest loss", f"{max(losses, default=0):.1f} points"],
+        ["delivered twice, unpublished or unsubscribed", wrong],
     ]
-    return measured.table(["draw", "scenario", *results], rows)
+    return measured.table([f"draws {comparisons[0].number} to {comparisons[-1].number}", "default node"], rows)
 
 
-def write_draws(path: Path, numbers: range, results: Results) -> None:
-    heading = ["draw", "scenario", "broadcasting"]
-    heading += [f"{name.strip('`')}: {column}" for name in results for column in COLUMNS]
-    rows = [
-        [number, draw(number).summary, percent(runs[0]["broadcast_share"])]
-        + [f"{scale * run[metric]:.{digits}f}" for run in runs for metric, scale, digits in COLUMNS.values()]
-        for number, *runs in zip(numbers, *results.values(), strict=True)
-    ]
+def draws_table(comparisons: list[Comparison]) -> str:
+    """Return a row for each draw. A cell has the share of the bound and, in parentheses, the airtime, both in %."""
+    rows = []
+    for comparison in comparisons:
+        rivals = [comparison.rivals.get(name, "") for name in RIVALS]
+        verdict = "loses" if comparison.is_loss else ""
+        if comparison.default.wrong_deliveries:
+            verdict = f"{verdict} (wrong deliveries)".strip()
+        rows.append([comparison.number, draw(comparison.number).summary, comparison.default, *rivals, verdict])
+    return measured.table(["draw", "scenario", "default", *(f"`{name}`" for name in RIVALS), "verdict"], rows)
+
+
+def page_text(stamp: str, comparisons: list[Comparison]) -> str:
+    losses = [comparison for comparison in comparisons if comparison.is_loss]
+    parts = [stamp, summary_table(comparisons)]
+    if losses:
+        parts.append(
+            "The default node loses these draws. Each cell has the share of the bound and, in parentheses, the "
+            "airtime, both in percent.\n"
+        )
+        parts.append(draws_table(losses))
+    parts.append(f"[A table]({ALL_DRAWS}) has all draws.\n")
+    return "\n".join(parts)
+
+
+def write_draws(path: Path, comparisons: list[Comparison]) -> None:
+    names = ["default", *RIVALS]
+    heading = ["draw", "scenario", "default loses"]
+    for name in names:
+        heading += [f"{name}: % of the bound", f"{name}: airtime in %"]
+    rows = []
+    for comparison in comparisons:
+        scores = {"default": comparison.default} | comparison.rivals
+        row = [comparison.number, draw(comparison.number).summary, "yes" if comparison.is_loss else "no"]
+        for name in names:
+            if name in scores:
+                row += [f"{scores[name].delivery:.1f}", f"{scores[name].airtime:.1f}"]
+            else:
+                row += ["", ""]
+        rows.append(row)
     measured.write_csv(path, heading, rows)
 
 
@@ -86,21 +176,18 @@ def main() -> None:
     parser = argparse.ArgumentParser()
     parser.add_argument("--write", action="store_true")
     parser.add_argument("--keep", type=Path, metavar="FOLDER", help="keep the results here, and reuse them")
-    parser.add_argument("--draws", type=int, nargs=2, default=(501, 520), metavar=("FIRST", "LAST"))
+    parser.add_argument("--draws", type=int, nargs=2, default=(801, 830), metavar=("FIRST", "LAST"))
     args = parser.parse_args()
-    numbers = range(args.draws[0], args.draws[1] + 1)
+    first, last = args.draws
     stamp = measured.stamp(load=False)
-    scenarios = [draw(number).keys | {"run.duration": DURATION} for number in numbers]
-    runs = [scenario | setting for scenario in scenarios for setting in SETTINGS.values()]
     with tempfile.TemporaryDirectory() as scratch:
-        metrics = measure_all(runs, args.keep or Path(scratch))
-    results = {name: metrics[index :: len(SETTINGS)] for index, name in enumerate(SETTINGS)}
-    legend = f"Of [all draws]({ALL_DRAWS}), these leave the default node with the lowest share of the bound:\n"
-    text = "\n".join([stamp, summary_table(numbers, results), legend, worst_table(numbers, results)])
-    print(text)
+        comparisons = compare(range(first, last + 1), args.keep or Path(scratch))
+    print("Each cell has the share of the bound and, in parentheses, the airtime, both in percent.\n")
+    print(draws_table(comparisons))
+    print(summary_table(comparisons))
     if args.write:
-        measured.write(PAGE, COMMAND, text)
-        write_draws(PAGE.parent / ALL_DRAWS, numbers, results)
+        measured.write(PAGE, COMMAND, page_text(stamp, comparisons))
+        write_draws(PAGE.parent / ALL_DRAWS, comparisons)
 
 
 if __name__ == "__main__":

@@ -9,7 +9,6 @@ import pytest
 from roamcast.emulation.experiments.studies import backends
 from roamcast.node import wire
 from tests.node.support.radio_world import RadioWorld
-from tests.support.inputs.drawn_scenarios import draw
 
 
 class Cell(RadioWorld):
@@ -34,5 +33,14 @@ def test_most_pairs_of_a_dense_cell_verify_each_other_on_their_beacons():
 
 @pytest.mark.expensive
 def test_a_hundred_moving_hosts_deliver_with_a_key_at_one_megabit():
-    result = backends.measure_keys(draw(17).keys | {"node.strategy": "mpl", "node.secret": "emulated"})
+    keys = {
+        "run": {"duration": 35, "warm_up": 12, "deadline": 5, "seed": 17},
+        "hosts": {"count": 100},
+        "mobility": {"model": "random_waypoint", "area": [594, 594], "speed": [5, 10], "pause": [0, 2]},
+        "radio": {"range": 150, "standard": "802.11b"},
+        "workload": {"kinds": 20, "subscriptions": 1, "publish_interval": 64, "payload": 1000},
+        "churn": {"uptime": 60, "downtime": 10},
+        "node": {"strategy": "mpl", "secret": "emulated"},
+    }
+    result = backends.measure_keys(keys)
     assert result["numbers"]["ratio_to_bound"] > 0.97
