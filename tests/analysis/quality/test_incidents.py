@@ -28,6 +28,8 @@ def result(tmp_path_factory):
     log.add(3, 7.0, "limit_reached", name="broadcast_queue", limit=4096, detail=None)
     log.add(1, 7.0, "limit_reached", name="neighbors", limit=64, detail=None)
     log.add(1, 7.2, "limit_reached", name="relay_retries", limit=4, detail=None)  # no warning
+    log.add(1, 7.3, "limit_reached", name="announced_filters", limit=1024, detail=None)
+    log.add(2, 7.4, "limit_reached", name="durable_filters", limit=800, detail=None)
     log.add(2, 7.5, "limit_reached", name="flood_rate", limit=200, detail=None)
     log.add(2, 8.0, "queue_overflow", link="1-2.00000001", message="EVENT")
     log.add(2, 8.0, "queue_overflow", link="1-2.00000001", message="EVENT")
@@ -61,6 +63,8 @@ WARNINGS = [
     ("duplicate-identity", "h2 (id 2, boot epochs 1, 7; met by hosts h0, h1, 4 times)"),
     ("rejected-events", "unknown_signer (1)"),
     ("limit-reached", "broadcast_queue (limit 4096; 2 times at host h3), neighbors (limit 64; once at host h1) ["),
+    ("limit-reached", "host h1 had more filters than the routing without a tree can announce (announced_filters), so"),
+    ("limit-reached", "(durable_filters), so wider filters stood in, and unwanted events took airtime; subscribe with"),
     ("limit-reached", "200 a second"),
     ("congestion", "3 messages at hosts h1, h2: EVENT (2), SUB (1)"),
     ("congestion", "7 waiting events at host h2;"),
