@@ -13,7 +13,7 @@ from roamcast.analysis.delivery.event import Event
 from roamcast.analysis.network import roaming, uptime
 from roamcast.analysis.network.forest import Forest, Hop, TreeStates
 from roamcast.analysis.network.intervals import Intervals, Tables, iter_rows
-from roamcast.analysis.network.modes import BroadcastTimes, mode_intervals
+from roamcast.analysis.network.modes import BroadcastTimes, suspensions
 from roamcast.node.schema.record_values import RESUMING_CLIENT_PREFIX
 from roamcast.topologies.scenario.validation.stabilization import floods
 
@@ -131,7 +131,7 @@ def collect_evidence(
     return Evidence(
         forest=Forest(links, intervals.tree_ends),
         tree_states=TreeStates(tables["tree_state"]),
-        broadcast_times=BroadcastTimes(mode_intervals(tables, intervals.uptime)),
+        broadcast_times=BroadcastTimes(suspensions(tables, intervals.uptime)),
         opened=dict(sorted(iter_rows(intervals.tree_links, "link", "up"), reverse=True)),
         closed=_first_times(tables["link_lost"]),
         withheld=_withheld(tables),

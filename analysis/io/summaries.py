@@ -42,7 +42,7 @@ KEPT = {
     "unsubscribed": ["client", "hash"],
     "retained": ["event", "key", "clear"],
     "gap": ["client", "publisher", "after", "before", "reason"],
-    "mode_changed": ["mode"],
+    "mode_changed": ["cause", "neighbor"],
     "tree_state": ["leader", "repairing", "parent"],
     "repair_started": ["cause"],
     "repair_ended": ["cause", "outcome", "seconds"],

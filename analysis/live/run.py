@@ -115,6 +115,6 @@ class _Follower:
                 host.parent = record["parent"]
                 host.repairing = record["repairing"]
             case "mode_changed":
-                host.broadcasting = record["mode"] == "broadcast"
+                host.broadcasting = True
             case "published" | "delivered":
                 setattr(host, kind, getattr(host, kind) + 1)

@@ -230,7 +230,6 @@ class Modes(NamedTuple):
     """How the strategy `adaptive` forwarded events. Times are in host seconds within the measurement window."""
 
     broadcast: float
-    dual: float
     uptime: float
     suspensions: int  # of the tree at a node
 

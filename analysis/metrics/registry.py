@@ -395,9 +395,6 @@ METRICS: list[Metric] = [
     Metric("broadcast_share", "Forwarding", "without the tree", "share", NEITHER,
            of(Modes, lambda f: share(f.broadcast, f.uptime)),
            "share of the hosts' time; otherwise they used the tree", shown="known"),
-    Metric("dual_share", "Forwarding", "with and without the tree", "share", NEITHER,
-           of(Modes, lambda f: share(f.dual, f.uptime)),
-           "share of the hosts' time at a border, or returning to the tree", shown="some"),
     Metric("suspensions", "Forwarding", "tree departures", "count", NEITHER, of(Modes, lambda f: f.suspensions),
            "at all hosts", shown="some"),
 

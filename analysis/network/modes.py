@@ -1,4 +1,4 @@
-"""When the nodes of the strategy `adaptive` broadcast their events (docs/concepts/adaptive.md)."""
+"""When the nodes of the strategy `adaptive` had left the tree (docs/concepts/adaptive.md)."""
 
 from __future__ import annotations
 
@@ -11,45 +11,34 @@ from roamcast.analysis.network.intervals import Tables, iter_rows
 from roamcast.analysis.network.timeline import within
 from roamcast.analysis.network.uptime import total_uptime
 
-_COLUMNS = {"node": "int64", "mode": object, "up": float, "down": float}
-
-
-def mode_intervals(tables: Tables, uptime: pd.DataFrame) -> pd.DataFrame:
-    """Return `node`, `mode`, `up` and `down` (s) of each stay in the mode dual or broadcast."""
-    changes = defaultdict(list)
-    for t, _, node, mode in sorted(iter_rows(tables["mode_changed"], "t", "line", "node", "mode")):
-        changes[node].append((t, mode))
-    rows = []
-    for node, started, stopped in iter_rows(uptime, "node", "up", "down"):
-        end = stopped
-        for t, mode in reversed(changes[node]):
-            if started <= t <= stopped:
-                if mode != "tree":
-                    rows.append((node, mode, t, end))
-                end = t
-    return pd.DataFrame(rows, columns=list(_COLUMNS)).astype(_COLUMNS)
+_COLUMNS = {"node": "int64", "up": float, "down": float}
 
 
 def suspensions(tables: Tables, uptime: pd.DataFrame) -> pd.DataFrame:
-    """Return the `mode_intervals` during which a node had left the tree."""
-    intervals = mode_intervals(tables, uptime)
-    return intervals[intervals["mode"] == "broadcast"]
+    """Return `node`, `up` and `down` (s) of each period from a node's leaving the tree until it stopped."""
+    departures = defaultdict(list)
+    for node, t in iter_rows(tables["mode_changed"], "node", "t"):
+        departures[node].append(t)
+    rows = []
+    for node, started, stopped in iter_rows(uptime, "node", "up", "down"):
+        during_uptime = [t for t in departures[node] if started <= t <= stopped]
+        if during_uptime:
+            rows.append((node, min(during_uptime), stopped))
+    return pd.DataFrame(rows, columns=list(_COLUMNS)).astype(_COLUMNS)
 
 
 def mode_facts(tables: Tables, uptime: pd.DataFrame, window: tuple[float, float]) -> Modes:
-    """Sum the time in each mode within the measurement `window` (s)."""
-    intervals = mode_intervals(tables, uptime)
-    is_dual = intervals["mode"] == "dual"
+    """Sum the time without the tree within the measurement `window` (s)."""
+    intervals = suspensions(tables, uptime)
     return Modes(
-        broadcast=total_uptime(intervals[~is_dual], *window),
-        dual=total_uptime(intervals[is_dual], *window),
+        broadcast=total_uptime(intervals, *window),
         uptime=total_uptime(uptime, *window),
-        suspensions=len(within(intervals[~is_dual], window, "up")),
+        suspensions=len(within(intervals, window, "up")),
     )
 
 
 class BroadcastTimes:
-    """The `mode_intervals`, indexed by node."""
+    """The `suspensions`, indexed by node."""
 
     def __init__(self, intervals: pd.DataFrame) -> None:
         self._by_node: defaultdict[int, list[tuple[float, float]]] = defaultdict(list)

@@ -187,6 +187,14 @@ _FALLBACK = "link_lost timeout overflow"
 _SESSION = "stopped left idle expired restarted unclaimed evicted"
 _STATE = "up down gone"
 REJECTIONS = ("unsigned", "unknown_group_key", "unknown_signer", "bad_signature")  # among DROPPED
+
+# These are the causes for which a network leaves the tree. Each text can follow the word "because".
+LEFT_TREE = {
+    "breaks": "radio links broke too often",
+    "losses": "links lost too many beacons",
+    "load": "the tree saturated the channel",
+}
+
 FLOOD_RATE = "flood_rate"  # `name` of the `limit_reached` that the analysis tells apart
 
 
@@ -213,7 +221,7 @@ def enumerations() -> dict[str, dict[str, frozenset[str]]]:
         "event_rejected": {"reason": REJECTIONS},
         "gap": {"reason": GAP_REASONS},
         "neighbor_down": {"reason": _NEIGHBOR},
-        "mode_changed": {"mode": "tree dual broadcast", "cause": "breaks losses neighbor stable"},
+        "mode_changed": {"mode": "broadcast", "cause": LEFT_TREE},
         "link_lost": {"reason": LINK_LOST},
         "link_replaced": {"role": "old_near old_far new_near new_far on_path"},
         "repair_started": {"cause": "repair merge"},

@@ -325,9 +325,9 @@ def test_between_broadcasting_hosts_a_loss_is_not_blamed_on_the_tree():
         assert "radio: broadcast in range" in cause(forest=tree, broadcasting=range(3), **sent)
 
 
-def test_beyond_a_border_the_event_is_followed_through_the_tree():
-    border = {"forest": forest(None, B), "broadcasting": (0, 1), "event_sent": [(10, 0, None)]}
-    assert "radio: broadcast in range of a host on the way" in cause(**border)
+def test_among_the_hosts_that_have_yet_to_leave_it_the_event_is_followed_through_the_tree():
+    mixed = {"forest": forest(None, B), "broadcasting": (0, 1), "event_sent": [(10, 0, None)]}
+    assert "radio: broadcast in range of a host on the way" in cause(**mixed)
     assert "stale_route: a host on the way had no matching subscription (1, 2)" in cause(
-        **border, event_received=[(10, 1)]
+        **mixed, event_received=[(10, 1)]
     )

@@ -6,16 +6,20 @@ from roamcast.analysis.metrics.facts import Modes
 from roamcast.analysis.network import modes, outages, tree
 
 UPTIME = pd.DataFrame([(0, 0.0, 10.0), (1, 0.0, 4.0), (1, 5.0, 10.0)], columns=["node", "up", "down"])
-CHANGES = [(1.0, 1, 0, "broadcast"), (6.0, 2, 0, "dual"), (8.0, 3, 0, "tree"), (3.0, 1, 1, "broadcast")]
-TABLES = {"mode_changed": pd.DataFrame(CHANGES, columns=["t", "line", "node", "mode"])}
+TABLES = {"mode_changed": pd.DataFrame([(1.0, 0), (3.0, 1)], columns=["t", "node"])}
 
 
-def test_a_mode_lasts_until_the_next_change_or_a_crash():
-    assert modes.mode_facts(TABLES, UPTIME, (2.0, 10.0)) == Modes(broadcast=5, dual=2, uptime=15, suspensions=1)
+def test_a_node_stays_off_the_tree_until_it_stops():
+    assert modes.mode_facts(TABLES, UPTIME, (2.0, 10.0)) == Modes(broadcast=9, uptime=15, suspensions=1)
+
+
+def test_a_restarted_node_is_on_the_tree_until_it_leaves_again():
+    tables = {"mode_changed": pd.DataFrame([(3.0, 1), (6.0, 1)], columns=["t", "node"])}
+    assert modes.suspensions(tables, UPTIME).to_numpy().tolist() == [[1, 3.0, 4.0], [1, 6.0, 10.0]]
 
 
 def test_an_outage_is_censored_when_an_end_leaves_the_tree():
-    rows = [(0, 1, 0.5, 7.0, "joined"), (0, 1, 9.0, 0.2, "joined")]
+    rows = [(0, 1, 0.5, 7.0, "joined"), (1, 2, 9.0, 0.2, "joined")]
     found = pd.DataFrame(rows, columns=["i", "j", "lost", "seconds", "outcome"])
     censored = outages.censor_at_suspensions(found, modes.suspensions(TABLES, UPTIME))
     assert censored[["seconds", "outcome"]].to_numpy().tolist() == [[0.5, "suspended"], [0.2, "joined"]]
