@@ -14,6 +14,7 @@ from roamcast.analysis.quality.incidents import check_incidents, check_saturatio
 from roamcast.analysis.quality.messages import enumerate_briefly, list_names
 from roamcast.analysis.quality.records import check_coverage, check_lines
 from roamcast.analysis.quality.run_files import check_files
+from roamcast.analysis.quality.tree_departure import check_tree_departure
 from roamcast.analysis.quality.unheard_hosts import COLUMNS, check_unheard_hosts
 from roamcast.analysis.report.text import SAFETY, UNSAFE
 from roamcast.analysis.stabilization.recovery_time import HEALED, LATENT, Episode
@@ -55,6 +56,7 @@ def check_run(result: RunResult) -> list[Diagnostic]:
         *result.signals.warnings,
         *check_saturation(records.sums["channel_saturated"], result.numbers["ratio_to_bound"], run.hosts),
         *check_incidents(records.sums | {"event_rejected": records.tables["event_rejected"]}, run.hosts),
+        *check_tree_departure(records.tables["mode_changed"], run.hosts),
     ]
     outcomes = result.tables.batches("outcomes", COLUMNS)
     diagnostics += check_unheard_hosts(records.tables["unheard"], outcomes, run.hosts)
@@ -72,8 +74,8 @@ def check_measurement(
 ) -> list[Diagnostic]:
     """Return the diagnostics of a run that was measured without writing records (`run --measure`).
 
-    `incidents` is as for `check_incidents`, with the records `unheard`. `republished` counts event ids that were
-    published more than once, and `corrupted` says whether a fault corrupted any table.
+    `incidents` is as for `check_incidents`, with the records `unheard` and `mode_changed`. `republished` counts event
+    ids that were published more than once, and `corrupted` says whether a fault corrupted any table.
     """
     diagnostics = []
     if violations := ", ".join(f"{metrics[key]:g} {key}" for key in SAFETY if metrics[key]):
@@ -87,6 +89,7 @@ def check_measurement(
     names = dict(enumerate(scenario.names))
     diagnostics += check_saturation(incidents["channel_saturated"], metrics["ratio_to_bound"], names)
     diagnostics += check_incidents(incidents, names)
+    diagnostics += check_tree_departure(incidents["mode_changed"], names)
     diagnostics += check_unheard_hosts(incidents["unheard"], [outcomes], names)
     return [diagnostic for diagnostic in diagnostics if diagnostic.code not in (scenario.run.ignore_warnings or ())]
 

@@ -115,6 +115,11 @@ class Summary(Mapping[str, float]):
         """The notes that need no action."""
         return [str(item) for item in self.diagnostics if item.level == "info"]
 
+    @property
+    def routing(self) -> list[str]:
+        """The sentences that say when and why the network left the tree. Empty if it stayed on the tree."""
+        return [item.text for item in self.diagnostics if item.code == "left-tree"]
+
     def brief_rows(self) -> list[Row]:
         """Return about a dozen rows: delivery, latency, cost and the most frequent reasons for losses."""
         known = [m for m in with_counters(self) if m.key in self and not math.isnan(self[m.key])]
@@ -186,6 +191,7 @@ class Summary(Mapping[str, float]):
             lines.append(f"{head:<12} {name:<{label}}  {shown:>{value}}  {note}".rstrip())
         if self.flows and (not brief or len(self.flows[1:]) <= MAX_BRIEF_FLOWS):
             lines += [f"{'' if k else 'By flow':<12} {line}" for k, line in enumerate(align(self.flows))]
+        lines += [f"{'' if k else 'Routing':<12} {line}" for k, line in enumerate(self.routing)]
         verdict = "holds" if self.correct else "VIOLATED, see the report"
         lines.append(f"{'Verdict':<12} safety (nothing twice, unpublished, unsubscribed) {verdict}")
         if misordered := [n["misordered"] for n in self.numbers if not math.isnan(n.get("misordered", math.nan))]:
@@ -196,7 +202,7 @@ class Summary(Mapping[str, float]):
         ]
         if not brief:
             lines += self._by_seed()
-            lines += [f"note: {note}" for note in self.infos]
+            lines += [item.format() for item in self.diagnostics if item.level == "info" and item.code != "left-tree"]
         if with_warnings:
             lines += [f"warning: {note}" for note in self.warnings]
         return "\n".join(map(one_line, lines))  # names and notes come from files

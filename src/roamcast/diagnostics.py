@@ -92,7 +92,7 @@ ANALYSIS_CODES: dict[str, str] = {
     "withheld-latencies": "Latencies are left out where a clock's error has no bound.",
 }
 
-# These describe a healthy run. Only the full table and the details of the report show them.
+# These describe a healthy run. Only the full table and the details of the report show them, except "left-tree".
 INFO_CODES: dict[str, str] = {
     "beyond-bound": "Events arrived although the recorded radio links allowed no path, as fading permits.",
     "capture-info": "How the captures were read.",
@@ -100,6 +100,7 @@ INFO_CODES: dict[str, str] = {
     "excluded-pairs": "Subscriptions that ended before the deadline would change the delivery ratio.",
     "healing": "A corruption healed within its bound.",
     "hosts-without-node": "Hosts that run no node are left out of the bound and of the tree's metrics.",
+    "left-tree": "When and why the network left the tree. The summary shows this in its line `Routing`.",
     "observed-bound": "The bound comes from the contacts that real nodes observed, which may miss brief links.",
     "no-bound": "This world does not record radio links, so there is no physical bound.",
     "node-version": "The field nodes ran another version than `roamcast fleet collect`.",
@@ -131,7 +132,14 @@ class Diagnostic:
             raise ValueError(f"unknown warning code {self.code!r}")
 
     def __str__(self) -> str:
-        return _format(vars(self))
+        return f"{self.text} [{self.code}]"
+
+    @property
+    def text(self) -> str:
+        """The key, the message and the hint in one line, without the code."""
+        key = f"{self.key}: " if self.key else ""
+        hint = f"; {self.hint}" if self.hint else ""
+        return f"{key}{self.message}{hint}"
 
     @property
     def level(self) -> str:
@@ -155,9 +163,3 @@ class Diagnostic:
 def warnings(diagnostics: Iterable[Diagnostic]) -> list[Diagnostic]:
     """Return the diagnostics on which the user probably has to act."""
     return [diagnostic for diagnostic in diagnostics if diagnostic.level == "warning"]
-
-
-def _format(fields: dict[str, object]) -> str:
-    hint = f"; {fields['hint']}" if fields.get("hint") else ""
-    key = f"{fields['key']}: " if fields.get("key") else ""
-    return f"{key}{fields.get('message')}{hint} [{fields.get('code')}]"

@@ -127,7 +127,7 @@ def measure_scenario(scenario: Scenario, scenario_warnings: Sequence[Diagnostic]
         "link_messages": numbers["messages"],
         "involved": involvement.lost(scenario.run.warm_up) if involvement else [],
         "cpu": round(time.process_time() - start, 3),
-        "notes": list(map(str, diagnostics)),
+        "notes": [str(item) for item in diagnostics if item.code != "left-tree"],  # a sweep prints these as warnings
         "diagnostics": [item.to_dict() for item in diagnostics],
     }
 
