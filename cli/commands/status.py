@@ -89,6 +89,9 @@ def format_status(status: Mapping[str, Any]) -> Iterator[str]:
     subscriptions = status["subscriptions"]
     yield f"node {status['node']}, version {status['version']}, up {timedelta(seconds=round(status['uptime']))}"
     yield f"tree       {_describe_tree(status)}"
+    if left_tree := status.get("left_tree"):
+        yield f"           {_describe_departure(left_tree)}"
+        yield '           strategy = "subscription" on all nodes keeps the tree'
     if nodes := " ".join(map(str, status["unheard_by"])):
         yield f"one-way    this node hears {nodes}, but no node hears this one; check its antenna and power"
         yield '           routing needs two-way links; to receive events anyway, all nodes need strategy = "flood"'
@@ -137,9 +140,17 @@ def _describe_tree(status: Mapping[str, Any]) -> str:
         return "not in use; events take shortest paths or are flooded"
     children = " ".join(map(str, status["children"])) or "none"
     text = f"leader {status['leader']}, depth {status['depth']}, parent {parent}, children {children}"
-    if status["mode"] == "dual":
-        text += "; events also travel without the tree"
     return f"{text} (repairing)" if status["repairing"] else text
+
+
+def _describe_departure(left_tree: Mapping[str, Any]) -> str:
+    from roamcast.node.schema.record_values import LEFT_TREE
+
+    age = timedelta(seconds=round(left_tree["seconds_ago"]))
+    text = f"left the tree {age} ago, because {LEFT_TREE[left_tree['cause']]}"
+    if left_tree["neighbor"] is None:
+        return f"{text} (decided by this node)"
+    return f"{text} (learned from node {left_tree['neighbor']})"
 
 
 def _describe_drops(drops: Mapping[str, int]) -> str:
