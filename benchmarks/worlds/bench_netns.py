@@ -24,8 +24,8 @@ FIRST = 100  # hosts
 MAX_RUNS = 7
 RESOLUTION = 1.1  # the search ends when an invalid run has at most this many times the hosts of a valid one
 INVALID = 3  # exit code
-# The default node switches between these two, at a time that differs from run to run. Fixing the strategy keeps a
-# short run from measuring only the cheaper one.
+# The default node may switch from the first to the second, at a time that differs from run to run. Fixing the strategy
+# keeps a short run from measuring only the cheaper one.
 STRATEGIES = "subscription", "shortest_path"
 
 
