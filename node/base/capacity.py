@@ -37,6 +37,7 @@ EARLY_CONTROL_BYTES = 256 << 10  # encoded messages that wait for the colored tr
 CLIENTS = 256
 FILTERS_PER_CLIENT = 1024
 DURABLE_PUBLISHERS = 1024  # cursors of one durable subscriber, and routes to logs
+DURABLE_FILTERS = FilterLimit(32768, 65536, 2 << 20)  # of all durable subscribers, at one publisher
 CLIENT_FILTERS = FilterLimit(4096, 12288, 1 << 20)  # subscriptions of all programs
 DEVICE_FILTERS = FilterLimit(4096, 12288, 128 << 10)  # subscriptions of all devices
 CLIENT_ADVERTISEMENTS = FilterLimit(256, 4096, 192 << 10)  # distinct filters, including those withdrawn recently

@@ -280,7 +280,7 @@ class SessionRouter(Router, Protocol):
         """Subscribe to several filters with as few messages as possible."""
 
     def mode(self) -> str:
-        """Return how this node forwards events at present: "tree", "broadcast", or "dual" for both."""
+        """Return how this node forwards events at present: "tree" or "broadcast"."""
 
     def synchronized_links(self) -> list[LinkId]:
         """Return the tree links on which no filter is held back."""

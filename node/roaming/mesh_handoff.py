@@ -1,4 +1,4 @@
-"""The handoff of handoff.py in a network where some or all brokers have no tree.
+"""The handoff of handoff.py in a network that has no tree, or may leave it.
 
 STOP is flooded by broadcasts and records its route, like a route request of DSR (RFC 4728). HANDED and FETCH follow
 that route with per-hop acknowledgements. No FIFO channel keeps STOP behind the subscriptions and the events in transit,
@@ -49,9 +49,9 @@ class MeshHandoffs(Handoffs):
         return self._routing.mode() != "tree"
 
     def _flood(self, message: wire.Stop, previous_hop: NodeId | None, is_nearby: bool) -> None:
-        if self._routing.mode() != "broadcast":
+        if not self._broadcasts():
             super()._flood(message, previous_hop, is_nearby)
-        if self._broadcasts() and (not is_nearby or self._is_on_the_way(message)):
+        elif not is_nearby or self._is_on_the_way(message):
             head_start = HEAD_START * self._config.handoff_wait
             delay = head_start if previous_hop is None else JITTER * self._env.random.random()
             self._env.call_later(delay, lambda: self._endpoint.broadcast(wire.StopFlood(message, is_nearby)))

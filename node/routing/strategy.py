@@ -89,7 +89,7 @@ class Strategy(Component):
         self.links: dict[LinkId, AnnouncedFilters] = {}  # the open tree links
 
     def mode(self) -> str:
-        """Return how this node forwards events at present: "tree", "broadcast", or "dual" for both."""
+        """Return how this node forwards events at present: "tree" or "broadcast"."""
         return "tree" if self.uses_tree else "broadcast"
 
     # ---- neighbors

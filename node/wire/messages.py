@@ -1900,44 +1900,46 @@ class Neighbors(Message):
 class Distances(Message):
     """Follows a beacon, with the strategy shortest_path: how far each host is, and which of their filters the sender has."""
 
-    __slots__ = ("hosts", "distances", "checksum", "hashes")
-    _fields: ClassVar = ("hosts", "distances", "checksum", "hashes")
+    __slots__ = ("hosts", "distances", "checksum", "serials")
+    _fields: ClassVar = ("hosts", "distances", "checksum", "serials")
     code: ClassVar = 15
     name: ClassVar = "DISTANCES"
     family: ClassVar = "neighbors"
     scope: ClassVar = "hop"
 
-    def __init__(self, hosts: tuple[tuple[NodeId, bytes], ...], distances: bytes, checksum: int, hashes: bytes = b"") -> None:
+    def __init__(self, hosts: tuple[tuple[NodeId, bytes], ...], distances: bytes, checksum: int, serials: bytes = b"") -> None:
         self.hosts: Final = hosts  # as in NEIGHBORS; the message fits a datagram even if each host needs a block
         self.distances: Final = distances  # 0.25 s: one byte for each host: the age of its latest news, plus the cost of the links
-        self.checksum: Final = checksum  # of the hosts that have filters, and the hashes of those filters
-        self.hashes: Final = hashes  # if a neighbor's checksum differs: two bytes for each host's filters
+        self.checksum: Final = checksum  # of the hosts that have announced filters, and their serial numbers
+        self.serials: Final = serials  # if a neighbor's checksum differs: two bytes for each host, which give the generation and version of its filters
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:
-        return (self.hosts, self.distances, self.checksum, self.hashes)
+        return (self.hosts, self.distances, self.checksum, self.serials)
 
 
 @final
 class HostFilters(Message):
-    """All filters of one host, flooded with the strategy shortest_path."""
+    """Changes to the filters of one host, flooded with the strategy shortest_path."""
 
-    __slots__ = ("host", "version", "age", "filters")
-    _fields: ClassVar = ("host", "version", "age", "filters")
+    __slots__ = ("host", "generation", "after", "version", "age", "changes")
+    _fields: ClassVar = ("host", "generation", "after", "version", "age", "changes")
     code: ClassVar = 16
     name: ClassVar = "HOST_FILTERS"
     family: ClassVar = "subscriptions"
     scope: ClassVar = "hop"
 
-    def __init__(self, host: NodeId, version: tuple[int, int], age: int, filters: tuple[tuple[Filter, int], ...]) -> None:
+    def __init__(self, host: NodeId, generation: int, after: int, version: int, age: int, changes: bytes) -> None:
         self.host: Final = host  # the subscribers' broker
-        self.version: Final = version  # a random generation, and a sequence number within it
-        self.age: Final = age  # ms: time since the host announced these filters
-        self.filters: Final = filters  # each with the seconds for which the host had had it by then
+        self.generation: Final = generation  # random; drawn at each start of that host
+        self.after: Final = after  # the version that the receiver must have; 0 for none
+        self.version: Final = version  # the version that the receiver has afterwards
+        self.age: Final = age  # ms: time since the host's latest change
+        self.changes: Final = changes  # compressed rows (wire/filter_rows.py): the steps from the previous row's version and slot, the seconds for which the host had had the filter by then, and the filter or null
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:
-        return (self.host, self.version, self.age, self.filters)
+        return (self.host, self.generation, self.after, self.version, self.age, self.changes)
 
 
 @final
@@ -1983,24 +1985,23 @@ class MplRequest(Message):
 
 @final
 class Mode(Message):
-    """Follows a beacon, with the strategy adaptive: the sender's mode and its estimates, each relative to its limit. Omitted while the tree is stable."""
+    """Follows a beacon, with the strategy adaptive: why the sender has left the tree, or else its estimates, each relative to its limit. Omitted while the tree is stable."""
 
-    __slots__ = ("mode", "distance", "breaks", "losses")
-    _fields: ClassVar = ("mode", "distance", "breaks", "losses")
+    __slots__ = ("cause", "breaks", "losses")
+    _fields: ClassVar = ("cause", "breaks", "losses")
     code: ClassVar = 19
     name: ClassVar = "MODE"
     family: ClassVar = "neighbors"
     scope: ClassVar = "hop"
 
-    def __init__(self, mode: int, distance: int, breaks: int, losses: int) -> None:
-        self.mode: Final = mode  # 0: tree, 1: dual, 2: broadcast
-        self.distance: Final = distance  # hops to the nearest node at which the tree cannot keep up; 5 for none
+    def __init__(self, cause: int, breaks: int, losses: int) -> None:
+        self.cause: Final = cause  # 0: still on the tree; 1: links broke; 2: links lost beacons; 3: the tree saturated the channel
         self.breaks: Final = breaks  # %: rate at which radio links break
         self.losses: Final = losses  # %: share of the neighbors' beacons that are lost
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:
-        return (self.mode, self.distance, self.breaks, self.losses)
+        return (self.cause, self.breaks, self.losses)
 
 
 @final
@@ -2946,14 +2947,14 @@ class Nrep(Message):
 class Heartbeat(Message):
     """The end of a node's log. Flooded inside the beacons, and only in a network with durable subscriptions."""
 
-    __slots__ = ("source", "epoch", "nonce", "has_subscribers", "filters", "sequence", "previous", "first_slot", "silences", "route")
-    _fields: ClassVar = ("source", "epoch", "nonce", "has_subscribers", "filters", "sequence", "previous", "first_slot", "silences", "route")
+    __slots__ = ("source", "epoch", "nonce", "has_subscribers", "filters", "sequence", "previous", "first_slot", "silences", "route", "new_slots")
+    _fields: ClassVar = ("source", "epoch", "nonce", "has_subscribers", "filters", "sequence", "previous", "first_slot", "silences", "route", "new_slots")
     code: ClassVar = 230
     name: ClassVar = "HEARTBEAT"
     family: ClassVar = "recovery"
     scope: ClassVar = "hop"
 
-    def __init__(self, source: NodeId, epoch: Epoch, nonce: int, has_subscribers: bool, filters: tuple[Filter, ...], sequence: int | None, previous: tuple[Epoch, int] | None, first_slot: int, silences: bytes, route: tuple[NodeId, ...]) -> None:
+    def __init__(self, source: NodeId, epoch: Epoch, nonce: int, has_subscribers: bool, filters: tuple[Filter, ...], sequence: int | None, previous: tuple[Epoch, int] | None, first_slot: int, silences: bytes, route: tuple[NodeId, ...], new_slots: bytes = b"") -> None:
         self.source: Final = source  # a broker or device
         self.epoch: Final = epoch  # its boot epoch
         self.nonce: Final = nonce  # random; identifies this heartbeat
@@ -2964,29 +2965,33 @@ class Heartbeat(Message):
         self.first_slot: Final = first_slot  # the slot to which the first silence belongs
         self.silences: Final = silences  # one byte per slot: the number of the latest events that did not match
         self.route: Final = route  # brokers visited, the sender last
+        self.new_slots: Final = new_slots  # five bytes for each slot that a heartbeat's filters have lately got: its index in the silences, and the start of the filters' hash
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:
-        return (self.source, self.epoch, self.nonce, self.has_subscribers, self.filters, self.sequence, self.previous, self.first_slot, self.silences, self.route)
+        return (self.source, self.epoch, self.nonce, self.has_subscribers, self.filters, self.sequence, self.previous, self.first_slot, self.silences, self.route, self.new_slots)
 
 
 @final
 class LogRequest(Message):
     """A durable subscriber asks a publisher for the next events of its log."""
 
-    __slots__ = ("subscriber", "publisher", "request", "is_retry", "filters", "position", "age", "held", "received_bytes", "max_bytes")
-    _fields: ClassVar = ("subscriber", "publisher", "request", "is_retry", "filters", "position", "age", "held", "received_bytes", "max_bytes")
+    __slots__ = ("subscriber", "publisher", "request", "is_retry", "filters", "base", "is_delta", "changes", "position", "age", "held", "received_bytes", "max_bytes")
+    _fields: ClassVar = ("subscriber", "publisher", "request", "is_retry", "filters", "base", "is_delta", "changes", "position", "age", "held", "received_bytes", "max_bytes")
     code: ClassVar = 231
     name: ClassVar = "LOG_REQUEST"
     family: ClassVar = "recovery"
     scope: ClassVar = "hop"
 
-    def __init__(self, subscriber: NodeId, publisher: NodeId, request: int, is_retry: bool, filters: tuple[Filter, ...], position: tuple[Epoch, int] | None, age: int, held: tuple[tuple[Epoch, int], ...], received_bytes: int, max_bytes: int) -> None:
+    def __init__(self, subscriber: NodeId, publisher: NodeId, request: int, is_retry: bool, filters: int, base: int, is_delta: bool, changes: bytes, position: tuple[Epoch, int] | None, age: int, held: tuple[tuple[Epoch, int], ...], received_bytes: int, max_bytes: int) -> None:
         self.subscriber: Final = subscriber  # a broker or device
         self.publisher: Final = publisher  # a broker or device
         self.request: Final = request  # random; repeated in the reply
         self.is_retry: Final = is_retry  # the previous request had no reply, so the first broker looks for another route
-        self.filters: Final = filters  # the subscriber's filters
+        self.filters: Final = filters  # hash of the subscriber's filters
+        self.base: Final = base  # hash of the filters that the publisher has from the subscriber
+        self.is_delta: Final = is_delta  # the changes apply to that base; otherwise to no filters
+        self.changes: Final = changes  # compressed rows (wire/filter_rows.py): a filter to add, or the hash of one to remove
         self.position: Final = position  # the event after which to continue; null at the first contact
         self.age: Final = age  # ms: without a position: age of the subscription; the highest value means the whole log
         self.held: Final = held  # events that the subscriber has already
@@ -2995,24 +3000,25 @@ class LogRequest(Message):
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:
-        return (self.subscriber, self.publisher, self.request, self.is_retry, self.filters, self.position, self.age, self.held, self.received_bytes, self.max_bytes)
+        return (self.subscriber, self.publisher, self.request, self.is_retry, self.filters, self.base, self.is_delta, self.changes, self.position, self.age, self.held, self.received_bytes, self.max_bytes)
 
 
 @final
 class LogReply(Message):
     """The answer to LOG_REQUEST: all matching events and gaps up to a new position, oldest first."""
 
-    __slots__ = ("subscriber", "publisher", "request", "entries", "position", "is_last", "end", "slot", "hop_count")
-    _fields: ClassVar = ("subscriber", "publisher", "request", "entries", "position", "is_last", "end", "slot", "hop_count")
+    __slots__ = ("subscriber", "publisher", "request", "filters", "entries", "position", "is_last", "end", "slot", "hop_count")
+    _fields: ClassVar = ("subscriber", "publisher", "request", "filters", "entries", "position", "is_last", "end", "slot", "hop_count")
     code: ClassVar = 232
     name: ClassVar = "LOG_REPLY"
     family: ClassVar = "recovery"
     scope: ClassVar = "hop"
 
-    def __init__(self, subscriber: NodeId, publisher: NodeId, request: int, entries: tuple[tuple[int, Epoch, int, int, bytes], ...], position: tuple[Epoch, int], is_last: bool, end: tuple[Epoch, int], slot: int, hop_count: int) -> None:
+    def __init__(self, subscriber: NodeId, publisher: NodeId, request: int, filters: int, entries: tuple[tuple[int, Epoch, int, int, bytes], ...], position: tuple[Epoch, int], is_last: bool, end: tuple[Epoch, int], slot: int, hop_count: int) -> None:
         self.subscriber: Final = subscriber  # as in the request
         self.publisher: Final = publisher  # as in the request
         self.request: Final = request  # as in the request
+        self.filters: Final = filters  # hash of the filters that the publisher now has; unless they are the subscriber's, the later fields mean nothing
         self.entries: Final = entries  # kind (durable/reply_entry.py), epoch, sequence number, age in ms, and the encoded event or a part of it
         self.position: Final = position  # the new position
         self.is_last: Final = is_last  # the log has no further committed event
@@ -3022,7 +3028,7 @@ class LogReply(Message):
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:
-        return (self.subscriber, self.publisher, self.request, self.entries, self.position, self.is_last, self.end, self.slot, self.hop_count)
+        return (self.subscriber, self.publisher, self.request, self.filters, self.entries, self.position, self.is_last, self.end, self.slot, self.hop_count)
 
 
 @final

@@ -31,6 +31,8 @@ class Totals:
         self._own_prefix = f"{node}."  # of the ids of this node's events
         self.started = 0.0  # s
         self.position: dict[str, Any] | None = None
+        self.left_tree: dict[str, Any] | None = None  # the record `mode_changed`
+        self.left_tree_at = 0.0  # s
         self.interfaces: dict[str, dict[str, Any]] = {}  # by name
         self.signals: dict[str, dict[NodeId, int]] = {}  # dBm, by interface and peer
         self.counters = Counter(
@@ -60,6 +62,9 @@ class Totals:
             self.dropped_datagrams.update({row["reason"]: row["datagrams"] for row in fields["dropped"]})
         elif kind == "position":
             self.position = fields
+        elif kind == "mode_changed":
+            self.left_tree = fields
+            self.left_tree_at = now
         elif kind == "node_started":
             self.started = now
 
@@ -100,6 +105,7 @@ def _broker_topology(broker: Broker, totals: Totals) -> dict[str, Any]:
     return {
         "role": "broker",
         "mode": broker.routing.mode(),
+        "left_tree": _left_tree(broker, totals),
         "neighbors": [_neighbor(broker, neighbor, totals) for neighbor in sorted(broker.neighbors.two_way)],
         "unheard_by": sorted(broker.neighbors.unheard_by()),
         "leader": tree.leader,
@@ -110,10 +116,19 @@ def _broker_topology(broker: Broker, totals: Totals) -> dict[str, Any]:
     }
 
 
+def _left_tree(broker: Broker, totals: Totals) -> dict[str, Any] | None:
+    if totals.left_tree is None:
+        return None
+    now = broker.endpoint.env.now() * broker.config.time_scale
+    seconds_ago = round(now - totals.left_tree_at, 3)
+    return {"seconds_ago": seconds_ago, "cause": totals.left_tree["cause"], "neighbor": totals.left_tree["neighbor"]}
+
+
 def _device_topology(device: Device) -> dict[str, Any]:
     return {
         "role": "device",
         "mode": None,
+        "left_tree": None,
         "neighbors": [],
         "unheard_by": [],
         "leader": None,

@@ -129,7 +129,7 @@ class OneHopTransport:
         except wire.Malformed as error:
             self._endpoint.dropped(error.reason)
             return
-        if isinstance(message, (wire.StrategyEvent, wire.StrategyControl)):
+        if isinstance(message, (wire.StrategyEvent, wire.StrategyControl, wire.HostFilters)):
             self._listener.routed_message((sender.node, self._endpoint.local.node), message)
         elif message is not None:
             self._endpoint.dropped("misplaced")

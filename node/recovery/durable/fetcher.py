@@ -24,6 +24,7 @@ from typing import NamedTuple
 from roamcast.node import schema, wire
 from roamcast.node.environment import Runtime
 from roamcast.node.recovery.durable.cursor import Cursor, LogPosition, Registration
+from roamcast.node.recovery.durable.filter_upload import NO_FILTERS, FilterSet, next_upload
 from roamcast.node.recovery.durable.reorder_buffer import ReorderBuffer
 from roamcast.node.recovery.durable.reply_entry import GAPS, Entry, Kind
 from roamcast.node.recovery.durable.sink import Arrival, Sink
@@ -50,6 +51,8 @@ class Request(NamedTuple):
     sent_at: float  # s
     timeout: float  # s
     digest: str
+    wanted: FilterSet  # the subscriber's
+    uploaded: FilterSet  # the filters that the publisher should have afterwards
     highest: dict[Epoch, int]  # of the handled and held events
     heartbeat: wire.Heartbeat | None
 
@@ -71,14 +74,16 @@ class Fetcher:
         self._buffer = buffer
         self._partial = b""  # the start of the large event after `_partial_after`
         self._partial_after: LogPosition | None = None
+        self._uploaded = NO_FILTERS  # as confirmed by the publisher
+        self._uploaded_in: Epoch | None = None
 
     def close(self) -> None:
         """Drop a partly received event."""
         self._set_partial(b"")
 
-    def progress(self) -> tuple[LogPosition | None, int]:
-        """Return the position, and the bytes that have arrived of the next event."""
-        return self._cursor.position, len(self._partial)
+    def progress(self) -> tuple[LogPosition | None, int, int]:
+        """Return the position, the bytes that have arrived of the next event, and the hash of the uploaded filters."""
+        return self._cursor.position, len(self._partial), self._uploaded.hash
 
     def publisher_heard(self) -> None:
         """Note a new event or a heartbeat of the publisher."""
@@ -103,28 +108,40 @@ class Fetcher:
         buffer = self._buffer
         if self._partial_after != cursor.position:
             self._set_partial(b"")
+        epochs = [*cursor.epochs_ahead, *buffer.epochs()]
+        if heartbeat_epoch is not None:
+            epochs.append(heartbeat_epoch)
+        # A publisher that has restarted has forgotten all filters.
+        base = self._uploaded if self._uploaded_in in epochs or not epochs else NO_FILTERS
+        wanted = self._sink.filters
+        upload = next_upload(base, wanted)
         held = ((epoch, sequence) for epoch in buffer.epochs() for sequence in buffer.numbers(epoch))
         message = wire.LogRequest(
             subscriber=local,
             publisher=cursor.publisher,
             request=number,
             is_retry=False,
-            filters=self._sink.filters,
+            filters=wanted.hash,
+            base=base.hash,
+            is_delta=upload.is_delta,
+            changes=upload.changes,
             position=None if cursor.position is None else (cursor.position.epoch, cursor.position.sequence),
             age=self._sink.age(timeout) if cursor.position is None else 0,
             held=tuple(islice(held, MAX_LISTED)),
             received_bytes=len(self._partial),
             max_bytes=max_bytes,
         )
-        epochs = [*cursor.epochs_ahead, *buffer.epochs()]
-        if heartbeat_epoch is not None:
-            epochs.append(heartbeat_epoch)
         highest = {epoch: max([cursor.highest(epoch), *buffer.numbers(epoch)]) for epoch in epochs}
-        return Request(message, self._env.now(), timeout, self._sink.digest, highest, heartbeat)
+        return Request(message, self._env.now(), timeout, self._sink.digest, wanted, upload.result, highest, heartbeat)
 
     def reply_received(self, request: Request, reply: wire.LogReply, uptime: float) -> bool:
-        """Deliver a batch. Return False for an outdated reply or an invalid entry. `uptime` (s) is the host's."""
+        """Deliver a batch. Return False if there is none, or it is outdated or invalid. `uptime` (s) is the host's."""
         self.state = FetchState.IDLE
+        self._uploaded_in = reply.end[0]
+        if reply.filters != request.message.filters:
+            self._uploaded = request.uploaded if reply.filters == request.uploaded.hash else NO_FILTERS
+            return False
+        self._uploaded = request.wanted
         cursor = self._cursor
         asked_at = request.message.position
         is_in_same_epoch = cursor.position is None if asked_at is None else cursor.is_in(asked_at[0])

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Callable
 
 from roamcast.node import wire
 from roamcast.node.recovery.durable.cursor import Cursor, LogPosition
 from roamcast.node.recovery.durable.silence import last_match
+from roamcast.node.types import Epoch
 
 
 class LogEnd:
@@ -46,15 +48,14 @@ class LogEnd:
         if not reply.is_last or self.announced_at <= asked_at:
             self._heartbeat = None
 
-    def last_missing(self, cursor: Cursor, slot: int | None) -> LogPosition | None:
+    def last_missing(self, cursor: Cursor, slot_in: Callable[[Epoch], int | None]) -> LogPosition | None:
         """Return the last announced event that may match, unless it is handled or reported.
 
-        `slot` is the subscriber's in the epoch of the cursor's registration.
+        `slot_in` returns the subscriber's slot in an epoch, if it has one.
         """
         last = self._backlog_end
         if (heartbeat := self._heartbeat) is not None and heartbeat.sequence:
-            has_slot = cursor.registration is not None and cursor.registration.epoch == heartbeat.epoch
-            last = LogPosition(heartbeat.epoch, last_match(heartbeat, slot if has_slot else None))
+            last = LogPosition(heartbeat.epoch, last_match(heartbeat, slot_in(heartbeat.epoch)))
         elif heartbeat is not None and heartbeat.previous is not None:
             last = LogPosition(*heartbeat.previous)
         if last is None or last.sequence <= cursor.highest(last.epoch):

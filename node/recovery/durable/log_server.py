@@ -11,6 +11,7 @@ from roamcast.node import schema, wire
 from roamcast.node.base.group_commit import Database
 from roamcast.node.link.auth.signatures import Signatures
 from roamcast.node.recovery.durable.cursor import LogPosition
+from roamcast.node.recovery.durable.filter_upload import NO_FILTERS, FilterSet, apply_changes
 from roamcast.node.recovery.durable.log import STUB_PREFIX, PublicationLog
 from roamcast.node.recovery.durable.reply_entry import GAPS, Entry, Kind
 from roamcast.node.recovery.durable.silence import CLOCK_DRIFT, SilenceTable
@@ -46,22 +47,41 @@ class LogServer:
     def reply(self, request: wire.LogRequest, committed: int) -> wire.LogReply:
         """Return the next batch. The log is on disk up to the offset `committed`. Raises StorageError."""
         log = self._log
-        now = self._database.now()
-        offset, entries = self._find_start(request, now)
-        offset = self._scan(request, offset, entries, now)
-        if is_last := not log.read(offset, 1):
-            offset = max(offset, committed)
-        return wire.LogReply(
+        filters = self._register(request)
+        end = log.position_of(log.end)
+        reply = wire.LogReply(
             subscriber=request.subscriber,
             publisher=self._local.node,
             request=request.request,
-            entries=tuple(entries),
-            position=log.position_of(offset),
-            is_last=is_last,
-            end=log.position_of(log.end),
-            slot=self._slots.register(request.filters, *log.last_match(request.filters)),
+            filters=filters.hash,
+            entries=(),
+            position=end,
+            is_last=True,
+            end=end,
+            slot=self._slots.requested(filters, request.subscriber) if filters.filters else 0,
             hop_count=0,
         )
+        if not filters.filters or filters.hash != request.filters:
+            return reply
+        now = self._database.now()
+        offset, entries = self._find_start(request, now)
+        offset = self._scan(request, reply.slot, offset, entries, now)
+        if is_last := not log.read(offset, 1):
+            offset = max(offset, committed)
+        return reply._replace(entries=tuple(entries), position=log.position_of(offset), is_last=is_last)
+
+    def _register(self, request: wire.LogRequest) -> FilterSet:
+        """Apply a request's changes (filter_upload.py), and return the resulting filters. Any such get a slot."""
+        slots = self._slots
+        filters = slots.filters_of(request.filters)
+        if filters is None:
+            base = slots.filters_of(request.base) if request.is_delta else NO_FILTERS
+            filters = NO_FILTERS if base is None else apply_changes(base, request.changes)
+        if request.base != filters.hash:
+            slots.release(request.base, request.subscriber)
+        if filters.filters and slots.filters_of(filters.hash) is None:
+            slots.add(filters, request.subscriber, *self._log.last_match(filters.filters))
+        return filters
 
     def _find_start(self, request: wire.LogRequest, now: float) -> tuple[int, list[Entry]]:
         """Return the offset after which to read, and the gap before that offset, if there is one."""
@@ -78,11 +98,11 @@ class LogServer:
         kind = Kind.OVERFLOW if truncation.data == b"overflow" else Kind.LOG_LOST
         return log.start, [self._entry(kind, truncation, now)]
 
-    def _scan(self, request: wire.LogRequest, offset: int, entries: list[Entry], now: float) -> int:
+    def _scan(self, request: wire.LogRequest, slot: int, offset: int, entries: list[Entry], now: float) -> int:
         """Append the entries after an offset, and return the offset up to which they are complete."""
         room = max_bytes = min(request.max_bytes, MAX_BATCH_BYTES)
         for row in self._log.read(offset, SCAN_BYTES):
-            if (entry := self._entry_for(request, row, now)) is not None:
+            if (entry := self._entry_for(request, slot, row, now)) is not None:
                 if entries and entry.kind in GAPS and entries[-1].kind == entry.kind:
                     entries[-1] = entry
                 elif entries and (len(entry.data) > room or len(entries) == MAX_ENTRIES):
@@ -96,11 +116,11 @@ class LogServer:
             offset = row.key
         return offset
 
-    def _entry_for(self, request: wire.LogRequest, row: Row, now: float) -> Entry | None:
+    def _entry_for(self, request: wire.LogRequest, slot: int, row: Row, now: float) -> Entry | None:
         """Return a row's entry, or None if the filters hide the event."""
         if (event := decode_event(row.data.removeprefix(STUB_PREFIX))) is None:
             return self._entry(Kind.LOG_LOST, row, now)
-        if not any(subscription.matches(event.attributes) for subscription in request.filters):
+        if not self._slots.matches(slot, event.attributes):
             return None
         if (event.epoch, event.sequence) in request.held:
             return self._entry(Kind.HELD, row, now)

@@ -9,7 +9,7 @@ before it.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import partial
 
@@ -19,9 +19,11 @@ from roamcast.node.base.group_commit import Database
 from roamcast.node.base.interfaces import LocalNode
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Filter
+from roamcast.node.filters.widening import sort_key
 from roamcast.node.link.auth.signatures import Signatures
 from roamcast.node.link.recovery_budget import RecoveryBudget
 from roamcast.node.recovery.durable.cursor import Cursor
+from roamcast.node.recovery.durable.filter_upload import FilterSet
 from roamcast.node.recovery.durable.lag import Lag
 from roamcast.node.recovery.durable.log import PublicationLog
 from roamcast.node.recovery.durable.log_server import LogServer
@@ -56,7 +58,7 @@ STORAGE_ADVICE = "free some space on the node's disk if it is full"
 Message = wire.Heartbeat | wire.LogRequest | wire.LogReply
 
 
-def fit_heartbeat(filters: tuple[Filter, ...]) -> bool:
+def fit_heartbeat(filters: Iterable[Filter]) -> bool:
     """Return whether a heartbeat may announce these filters."""
     return sum(len(one.key) for one in filters) <= MAX_ANNOUNCED_BYTES
 
@@ -82,7 +84,7 @@ class DurableParticipant:
         self._clients = clients
         self._send = send
         self.log = PublicationLog(database, node.local.epoch, node.config.log_bytes)
-        self._slots = SilenceTable()
+        self._slots = SilenceTable(node.limiter)
         self._server = LogServer(node.local, database, self.log, self._slots, signatures)
         self._scheduler = FetchScheduler(
             node, lambda request: self._send_to(request.publisher, request), budget, self._subscriber_count
@@ -194,7 +196,7 @@ class DurableParticipant:
         """Return the messages that tell a newly attached device whether any node has durable subscribers."""
         if self._subscriber_heartbeat is None or not self._has_audience():
             return []
-        return [self._subscriber_heartbeat._replace(filters=(), route=())]
+        return [self._subscriber_heartbeat._replace(filters=(), route=(), new_slots=b"")]
 
     def greeting_received(self, heartbeat: wire.Heartbeat) -> None:
         # With an audience, the greeting may be older than a heartbeat that has already arrived.
@@ -236,7 +238,7 @@ class DurableParticipant:
         if previous is None or previous.epoch != heartbeat.epoch:
             self._announce_until = self._env.now() + HEARTBEAT_INTERVAL
         if heartbeat.filters:
-            self._register(heartbeat.filters)
+            self._register(FilterSet.of(heartbeat.filters), source)
         if heartbeat.has_subscribers:
             if not self._has_remote_audience():
                 self._news_at = self._env.now()
@@ -246,17 +248,17 @@ class DurableParticipant:
                 self.trigger_heartbeat()
         self._notify_streams(heartbeat)
 
-    def _register(self, filters: tuple[Filter, ...]) -> None:
+    def _register(self, filters: FilterSet, subscriber: NodeId) -> None:
         # Only a request may evict the slot of another subscriber.
-        if filters not in self._slots and not self._slots.is_full():
-            self._slots.register(filters, *self.log.last_match(filters))
-        self._slots.announced(filters)
+        if self._slots.filters_of(filters.hash) is None and not self._slots.is_full():
+            self._slots.add(filters, subscriber, *self.log.last_match(filters.filters))
+        self._slots.announced(filters, subscriber)
 
     def _announcement(self) -> tuple[Filter, ...]:
         if not self._subscribers or self._env.now() > self._announce_until:
             return ()
-        filters = self._env.random.choice(list(self._subscribers.values())).filters
-        return filters if fit_heartbeat(filters) else ()
+        filters = self._env.random.choice(list(self._subscribers.values())).filters.filters
+        return tuple(sorted(filters, key=sort_key)) if fit_heartbeat(filters) else ()
 
     def _subscriber_count(self) -> int:
         """Return the number of nodes with durable subscribers, including this one."""
@@ -314,6 +316,7 @@ class DurableParticipant:
             first_slot=self._slots.first_slot,
             silences=self._slots.silences(self.log.sequence),
             route=(),
+            new_slots=self._slots.take_new_slots() if has_published else b"",
         )
         if self._subscribers:
             self._subscriber_heartbeat = heartbeat

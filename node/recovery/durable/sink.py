@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import NamedTuple, Protocol
 
 from roamcast.node import wire
-from roamcast.node.filters import Filter
 from roamcast.node.recovery.durable.cursor import Cursor
+from roamcast.node.recovery.durable.filter_upload import FilterSet
 from roamcast.node.recovery.durable.gap import Gap
 
 
@@ -21,7 +21,7 @@ class Arrival(NamedTuple):
 class Sink(Protocol):
     """The subscriber, as its streams see it. `subscriber.Subscriber` documents the members."""
 
-    filters: tuple[Filter, ...]
+    filters: FilterSet
     digest: str
     room: int
 

@@ -7,13 +7,14 @@ it has already asked for, and does not count the time as waiting.
 
 Every event up to the cursor's position is delivered, matches no subscription of its time, or lies in a reported gap.
 An event is delivered at most once, and either in its publisher's order or marked as late. After MAX_WAIT without
-progress, the stream reports a gap and delivers the held events. The position then stays before the hole, so the missing
-events can still be fetched.
+progress, in which the publisher was asked MIN_REQUESTS times, the stream reports a gap and delivers the held events.
+The position then stays before the hole, so the missing events can still be fetched.
 """
 
 from __future__ import annotations
 
 import math
+from collections import deque
 from collections.abc import Callable
 
 from roamcast.node import wire
@@ -22,13 +23,15 @@ from roamcast.node.recovery.durable.cursor import Cursor, LogPosition, Registrat
 from roamcast.node.recovery.durable.fetcher import Fetcher, FetchState, Request
 from roamcast.node.recovery.durable.log_end import LogEnd
 from roamcast.node.recovery.durable.reorder_buffer import ReorderBuffer
-from roamcast.node.recovery.durable.silence import hash_filters, last_match, silences_of
+from roamcast.node.recovery.durable.silence import last_match, silences_of
 from roamcast.node.recovery.durable.sink import Arrival, Sink
 from roamcast.node.types import AGE_ERROR, Epoch, NodeId
 
 # After this many seconds without progress, missing events are reported and held ones are delivered. The wait spans
 # four heartbeats, each of which can bring a new route. A longer one would avoid more notices, but stall newer events.
 MAX_WAIT = 60.0
+# A notice needs this many requests in vain, so that neither a lost request nor a long queue causes one.
+MIN_REQUESTS = 3
 # The routing usually fills a hole by itself within this many seconds, so a request waits that long.
 REORDER_DELAY = 1.0
 # After this many hidden events, the program gets a cursor without an event. Each such update costs the program a write,
@@ -60,6 +63,7 @@ class Stream:
         self._heartbeat: wire.Heartbeat | None = None  # the latest, until the position has reached it
         self._at_heartbeat: LogPosition | None = None  # the highest handled event when the previous heartbeat arrived
         self._hidden = 0  # events that heartbeats have skipped since the last cursor without an event
+        self._requested_at: deque[float] = deque(maxlen=MIN_REQUESTS + 1)  # s, of the latest requests
         # The wait for the events before the held ones.
         self._waiting_since = 0.0  # s
         self._timer: Timer | None = None
@@ -101,6 +105,7 @@ class Stream:
     def heartbeat_received(self, heartbeat: wire.Heartbeat) -> None:
         """Skip the hidden events, or fetch the missing ones."""
         earlier = self._at_heartbeat
+        self._buffer.learn_slot(heartbeat)
         # Without a slot, a heartbeat may show only hidden events. No notice is due while a probe can still tell.
         if self._last_missing() is None or (self._fetcher.state is FetchState.IDLE and not self._needs_fetch()):
             self._missing_since = self._env.now()
@@ -154,7 +159,8 @@ class Stream:
             self._enter_epoch(self._heartbeat)
         for epoch in self._buffer.epochs():
             for position in self._buffer.lowest(epoch):
-                if self._buffer.slot(epoch) is None:
+                registration = self._buffer.registration()
+                if registration is None or registration.epoch != epoch:
                     self._adopt_slot(self._buffer[position])
                 if not cursor.is_in(epoch) and epoch not in cursor.epochs_ahead:
                     break
@@ -173,7 +179,7 @@ class Stream:
         """Register without a request, if an event names the slot, and its silence leaves nothing to fetch."""
         cursor = self.cursor
         event = arrival.event
-        wanted = hash_filters(self._sink.filters)
+        wanted = self._sink.filters.short_hash
         silence = next((one for one in silences_of(event) if one.filters == wanted), None)
         if silence is None or cursor.has_hole():
             return
@@ -189,7 +195,9 @@ class Stream:
         """Move to the start of the heartbeat's epoch without a request, if nothing is missing before."""
         at = self.cursor.position
         if at is None:
-            may_enter = heartbeat.previous is None and LogPosition(heartbeat.epoch, 1) in self._buffer
+            slot = self._buffer.slot(heartbeat.epoch)
+            is_silent = slot is not None and last_match(heartbeat, slot) == 0
+            may_enter = heartbeat.previous is None and (is_silent or LogPosition(heartbeat.epoch, 1) in self._buffer)
         else:
             may_enter = heartbeat.previous == at and at.epoch not in self._buffer.epochs()
         if may_enter and not self.cursor.has_hole():
@@ -223,15 +231,22 @@ class Stream:
         if not self._buffer or not self._sink.is_ready():
             return
         remaining = self._waiting_since + MAX_WAIT - self._env.now()
-        if remaining > REORDER_DELAY:
-            self._timer = self._env.call_later(remaining, self._check_wait)
+        if remaining > REORDER_DELAY or not self._has_asked_in_vain(self._waiting_since):
+            self._timer = self._env.call_later(max(remaining, REORDER_DELAY), self._check_wait)
             return
         for epoch in sorted(self._buffer.epochs(), key=self._estimated_order):
             self._give_up(epoch)
 
+    def _has_asked_in_vain(self, since: float) -> bool:
+        """Return whether enough requests since a time (s) have had their chance. If not, ask for further ones."""
+        latest = self._env.now() - REORDER_DELAY
+        if sum(since <= time <= latest for time in self._requested_at) >= MIN_REQUESTS:
+            return True
+        self._fetch(self, 0.0)
+        return False
+
     def _last_missing(self) -> LogPosition | None:
-        registration = self._buffer.registration()
-        return self.end.last_missing(self.cursor, None if registration is None else registration.slot)
+        return self.end.last_missing(self.cursor, self._buffer.slot)
 
     def _check_missing(self) -> None:
         """Report the announced events that neither arrive nor precede a held event."""
@@ -242,7 +257,8 @@ class Stream:
         if self._sink.age(self.end.announced_at - now) < 0:  # the events precede all subscriptions
             return
         remaining = self._missing_since + MAX_WAIT - now
-        if remaining > REORDER_DELAY or self._buffer:  # `_give_up` comes first, and may leave nothing to report
+        # With held events, `_give_up` comes first, and may leave nothing to report.
+        if remaining > REORDER_DELAY or self._buffer or not self._has_asked_in_vain(self._missing_since):
             self._missing_timer = self._env.call_later(max(remaining, REORDER_DELAY), self._check_missing)
             return
         self.end.mark_reported(last)
@@ -275,6 +291,7 @@ class Stream:
     # ---- fetching
     def request(self, local: NodeId, number: int, max_bytes: int, timeout: float) -> Request:
         """Return the request for the next batch. Its reply is expected within `timeout` (s)."""
+        self._requested_at.append(self._env.now())
         heartbeat_epoch = None if self._at_heartbeat is None else self._at_heartbeat.epoch
         return self._fetcher.request(local, number, max_bytes, timeout, self._heartbeat, heartbeat_epoch)
 
@@ -282,7 +299,7 @@ class Stream:
         """Deliver a batch, and return whether the stream has advanced. `uptime` (s) is the host's."""
         before = self._fetcher.progress()
         if not self._fetcher.reply_received(request, reply, uptime):
-            return False
+            return before != self._fetcher.progress()
         self.end.reply_received(reply, request.sent_at, self._env.now())
         if reply.is_last and self._heartbeat is request.heartbeat:
             self._heartbeat = None

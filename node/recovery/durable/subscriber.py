@@ -23,13 +23,12 @@ from roamcast.node.link.auth.signatures import Signatures
 from roamcast.node.recovery.carry.retained import replaces
 from roamcast.node.recovery.durable.credit import UPDATE_COST
 from roamcast.node.recovery.durable.cursor import Cursor, LogPosition
+from roamcast.node.recovery.durable.filter_upload import NO_FILTERS, FilterSet
 from roamcast.node.recovery.durable.gap import Gap
 from roamcast.node.recovery.durable.lag import Lag
 from roamcast.node.recovery.durable.scheduler import FetchScheduler
 from roamcast.node.recovery.durable.sink import Arrival
 from roamcast.node.recovery.durable.stream import Stream
-from roamcast.node.routing.announcements.announced import WILDCARD
-from roamcast.node.routing.table import batches
 from roamcast.node.types import EventId, NodeId
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.wire.events import MAX_AGE, id_text
@@ -77,13 +76,13 @@ class Subscriber:
     """Matches the events of its streams against the subscriptions, and passes them to the program as a `sink.Sink`.
 
     Attributes:
-        filters: The filters for a request, or the wildcard if there are too many.
+        filters: The filters of all subscriptions.
         digest: Identifies the subscriptions.
         room: The bytes that the streams may still hold.
     """
 
     def __init__(self, ctx: Context, client: str, on_update: OnUpdate) -> None:
-        self.filters: tuple[Filter, ...] = ()
+        self.filters = NO_FILTERS
         self.digest = ""
         self.room = max(ctx.node.config.cache_bytes, wire.MAX_MESSAGE)
         self._ctx = ctx
@@ -151,8 +150,7 @@ class Subscriber:
         self._ctx.scheduler.cancel(stream)
 
     def _filters_changed(self) -> None:
-        first = next(batches(self._starts), ())
-        self.filters = first if len(first) == len(self._starts) else (WILDCARD,)
+        self.filters = FilterSet.of(self._starts)
         # With the times, so that a subscription that was withdrawn and made again does not count as continued.
         keys = sorted(one.hash + repr(start).encode() for one, start in self._starts.items())
         self.digest = blake2s(b"".join(keys), digest_size=6).hexdigest()

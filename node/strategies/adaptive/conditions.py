@@ -1,11 +1,10 @@
-"""Measures how well a tree can work around this node. The measures are the same with and without a tree.
+"""Measures how well the tree can work around this node.
 
 One node sees too few link breaks for a quick and steady estimate. So each update first averages the estimate with those
 of the neighbors, and then adds the node's own sample: diffusion adaptation (Lopes and Sayed, IEEE TSP 2008).
 
 The estimator has no states, only averages. A sample is a *level*: a multiple of the limit at which the tree ceases to
-suit. The averages that decide are capped, so the time until they have decayed does not depend on how bad a disturbance
-was.
+suit.
 """
 
 from __future__ import annotations
@@ -16,6 +15,7 @@ from typing import Final, NamedTuple
 
 from roamcast.node.base.interfaces import Neighborhood
 from roamcast.node.environment import Runtime
+from roamcast.node.types import NodeId
 
 # This rate of breaks per link and second is level 1. Links then last about a minute, as among hosts at about 4 m/s with
 # a range of 150 m, where the tree ceases to keep up.
@@ -23,21 +23,14 @@ BREAK_RATE_LIMIT: Final = 0.016
 # This share of lost beacons is level 1. From there on, the tree takes about twice the airtime.
 LOSS_LIMIT: Final = 0.08
 
-# A break counts twice if the tree takes this share of the time around a node, so that even walkers leave the tree at
-# about twice this load. The weight grows with the square of the load: a break stalls more events, and there is less
-# room to send them again.
-COSTLY_LOAD: Final = 0.1
-# A weighted level counts up to this value, so that a surge of a few seconds cannot decide for minutes.
-MAX_WEIGHTED_LEVEL: Final = 2.5
-# An average counts up to this level. The margin above 1 is small, so that an estimate soon decays after a disturbance.
-MAX_LEVEL: Final = 1.3
 # A node on the tree reports its estimate only from this level on, so that a calm network sends no MODE.
 REPORT_LEVEL = 0.5
 # Samples are averaged over this many seconds, or over the node's uptime if that is shorter. A longer time would give a
 # steadier estimate, but keep fast hosts on the tree for longer.
 TIME_CONSTANT: Final = 12.0
-# The lasting instability is averaged over this many seconds, which span the lulls among fast hosts.
-LASTING_TIME: Final = 30.0
+# A lost neighbor counts only if another is lost within this many seconds. A single host that crashes, or that comes and
+# goes, is no reason to leave the tree.
+BREAK_MEMORY: Final = 30.0
 # The losses of a neighbor do not count once it has been silent for this many beacon intervals. It has then missed two
 # beacons in a row, so it has probably left, and will count as a break.
 MAX_SILENCE: Final = 2.3
@@ -66,7 +59,6 @@ class ConditionEstimator:
     Attributes:
         estimate: The average to report, with this node's latest sample.
         levels: The average to decide by, in which this node weighs no more than a neighbor.
-        lasting_instability: A slower average of those levels, in which breaks weigh more under load.
     """
 
     def __init__(self, env: Runtime, neighbors: Neighborhood, is_busy: Callable[[], bool]) -> None:
@@ -74,19 +66,28 @@ class ConditionEstimator:
         self._env = env
         self._neighbors = neighbors
         self._busy_at = -math.inf  # s
-        self._breaks = 0
+        self._breaks = 0  # since the last sample
+        self._last_lost: NodeId | None = None
+        self._last_lost_at = -math.inf  # s
+        self._is_last_counted = False
         self._started_at = self.updated_at = math.inf  # s
         self.estimate = self.levels = Conditions(0.0, 0.0)
-        self.lasting_instability = 0.0
 
     def start(self) -> None:
         self._started_at = self.updated_at = self._env.now()
 
-    def count_break(self) -> None:
-        self._breaks += 1
+    def count_break(self, neighbor: NodeId) -> None:
+        """Note the loss of a neighbor."""
+        now = self._env.now()
+        has_company = neighbor != self._last_lost and now - self._last_lost_at <= BREAK_MEMORY
+        if has_company:
+            self._breaks += 1 if self._is_last_counted else 2
+        self._last_lost = neighbor
+        self._last_lost_at = now
+        self._is_last_counted = has_company
 
-    def update(self, reported: Collection[Conditions], load: float) -> None:
-        """Add a sample, given the neighbors' estimates and the share of the time that the tree takes around here."""
+    def update(self, reported: Collection[Conditions]) -> None:
+        """Add a sample, given the neighbors' estimates."""
         elapsed = self._env.now() - self.updated_at
         self.updated_at = self._env.now()
         gain = 1 - math.exp(-elapsed / min(self.updated_at - self._started_at, TIME_CONSTANT))
@@ -95,13 +96,10 @@ class ConditionEstimator:
         nodes = 1 + len(reported) + silent
         weight = min(nodes / (1 + MIN_DEGREE), 1.0)
         means = [
-            min((sum(values) + silent * min(values[0], unreported)) / nodes, MAX_LEVEL / weight)
+            (sum(values) + silent * min(values[0], unreported)) / nodes
             for unreported, *values in zip(UNREPORTED, self.estimate, *reported, strict=True)
         ]
         self.levels = Conditions(weight * means[0], weight * means[1])
-        weighted = self.levels.breaks * (1 + (load / COSTLY_LOAD) ** 2)
-        lasting = min(max(weighted, self.levels.losses), MAX_WEIGHTED_LEVEL)
-        self.lasting_instability += (1 - math.exp(-elapsed / LASTING_TIME)) * (lasting - self.lasting_instability)
         sample = self._sample(elapsed)
         self.estimate = Conditions(*[mean + gain * (new - mean) for mean, new in zip(means, sample, strict=True)])
 

@@ -14,7 +14,7 @@ from roamcast.node import wire
 
 # The index of each message's patterns, and the messages that the paper sends once per pattern.
 PATTERNS = {wire.Sub: 0, wire.Unsub: 0, wire.SubFlush: 0, wire.Snapshot: 2, wire.Rec: 1, wire.InformedActivate: 3}
-PATTERNS |= {wire.Adv: 0, wire.Unadv: 0, wire.AdvSnapshot: 2, wire.HostFilters: 3}
+PATTERNS |= {wire.Adv: 0, wire.Unadv: 0, wire.AdvSnapshot: 2}
 SINGLE = frozenset((wire.Sub, wire.Unsub))
 
 
