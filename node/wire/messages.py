@@ -1122,39 +1122,41 @@ class AdvSnapshot(Message):
 class Relay(Message):
     """One hop of a multi-hop message; retransmitted until RELAY_ACK arrives or the sender gives up."""
 
-    __slots__ = ("number", "message")
-    _fields: ClassVar = ("number", "message")
+    __slots__ = ("number", "message", "ack_delay")
+    _fields: ClassVar = ("number", "message", "ack_delay")
     code: ClassVar = 28
     name: ClassVar = "RELAY"
     family: ClassVar = "tree"
     scope: ClassVar = "hop"
 
-    def __init__(self, number: int, message: Message) -> None:
+    def __init__(self, number: int, message: Message, ack_delay: bytes = b"") -> None:
         self.number: Final = number  # counts the messages that the sender relays to this neighbor
         self.message: Final = message  # the relayed message
+        self.ack_delay: Final = ack_delay  # 10 ms: the time for which the acknowledgement may wait for that of a later RELAY
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:
-        return (self.number, self.message)
+        return (self.number, self.message, self.ack_delay)
 
 
 @final
 class RelayAck(Message):
     """Acknowledges the RELAY with this number."""
 
-    __slots__ = ("number",)
-    _fields: ClassVar = ("number",)
+    __slots__ = ("number", "earlier")
+    _fields: ClassVar = ("number", "earlier")
     code: ClassVar = 29
     name: ClassVar = "RELAY_ACK"
     family: ClassVar = "tree"
     scope: ClassVar = "hop"
 
-    def __init__(self, number: int) -> None:
+    def __init__(self, number: int, earlier: bytes = b"") -> None:
         self.number: Final = number  # number of the RELAY
+        self.earlier: Final = earlier  # two bytes for each RELAY whose acknowledgement has waited: the lowest 16 bits of its number
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:
-        return (self.number,)
+        return (self.number, self.earlier)
 
 
 @final

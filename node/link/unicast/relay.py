@@ -7,6 +7,10 @@ On a busy channel it waits longer, and it does not give up quickly on a neighbor
 A message is *in flight* from its first try until it is acknowledged or has *failed*. `failed` is called at most once,
 and never from within `send`. A failure does not prove a loss, since only the acknowledgements may be missing. The
 receiver acknowledges every copy, and passes only the first to its handler, within DUPLICATE_WINDOW.
+
+On a loaded channel, a neighbor that has just acknowledged a message may delay the next acknowledgements
+(delayed_acks.py). Each block of such messages ends with one that needs an immediate acknowledgement, which also
+measures the round trip.
 """
 
 from __future__ import annotations
@@ -21,6 +25,7 @@ from roamcast.node.base.interfaces import Neighborhood, Radio
 from roamcast.node.environment import Timer
 from roamcast.node.link.airtime import broadcast_cost, transfer_cost
 from roamcast.node.link.congestion import MAX_SLOWDOWN, RADIO_TRIES, CongestionMonitor
+from roamcast.node.link.unicast.delayed_acks import DELAY_UNIT, NUMBER_MASK, DelayedAcks, earlier_numbers
 from roamcast.node.types import Epoch, NodeId, Peer
 from roamcast.node.util.containers import BoundedDict, ExpiringSet
 
@@ -45,6 +50,16 @@ MAX_PEERS = 256
 # After this many timeouts in a row, which are the tries of two messages, further tries to the neighbor are
 # rate-limited. The radio retries each of them while all other frames wait.
 UNRESPONSIVE_AFTER = 10
+# Acknowledgements may be delayed once this node and its neighbors take this share of the time. On a quieter channel,
+# they cause few collisions, and immediate ones reveal a loss sooner.
+DELAYED_ACK_LOAD = 0.2
+# A block lasts for this many seconds after an immediate acknowledgement. A longer one saves more acknowledgements, but
+# sends more messages after a departed neighbor.
+BLOCK_TIME = 0.6
+# A block has at most this many messages, which bounds those in the radio's queue.
+BLOCK_MESSAGES = 8
+# A delayed acknowledgement waits for up to this many seconds, in which the message that ends its block mostly arrives.
+ACK_DELAY = 0.7
 
 Handler = Callable[[Peer, wire.Message], None]
 
@@ -66,6 +81,10 @@ class _SentMessage:
         """Return whether the sender asks for a single try, because it has other paths."""
         return len(self.timeouts) == 1
 
+    def is_delayed(self) -> bool:
+        """Return whether the acknowledgement of the latest try may be delayed."""
+        return bool(self.envelope.ack_delay)
+
 
 class Relay(Component):
     """Sends and receives RELAY messages."""
@@ -84,6 +103,8 @@ class Relay(Component):
         self._finished: BoundedDict[tuple[NodeId, int], float] = BoundedDict(MAX_IN_FLIGHT)  # time of the last try
         self._seen: BoundedDict[NodeId, ExpiringSet[tuple[Epoch, int]]] = BoundedDict(MAX_PEERS)
         self._timeouts: BoundedDict[NodeId, int] = BoundedDict(MAX_PEERS)  # since the neighbor's last ACK
+        self._block_started_at: BoundedDict[NodeId, float] = BoundedDict(MAX_PEERS)  # s
+        self._acks = DelayedAcks(endpoint)
         self.hop_handlers = {wire.Relay: self._on_relay, wire.RelayAck: self._on_ack}
 
     def set_handlers(self, handlers: HopHandlers, on_unhandled: Handler | None = None) -> None:
@@ -100,6 +121,7 @@ class Relay(Component):
         force: bool = False,
         tries: int | None = None,
         may_broadcast: bool = False,
+        may_delay_ack: bool = False,
     ) -> None:
         """Send a message to a two-way neighbor or, with `force`, to any node that may still hear us.
 
@@ -107,11 +129,16 @@ class Relay(Component):
         too long or beyond MAX_IN_FLIGHT, because the caller might then close a working link.
 
         With `may_broadcast`, a busy channel gets a broadcast, which the radio does not retry (reliable/bundler.py).
+        With `may_delay_ack`, `failed` may be called ACK_DELAY later.
         """
         self._number = (self._number + 1) & 0xFFFFFFFF
-        sent = _SentMessage(
-            destination, wire.Relay(self._number, message), failed, ACK_TIMEOUTS[:tries], self._env.now(), may_broadcast
-        )
+        envelope = wire.Relay(self._number, message)
+        if may_delay_ack and self._is_in_block(destination):
+            delayed = wire.Relay(self._number, message, bytes([round(ACK_DELAY / DELAY_UNIT)]))
+            envelope = delayed if wire.fits(delayed) else envelope
+        elif may_delay_ack:
+            self._block_started_at.put(destination, self._env.now())
+        sent = _SentMessage(destination, envelope, failed, ACK_TIMEOUTS[:tries], self._env.now(), may_broadcast)
         if not wire.fits(sent.envelope):
             self._endpoint.dropped("oversize")
         elif destination not in self._neighbors.two_way and not force:
@@ -122,6 +149,13 @@ class Relay(Component):
         else:
             self._in_flight[self._number] = sent
             self._transmit(sent)
+
+    def _is_in_block(self, neighbor: NodeId) -> bool:
+        if self._monitor.reported_load < DELAYED_ACK_LOAD:
+            return False
+        if self._env.now() - self._block_started_at.get(neighbor, -math.inf) > BLOCK_TIME:
+            return False
+        return sum(sent.destination == neighbor for sent in self._in_flight.values()) < BLOCK_MESSAGES - 1
 
     def was_quiet(self) -> bool:
         """Return whether there has been too little traffic lately to explain lost beacons."""
@@ -140,8 +174,8 @@ class Relay(Component):
         return self.slowdown() >= MAX_SLOWDOWN
 
     def has_in_flight(self, neighbor: NodeId) -> bool:
-        """Return whether a message to this neighbor awaits its acknowledgement."""
-        return any(sent.destination == neighbor for sent in self._in_flight.values())
+        """Return whether a message to this neighbor awaits an immediate acknowledgement."""
+        return any(sent.destination == neighbor and not sent.is_delayed() for sent in self._in_flight.values())
 
     def abandon(self, neighbor: NodeId) -> None:
         """Fail all messages in flight to this neighbor."""
@@ -163,19 +197,24 @@ class Relay(Component):
 
     def _transmit(self, sent: _SentMessage) -> None:
         timeout = self._timeout(sent) * self._env.random.uniform(0.85, 1.15)  # jitter avoids repeated collisions
-        sent.queued = len(self._in_flight)
+        if sent.is_delayed():
+            timeout += ACK_DELAY
+        sent.queued = sum(not other.is_delayed() for other in self._in_flight.values())
         sent.tries = sent.tries + 1
         sent.sent_at = self._env.now()
         sent.timer = self._env.call_later(timeout, lambda: self._on_timeout(sent))
         responsive = self._timeouts.get(sent.destination, 0) <= UNRESPONSIVE_AFTER
         if responsive or self._endpoint.limiter.allow("relay_retries", sent.destination):
-            if sent.may_broadcast and self.is_busy():
+            if sent.may_broadcast and self.is_busy() and not sent.is_delayed():
                 self._endpoint.broadcast(sent.envelope, wire.Addressed(sent.destination, False))
             else:
                 self._endpoint.unicast(sent.destination, sent.envelope)
             self._monitor.count(wire.encoded_size(sent.envelope))
 
     def _on_timeout(self, sent: _SentMessage) -> None:
+        if sent.is_delayed():
+            self._fail(sent)
+            return
         self._timeouts.put(sent.destination, self._timeouts.get(sent.destination, 0) + 1)
         self._sample_unicast(sent, math.inf)
         # Where all beacons arrive, the first timeouts are usually due to queueing.
@@ -217,15 +256,24 @@ class Relay(Component):
             self._env.call_later(0.0, sent.failed)
 
     def _on_ack(self, sender: Peer, ack: wire.RelayAck) -> None:
+        if ack.earlier:
+            self._remove_earlier(sender.node, earlier_numbers(ack))
         sent = self._in_flight.get(ack.number)
         if sent is not None and sent.destination == sender.node:
             self._remove(sent)
             self._timeouts.pop(sender.node, None)
+            if sent.is_delayed():  # the round trip says nothing about the channel
+                return
             self._monitor.sample(self._env.now() - sent.sent_at, self._env.now())  # a lower bound after a retry
             self._sample_unicast(sent, self._env.now() - sent.sent_at)
         elif (sent_at := self._finished.get((sender.node, ack.number))) is not None:
             # Only late ACKs reveal a round trip beyond the timeout, during which retries just lengthen the queues.
             self._monitor.sample(self._env.now() - sent_at, self._env.now())
+
+    def _remove_earlier(self, neighbor: NodeId, numbers: set[int]) -> None:
+        for number, sent in list(self._in_flight.items()):
+            if sent.destination == neighbor and number & NUMBER_MASK in numbers:
+                self._remove(sent)
 
     def _on_relay(self, sender: Peer, envelope: wire.Relay) -> None:
         # A route may use a link that has just appeared. The tree's messages need both ends to know the link.
@@ -238,7 +286,7 @@ class Relay(Component):
             if self._on_unhandled is not None:
                 self._on_unhandled(sender, envelope.message)
             return
-        self._endpoint.unicast(sender.node, wire.RelayAck(envelope.number))
+        self._acks.acknowledge(sender.node, envelope)
         seen = self._seen.get(sender.node) or ExpiringSet(DUPLICATE_WINDOW)
         self._seen.put(sender.node, seen)
         if seen.add_if_new((sender.epoch, envelope.number), self._env.now()):

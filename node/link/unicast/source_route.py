@@ -178,7 +178,9 @@ class SourceRouter(Component):
         is_paced = transfer.is_fragmented or queue.is_interleaving()
         # Among paced fragments, the radio's retries find a pause much sooner than the relay's.
         may_broadcast = is_reroutable and self._may_broadcast and not is_paced
-        self._relay.send(neighbor, fragment, failed, is_reroutable or transfer.is_direct, tries, may_broadcast)
+        may_delay_ack = is_reroutable and not is_paced
+        force = is_reroutable or transfer.is_direct
+        self._relay.send(neighbor, fragment, failed, force, tries, may_broadcast, may_delay_ack)
 
     def _on_fragment_failed(self, neighbor: NodeId, transfer: Transfer) -> None:
         queue = self._waiting.get(neighbor) or FragmentQueue()

@@ -148,6 +148,7 @@ class Fetcher:
         if request.digest != self._sink.digest or not is_in_same_epoch:  # the reply would move the position back
             return False
         end = LogPosition(*reply.end)
+        self._buffer.name_slot(end.epoch, reply.slot)
         if request.highest.get(end.epoch, 0) > end.sequence:
             cursor.rewind(end)
             self._buffer.drop_beyond(end)

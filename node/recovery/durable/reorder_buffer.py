@@ -10,10 +10,9 @@ from __future__ import annotations
 from bisect import insort
 from collections.abc import Iterator, Sequence
 
-from roamcast.node import wire
 from roamcast.node.recovery.durable.cursor import Cursor, LogPosition, Registration
 from roamcast.node.recovery.durable.gap import Gap
-from roamcast.node.recovery.durable.silence import match_before, new_slot_of
+from roamcast.node.recovery.durable.silence import match_before
 from roamcast.node.recovery.durable.sink import Arrival, Sink
 from roamcast.node.types import Epoch, EventId
 from roamcast.node.wire.events import size_of
@@ -33,7 +32,7 @@ class ReorderBuffer:
         self._cursor = cursor
         self._held: dict[LogPosition, Arrival] = {}
         self._numbers: dict[Epoch, list[int]] = {}  # sorted, and never empty
-        self._named: Registration | None = None  # the slot that a heartbeat has named
+        self._named: Registration | None = None  # the slot that a heartbeat or a reply has named
 
     # ---- holding
     def __len__(self) -> int:
@@ -92,18 +91,14 @@ class ReorderBuffer:
 
     def slot(self, epoch: Epoch | None) -> int | None:
         """Return the subscriber's slot in an epoch of the publisher, if it has one."""
-        for known in (self._cursor.registration, self._named):
+        for known in (self._named, self._cursor.registration):
             if known is not None and known.filters == self._sink.digest and known.epoch == epoch:
                 return known.slot
         return None
 
-    def learn_slot(self, heartbeat: wire.Heartbeat) -> None:
-        """Take the subscriber's slot from a heartbeat that names it.
-
-        That is no registration, because the heartbeat may be older than a subscription.
-        """
-        if (slot := new_slot_of(heartbeat, self._sink.filters)) is not None:
-            self._named = Registration(self._sink.digest, heartbeat.epoch, slot)
+    def name_slot(self, epoch: Epoch, slot: int) -> None:
+        """Note the slot of the present filters. Unlike a registration, that says nothing about the position."""
+        self._named = Registration(self._sink.digest, epoch, slot)
 
     def match_before(self, position: LogPosition) -> int:
         """Return the number of the last event before a held one that may match the filters."""

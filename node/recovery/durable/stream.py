@@ -23,7 +23,7 @@ from roamcast.node.recovery.durable.cursor import Cursor, LogPosition, Registrat
 from roamcast.node.recovery.durable.fetcher import Fetcher, FetchState, Request
 from roamcast.node.recovery.durable.log_end import LogEnd
 from roamcast.node.recovery.durable.reorder_buffer import ReorderBuffer
-from roamcast.node.recovery.durable.silence import last_match, silences_of
+from roamcast.node.recovery.durable.silence import last_match, new_slot_of, silences_of
 from roamcast.node.recovery.durable.sink import Arrival, Sink
 from roamcast.node.types import AGE_ERROR, Epoch, NodeId
 
@@ -105,7 +105,8 @@ class Stream:
     def heartbeat_received(self, heartbeat: wire.Heartbeat) -> None:
         """Skip the hidden events, or fetch the missing ones."""
         earlier = self._at_heartbeat
-        self._buffer.learn_slot(heartbeat)
+        if (slot := new_slot_of(heartbeat, self._sink.filters)) is not None:
+            self._buffer.name_slot(heartbeat.epoch, slot)
         # Without a slot, a heartbeat may show only hidden events. No notice is due while a probe can still tell.
         if self._last_missing() is None or (self._fetcher.state is FetchState.IDLE and not self._needs_fetch()):
             self._missing_since = self._env.now()
@@ -170,6 +171,8 @@ class Stream:
                 self._waiting_since = self._missing_since = self._env.now()
                 if self._is_next(previous, position):
                     self._buffer.deliver_in_turn(self._buffer.take(position))
+                    # The routing has taken over, and the next event or heartbeat will show any further hole.
+                    self._fetcher.must_fetch = False
                 else:
                     self._buffer.deliver_out_of_turn(self._buffer.take(position))
         if self._heartbeat is not None and self._sink.is_ready():
