@@ -39,6 +39,11 @@ REPORT_LIFETIME: Final = 8.0
 SENDER_LOAD: Final = 0.01
 # A neighbor has lost a beacon if it is silent for this many of its beacon intervals: one, and a margin for the jitter.
 MAX_SILENCE: Final = 1.2
+# Unicasts need many retries if they take this multiple of their nominal airtime. Each further one then makes others
+# fail too.
+RETRY_FACTOR: Final = 2.5
+# From this share of the time around a node, many retries show hidden terminals, and not just weak links.
+CONTENDED_LOAD: Final = 0.3
 
 
 class Load(NamedTuple):
@@ -126,6 +131,14 @@ class ChannelLoad(Component):
         """Return whether fresh traffic fills the channel around here, and this node sends at least an equal part."""
         fresh = self.neighborhood().fresh
         return fresh >= SATURATION and self.own.fresh * self.senders()[1] >= fresh
+
+    def has_many_retries(self) -> bool:
+        """Return whether this node's unicasts have lately needed many retries."""
+        return self._monitor.unicast_factor(self._env.now()) >= RETRY_FACTOR
+
+    def is_contended(self) -> bool:
+        """Return whether the channel is so loaded that further unicasts would mostly cause further retries."""
+        return self.has_many_retries() and self.neighborhood().total() >= CONTENDED_LOAD
 
     def senders(self) -> tuple[float, int]:
         """Return the number of hosts around here that send recovery, and the number of those that could.

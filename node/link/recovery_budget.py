@@ -117,13 +117,23 @@ class RecoveryBudget:
         if now - self._updated_at >= UPDATE_INTERVAL:
             self._updated_at = now
             room = max(1 - self.load.neighborhood().fresh / SATURATION, MIN_ROOM)
-            senders, hosts = self.load.senders()
-            # Slow start: the neighbors may have met the same disturbance, and their reports take a beacon to say so.
-            share = min(room * _equal_part(senders), max(room * _equal_part(hosts), GROWTH * self.load.own.recovery))
+            share = self._share(room)
             self._own.set_rate(Rate(share * BURST_TIME, share), now)
             self._speculative.set_rate(_speculative_rate(room), now)
             self._overheard.set_rate(_speculative_rate(room), now)
         return now
+
+    def _share(self, room: float) -> float:
+        """Return this node's share of the time. `room` is 1 on an idle channel."""
+        senders, hosts = self.load.senders()
+        used = self.load.own.recovery
+        share = room * _equal_part(senders)
+        if not self.load.has_many_retries():
+            # Most senders need less than an equal part, so a node with a backlog gets its part of what they leave.
+            unused = room * CAPACITY - self.load.neighborhood().recovery
+            share = max(share, used + unused / senders)
+        # Slow start: the neighbors may have met the same disturbance, and their reports take a beacon to say so.
+        return min(share, max(room * _equal_part(hosts), GROWTH * used))
 
     def _schedule(self) -> None:
         if not self._is_scheduled:

@@ -72,6 +72,7 @@ def number_range(name: str, whole: bool) -> tuple[float, float]:
 # Each text completes "A publisher's events may be missing: ...".
 GAP_REASONS = {
     "timeout": "the publisher is out of reach, and they may still arrive",
+    "congestion": "the channel has had no room to fetch them, and they may still arrive",
     "overflow": "its log was full",
     "expired": "their lifetime is over",
     "log_lost": "its log was damaged, deleted or restored from a copy",

@@ -71,7 +71,6 @@ class _SentMessage:
     failed: Callable[[], None] | None
     timeouts: tuple[float, ...]
     first_sent_at: float
-    may_broadcast: bool
     sent_at: float = 0.0
     queued: int = 1  # messages in flight at the latest try, which may all have waited in the radio
     tries: int = 0
@@ -120,7 +119,6 @@ class Relay(Component):
         failed: Callable[[], None] | None = None,
         force: bool = False,
         tries: int | None = None,
-        may_broadcast: bool = False,
         may_delay_ack: bool = False,
     ) -> None:
         """Send a message to a two-way neighbor or, with `force`, to any node that may still hear us.
@@ -128,7 +126,6 @@ class Relay(Component):
         `failed` is called later if the destination is unreachable. It is not called for a message that is dropped as
         too long or beyond MAX_IN_FLIGHT, because the caller might then close a working link.
 
-        With `may_broadcast`, a busy channel gets a broadcast, which the radio does not retry (reliable/bundler.py).
         With `may_delay_ack`, `failed` may be called ACK_DELAY later.
         """
         self._number = (self._number + 1) & 0xFFFFFFFF
@@ -138,7 +135,7 @@ class Relay(Component):
             envelope = delayed if wire.fits(delayed) else envelope
         elif may_delay_ack:
             self._block_started_at.put(destination, self._env.now())
-        sent = _SentMessage(destination, envelope, failed, ACK_TIMEOUTS[:tries], self._env.now(), may_broadcast)
+        sent = _SentMessage(destination, envelope, failed, ACK_TIMEOUTS[:tries], self._env.now())
         if not wire.fits(sent.envelope):
             self._endpoint.dropped("oversize")
         elif destination not in self._neighbors.two_way and not force:
@@ -205,10 +202,7 @@ class Relay(Component):
         sent.timer = self._env.call_later(timeout, lambda: self._on_timeout(sent))
         responsive = self._timeouts.get(sent.destination, 0) <= UNRESPONSIVE_AFTER
         if responsive or self._endpoint.limiter.allow("relay_retries", sent.destination):
-            if sent.may_broadcast and self.is_busy() and not sent.is_delayed():
-                self._endpoint.broadcast(sent.envelope, wire.Addressed(sent.destination, False))
-            else:
-                self._endpoint.unicast(sent.destination, sent.envelope)
+            self._endpoint.unicast(sent.destination, sent.envelope)
             self._monitor.count(wire.encoded_size(sent.envelope))
 
     def _on_timeout(self, sent: _SentMessage) -> None:

@@ -18,7 +18,7 @@ from functools import partial
 from roamcast.node import wire
 from roamcast.node.base.component import Component
 from roamcast.node.base.interfaces import LocalNode, SourceRouteListener
-from roamcast.node.link.airtime import broadcasts_are_fast, unicast_cost
+from roamcast.node.link.airtime import unicast_cost
 from roamcast.node.link.fair_queue import flow_of_message
 from roamcast.node.link.unicast.fragment_queue import FragmentQueue, OnFailure, Transfer
 from roamcast.node.link.unicast.fragments import Fragmenter
@@ -61,7 +61,6 @@ class SourceRouter(Component):
         self._fragmenter = Fragmenter(endpoint.env.now, lambda: endpoint.dropped("incomplete"))
         self._waiting: dict[NodeId, FragmentQueue] = {}  # by first hop
         config = endpoint.config
-        self._may_broadcast = config.multicast and broadcasts_are_fast(config.base_rate, config.data_rate)
         self._fragment_spacing = FRAGMENT_SPACING * unicast_cost(wire.MAX_BODY, config.base_rate, config.data_rate)  # s
         self.last_fragment_at = -math.inf  # s; when a fragment for this node last arrived
         self.on_recovery: Callable[[int], object] = lambda size: None  # gets the bytes of each hop of a recovery
@@ -176,11 +175,9 @@ class SourceRouter(Component):
             # The radio has retried already, and the relay goes on while it hears the neighbor. Another path costs less.
             tries = 1
         is_paced = transfer.is_fragmented or queue.is_interleaving()
-        # Among paced fragments, the radio's retries find a pause much sooner than the relay's.
-        may_broadcast = is_reroutable and self._may_broadcast and not is_paced
         may_delay_ack = is_reroutable and not is_paced
         force = is_reroutable or transfer.is_direct
-        self._relay.send(neighbor, fragment, failed, force, tries, may_broadcast, may_delay_ack)
+        self._relay.send(neighbor, fragment, failed, force, tries, may_delay_ack)
 
     def _on_fragment_failed(self, neighbor: NodeId, transfer: Transfer) -> None:
         queue = self._waiting.get(neighbor) or FragmentQueue()

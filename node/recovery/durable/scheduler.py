@@ -5,7 +5,8 @@ the subscriber. For the rest of the path, a growing round trip is the sign to se
 
 A stream has at most one *transfer*. A *probe* sends a single request, and becomes an ordinary transfer if it gets a
 reply or the stream asks for a fetch. An ordinary transfer repeats its requests until the stream is no longer behind, or
-PATIENCE has run out. Only the last two requests of a transfer can be answered, and the first reply closes both.
+PATIENCE has run out. Probes are speculative recovery. On a contended channel, so are the requests for holes that the
+routing may still fill, at a lower cost. Only the last two requests of a transfer can be answered, and the first reply closes both.
 """
 
 from __future__ import annotations
@@ -43,15 +44,15 @@ RETRY_DELAYS = (1.0, 2.0, 4.0, 8.0)
 # Requests continue for this many seconds after the publisher has last shown that the stream is behind. That is just
 # over the interval between heartbeats, so the requests to a present publisher do not stop.
 PATIENCE = 16.0
-# A probe is charged this many times, since all pairs probe at the start, when the routes are still poor.
-PROBE_WEIGHT = 4
 # A request and an empty reply are priced at this many bytes each, which is about their encoded size.
 MESSAGE_BYTES = 80
 
 
 def fetch_airtime(load: ChannelLoad, request: wire.LogRequest) -> float:
     """Return the airtime (s) of a request and its longest reply, on one hop."""
-    return load.unicast_airtime(MESSAGE_BYTES) + load.unicast_airtime(min(request.max_bytes, MAX_BATCH_BYTES))
+    return load.unicast_airtime(MESSAGE_BYTES + len(request.changes)) + load.unicast_airtime(
+        min(request.max_bytes, MAX_BATCH_BYTES)
+    )
 
 
 @dataclass
@@ -173,13 +174,16 @@ class FetchScheduler:
             if not stream.is_behind() or now > transfer.expires_at:
                 self.cancel(stream)
             elif transfer.due_at <= now + MIN_PAUSE:
-                if transfer.is_probe and not self._budget.may_speculate():
+                if self._is_speculative(stream, transfer) and not self._budget.may_speculate():
                     transfer.due_at = now + RETRY_DELAYS[0]
                 else:
                     due.append((stream, transfer))
         if due and now + MIN_PAUSE >= self._free_at:
             self._request(*min(due, key=lambda pair: pair[1].due_at))
         self._schedule()
+
+    def _is_speculative(self, stream: Stream, transfer: _Transfer) -> bool:
+        return transfer.is_probe or (stream.has_been_up_to_date and self._budget.load.is_contended())
 
     def _request(self, stream: Stream, transfer: _Transfer) -> None:
         now = self._env.now()
@@ -195,9 +199,11 @@ class FetchScheduler:
         transfer.failures += 1
         if transfer.is_probe:
             transfer.expires_at = transfer.due_at - 2 * MIN_PAUSE
-            # The probes of others cannot be overheard, so this one counts as if every subscriber's node sent it.
-            hop = 2 * self._budget.load.unicast_airtime(MESSAGE_BYTES)
-            self._budget.charge_speculative(PROBE_WEIGHT * stream.hops * hop * self._subscriber_count())
+        if self._is_speculative(stream, transfer):
+            # The requests of others cannot be overheard, so this one counts as if every subscriber's node sent it.
+            expected = request.message._replace(max_bytes=MESSAGE_BYTES) if transfer.is_probe else request.message
+            airtime = stream.hops * fetch_airtime(self._budget.load, expected)
+            self._budget.charge_speculative(airtime * self._subscriber_count())
         transfer.had_route = self._send(request.message._replace(is_retry=is_retry))
         if transfer.had_route:
             self._budget.charge(fetch_airtime(self._budget.load, request.message))

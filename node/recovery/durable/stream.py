@@ -7,8 +7,9 @@ it has already asked for, and does not count the time as waiting.
 
 Every event up to the cursor's position is delivered, matches no subscription of its time, or lies in a reported gap.
 An event is delivered at most once, and either in its publisher's order or marked as late. After MAX_WAIT without
-progress, in which the publisher was asked MIN_REQUESTS times, the stream reports a gap and delivers the held events.
-The position then stays before the hole, so the missing events can still be fetched.
+progress, the stream reports a gap and delivers the held events. The position then stays before the hole, so the missing
+events can still be fetched. The gap's reason is `timeout` only if MIN_REQUESTS requests were in vain. Otherwise the
+channel has left no room to ask, and the reason is `congestion`.
 """
 
 from __future__ import annotations
@@ -30,8 +31,10 @@ from roamcast.node.types import AGE_ERROR, Epoch, NodeId
 # After this many seconds without progress, missing events are reported and held ones are delivered. The wait spans
 # four heartbeats, each of which can bring a new route. A longer one would avoid more notices, but stall newer events.
 MAX_WAIT = 60.0
-# A notice needs this many requests in vain, so that neither a lost request nor a long queue causes one.
+# A timeout needs this many requests in vain, so that neither a lost request nor a long queue causes one.
 MIN_REQUESTS = 3
+# This many seconds before MAX_WAIT is over, a stream that has sent too few requests asks again. That suffices for them.
+LAST_CALL = 15.0
 # The routing usually fills a hole by itself within this many seconds, so a request waits that long.
 REORDER_DELAY = 1.0
 # After this many hidden events, the program gets a cursor without an event. Each such update costs the program a write,
@@ -46,6 +49,7 @@ class Stream:
 
     Attributes:
         hops: The approximate distance to the publisher.
+        has_been_up_to_date: Whether the stream has once lacked nothing. The routing may still fill a later hole.
         end: What the subscriber has heard of the end of the publisher's log.
     """
 
@@ -54,6 +58,7 @@ class Stream:
     ) -> None:
         self.cursor = cursor
         self.hops = 1
+        self.has_been_up_to_date = False
         self.end = LogEnd()
         self._env = env
         self._sink = sink
@@ -142,6 +147,7 @@ class Stream:
 
     def _fetch_if_behind(self, epoch: Epoch | None) -> None:
         """Fetch, unless the only sign is a heartbeat without a slot. The scheduler then probes when it can."""
+        self.has_been_up_to_date |= self.cursor.position is not None and not self._lacks_events()
         if self.is_behind():
             if self._fetcher.state is not FetchState.WAITING and self._needs_fetch():
                 self._fetch(self, 0.0 if self._buffer.slot(epoch) is None else REORDER_DELAY)
@@ -234,19 +240,21 @@ class Stream:
         if not self._buffer or not self._sink.is_ready():
             return
         remaining = self._waiting_since + MAX_WAIT - self._env.now()
-        if remaining > REORDER_DELAY or not self._has_asked_in_vain(self._waiting_since):
-            self._timer = self._env.call_later(max(remaining, REORDER_DELAY), self._check_wait)
-            return
-        for epoch in sorted(self._buffer.epochs(), key=self._estimated_order):
-            self._give_up(epoch)
+        has_asked = self._has_asked_in_vain(self._waiting_since)
+        if remaining > LAST_CALL + REORDER_DELAY:
+            self._timer = self._env.call_later(remaining - LAST_CALL, self._check_wait)
+        elif remaining > REORDER_DELAY:
+            if not has_asked:
+                self._fetch(self, 0.0)
+            self._timer = self._env.call_later(remaining, self._check_wait)
+        else:
+            for epoch in sorted(self._buffer.epochs(), key=self._estimated_order):
+                self._give_up(epoch, "timeout" if has_asked else "congestion")
 
     def _has_asked_in_vain(self, since: float) -> bool:
-        """Return whether enough requests since a time (s) have had their chance. If not, ask for further ones."""
+        """Return whether enough requests since a time (s) have had their chance."""
         latest = self._env.now() - REORDER_DELAY
-        if sum(since <= time <= latest for time in self._requested_at) >= MIN_REQUESTS:
-            return True
-        self._fetch(self, 0.0)
-        return False
+        return sum(since <= time <= latest for time in self._requested_at) >= MIN_REQUESTS
 
     def _last_missing(self) -> LogPosition | None:
         return self.end.last_missing(self.cursor, self._buffer.slot)
@@ -261,7 +269,10 @@ class Stream:
             return
         remaining = self._missing_since + MAX_WAIT - now
         # With held events, `_give_up` comes first, and may leave nothing to report.
-        if remaining > REORDER_DELAY or self._buffer or not self._has_asked_in_vain(self._missing_since):
+        is_due = remaining <= REORDER_DELAY and not self._buffer
+        if not is_due or not self._has_asked_in_vain(self._missing_since):
+            if is_due:  # no event waits, so the notice can wait for the requests
+                self._fetch(self, 0.0)
             self._missing_timer = self._env.call_later(max(remaining, REORDER_DELAY), self._check_missing)
             return
         self.end.mark_reported(last)
@@ -276,7 +287,7 @@ class Stream:
         """Return a sort key that puts the position's epoch first, and the others by their first held event's time."""
         return -math.inf if self.cursor.is_in(epoch) else self._buffer[next(self._buffer.lowest(epoch))].published_at
 
-    def _give_up(self, epoch: Epoch) -> None:
+    def _give_up(self, epoch: Epoch, reason: str) -> None:
         """Report one gap up to the epoch's last hole, and deliver the held events."""
         cursor = self.cursor
         highest = cursor.highest(epoch)
@@ -285,7 +296,7 @@ class Stream:
             if self._buffer.match_before(LogPosition(epoch, sequence)) > highest:
                 before = sequence
             highest = sequence
-        self._buffer.report_gap(self._last_before_hole(epoch), LogPosition(epoch, before), "timeout")
+        self._buffer.report_gap(self._last_before_hole(epoch), LogPosition(epoch, before), reason)
         if cursor.highest(epoch) < 0:
             cursor.epochs_ahead.append(epoch)
         for position in self._buffer.lowest(epoch):
