@@ -6,7 +6,8 @@ the subscriber. For the rest of the path, a growing round trip is the sign to se
 A stream has at most one *transfer*. A *probe* sends a single request, and becomes an ordinary transfer if it gets a
 reply or the stream asks for a fetch. An ordinary transfer repeats its requests until the stream is no longer behind, or
 PATIENCE has run out. Probes are speculative recovery. On a contended channel, so are the requests for holes that the
-routing may still fill, at a lower cost. Only the last two requests of a transfer can be answered, and the first reply closes both.
+routing may still fill, at a lower cost. Only the last two requests of a transfer can be answered, and the first reply
+closes both.
 """
 
 from __future__ import annotations
@@ -38,6 +39,9 @@ MIN_PAUSE = 0.01
 MAX_PAUSE = 2.0
 # An unanswered request holds up the other streams for this many seconds, which is three times the target round trip.
 TURN_TIME = 0.3
+# A stream keeps its turn for this many batches. Its fresh events wait for its whole backlog, so backlogs that end one
+# after the other delay fewer events than backlogs that all end together.
+TURN_BATCHES = 8
 # An unanswered request is repeated after these numbers of seconds, and the last one repeats. The delay doubles because
 # congestion may be the cause.
 RETRY_DELAYS = (1.0, 2.0, 4.0, 8.0)
@@ -50,9 +54,8 @@ MESSAGE_BYTES = 80
 
 def fetch_airtime(load: ChannelLoad, request: wire.LogRequest) -> float:
     """Return the airtime (s) of a request and its longest reply, on one hop."""
-    return load.unicast_airtime(MESSAGE_BYTES + len(request.changes)) + load.unicast_airtime(
-        min(request.max_bytes, MAX_BATCH_BYTES)
-    )
+    request_airtime = load.unicast_airtime(MESSAGE_BYTES + len(request.changes))
+    return request_airtime + load.unicast_airtime(min(request.max_bytes, MAX_BATCH_BYTES))
 
 
 @dataclass
@@ -63,8 +66,13 @@ class _Transfer:
     has_backlog: bool = False
     had_route: bool = False  # at the latest request
     failures: int = 0
+    batches: int = 0  # that have advanced the stream
     max_bytes: int = MIN_BATCH_BYTES
     requests: dict[int, Request] = field(default_factory=dict)  # by number
+
+    def keeps_turn(self) -> bool:
+        """Return whether the next request goes before those of other streams."""
+        return not self.failures and self.batches % TURN_BATCHES != 0
 
 
 class FetchScheduler:
@@ -153,6 +161,7 @@ class FetchScheduler:
         transfer.is_probe = False
         transfer.has_backlog = not reply.is_last
         if stream.reply_received(request, reply, uptime):
+            transfer.batches += 1
             transfer.due_at = now
             transfer.expires_at = now + PATIENCE
         if not stream.is_behind():
@@ -179,7 +188,7 @@ class FetchScheduler:
                 else:
                     due.append((stream, transfer))
         if due and now + MIN_PAUSE >= self._free_at:
-            self._request(*min(due, key=lambda pair: pair[1].due_at))
+            self._request(*min(due, key=lambda pair: (not pair[1].keeps_turn(), pair[1].due_at)))
         self._schedule()
 
     def _is_speculative(self, stream: Stream, transfer: _Transfer) -> bool:

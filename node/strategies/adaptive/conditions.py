@@ -17,14 +17,14 @@ from roamcast.node.base.interfaces import Neighborhood
 from roamcast.node.environment import Runtime
 from roamcast.node.types import NodeId
 
-# This rate of breaks per link and second is level 1. Links then last about a minute, as among hosts at about 4 m/s with
-# a range of 150 m, where the tree ceases to keep up.
-BREAK_RATE_LIMIT: Final = 0.016
-# This share of lost beacons is level 1. From there on, the tree takes about twice the airtime.
-LOSS_LIMIT: Final = 0.08
+# This rate of breaks per link and second is level 1. Links then last about 80 s, as among hosts at about 3 m/s with a
+# range of 150 m, where the tree ceases to keep up.
+BREAK_RATE_LIMIT: Final = 0.012
+# This share of lost beacons is level 1. From about there on, the tree takes twice the airtime.
+LOSS_LIMIT: Final = 0.055
 
 # A node on the tree reports its estimate only from this level on, so that a calm network sends no MODE.
-REPORT_LEVEL = 0.5
+REPORT_LEVEL = 0.7
 # Samples are averaged over this many seconds, or over the node's uptime if that is shorter. A longer time would give a
 # steadier estimate, but keep fast hosts on the tree for longer.
 TIME_CONSTANT: Final = 12.0
