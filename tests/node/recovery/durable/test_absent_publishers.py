@@ -5,14 +5,13 @@ from unittest.mock import patch
 
 import pytest
 
-from roamcast.node import wire
 from roamcast.node.recovery.durable.gap import Gap
 from roamcast.node.recovery.durable.participant import HEARTBEAT_INTERVAL, LINGER
 from roamcast.node.recovery.durable.scheduler import FetchScheduler
 from roamcast.node.recovery.durable.stream import MAX_WAIT
 from roamcast.node.roaming.device import STOP_DEADLINE, STOP_POLL_INTERVAL
 from tests.node.support.recovery.durable_world import READER, DurableWorld, chain, publish_unrouted, subscribed_chain
-from tests.node.support.recovery.lone_subscriber import FILTER
+from tests.node.support.recovery.lone_subscriber import ASKING_TIME, log_request
 
 
 def lags(world, host=1):
@@ -81,7 +80,7 @@ def test_a_subscriber_without_a_slot_gets_a_notice_only_when_the_heartbeats_end(
     world.run(MAX_WAIT + HEARTBEAT_INTERVAL)
     assert not program.gaps
     world.crash(0)
-    world.run(MAX_WAIT + 1)
+    world.run(MAX_WAIT + ASKING_TIME)
     assert world.reasons(program, lost) == {"timeout"}
 
 
@@ -161,7 +160,7 @@ def test_a_device_ends_just_before_the_deadline_although_subscribers_still_fetch
     device = world.brokers[1]
     began = world.time
     for second in range(10):
-        request = wire.LogRequest(0, 1, second, False, (FILTER,), None, 0, (), 0, 1200)
+        request = log_request(0, 1, request=second)
         world.at(began + second, partial(device.durable.received, request))
     ended = []
     device.drain(lambda: ended.append(world.time - began))

@@ -5,8 +5,9 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.filters import parse
 from roamcast.node.recovery.durable.reply_entry import Kind
+from roamcast.node.recovery.durable.scheduler import MIN_PAUSE
 from roamcast.node.recovery.durable.stream import MAX_WAIT, REORDER_DELAY
-from tests.node.support.recovery.lone_subscriber import LoneSubscriber, entry, event, heartbeat
+from tests.node.support.recovery.lone_subscriber import FILTERS, LoneSubscriber, entry, event, heartbeat
 
 
 def fetching(position=(1, 0)):
@@ -89,9 +90,10 @@ def test_a_reply_for_other_subscriptions_is_ignored_and_the_request_is_repeated(
     node = fetching()
     node.subscriber.subscribe(parse("m > 0"), None)
     node.answer(entry(1), position=(1, 5))
-    node.run(1)
+    node.run(2 * MIN_PAUSE)
     assert (node.output, node.lag()) == ([], 0)
-    assert [(request.position, len(request.filters)) for request in node.requests] == [((1, 0), 1), ((1, 0), 2)]
+    assert [request.position for request in node.requests] == [(1, 0), (1, 0)]
+    assert [request.filters for request in node.requests] == [FILTERS.hash, node.subscriber.filters.hash]
 
 
 @pytest.mark.parametrize("kind", [Kind.OVERFLOW, Kind.EXPIRED, Kind.LOG_LOST])

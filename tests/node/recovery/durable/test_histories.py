@@ -11,7 +11,7 @@ from roamcast.node.recovery.durable.participant import HEARTBEAT_INTERVAL
 from roamcast.node.recovery.durable.stream import MAX_WAIT
 from roamcast.node.routing.local_clients import StorageUnavailableError
 from tests.node.support.recovery.durable_world import DurableWorld
-from tests.node.support.strategies.adaptive_world import destabilize
+from tests.node.support.strategies.adaptive_world import leave_tree
 
 FILTERS = {"n = 1": {1}, "n = 2": {2}, "n > 3": {4, 5}, "n < 3": {0, 1, 2}, "n exists": set(range(6))}
 STEPS = 60
@@ -132,7 +132,7 @@ class History:
 
     def broadcast(self, host):
         if host != self.device:
-            destabilize(self.world.brokers[host], 10.0)
+            leave_tree(self.world.brokers[host])
 
     # ---- the oracle
     def is_logged(self, event):

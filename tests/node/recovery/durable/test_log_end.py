@@ -2,10 +2,9 @@
 
 import pytest
 
-from roamcast.node import wire
-from roamcast.node.recovery.durable.cursor import LogPosition, Registration
+from roamcast.node.recovery.durable.cursor import LogPosition
 from roamcast.node.recovery.durable.log_end import LogEnd
-from tests.node.support.recovery.lone_subscriber import PUBLISHER, SLOT, cursor_at, heartbeat
+from tests.node.support.recovery.lone_subscriber import PUBLISHER, SLOT, cursor_at, heartbeat, log_reply, log_request
 
 
 def after(message, now=0.0):
@@ -15,7 +14,11 @@ def after(message, now=0.0):
 
 
 def reply(end, is_last):
-    return wire.LogReply(0, PUBLISHER, 1, (), end, is_last, end, SLOT, 1)
+    return log_reply(log_request(0, PUBLISHER), end, is_last=is_last)
+
+
+def no_slot(epoch):
+    return None
 
 
 @pytest.mark.parametrize(
@@ -32,16 +35,15 @@ def reply(end, is_last):
     ],
 )
 def test_the_last_missing_event_is_the_latest_announced_one_that_may_match(message, missing):
-    cursor = cursor_at((1, 2))
-    cursor.registration = Registration("", 1, SLOT)
-    assert after(message).last_missing(cursor, SLOT) == missing
+    slots = {1: SLOT}  # by epoch
+    assert after(message).last_missing(cursor_at((1, 2)), slots.get) == missing
 
 
 @pytest.mark.parametrize(("reported", "missing"), [((1, 4), (1, 5)), ((1, 5), None), ((1, 6), None), ((2, 6), (1, 5))])
 def test_an_event_is_no_longer_missing_once_a_notice_has_covered_it(reported, missing):
     end = after(heartbeat(5))
     end.mark_reported(LogPosition(*reported))
-    assert end.last_missing(cursor_at((1, 2)), None) == missing
+    assert end.last_missing(cursor_at((1, 2)), no_slot) == missing
 
 
 @pytest.mark.parametrize(
@@ -55,7 +57,7 @@ def test_an_event_is_no_longer_missing_once_a_notice_has_covered_it(reported, mi
 def test_a_reply_replaces_the_heartbeat_unless_it_may_be_older(asked_at, is_last, missing):
     end = after(heartbeat(5), now=10.0)
     end.reply_received(reply((1, 8), is_last), asked_at, 11.0)
-    assert end.last_missing(cursor_at((1, 2)), None) == missing
+    assert end.last_missing(cursor_at((1, 2)), no_slot) == missing
 
 
 @pytest.mark.parametrize(

@@ -17,7 +17,7 @@ from tests.node.support.recovery.durable_world import (
     publish_unrouted,
     subscribed_chain,
 )
-from tests.node.support.strategies.adaptive_world import destabilize
+from tests.node.support.strategies.adaptive_world import leave_tree
 
 OTHER_CONFIGS = [
     {"secret": "emulated", "signatures": True},
@@ -70,12 +70,13 @@ def test_a_subscriber_gets_exactly_the_events_that_it_missed(config, restarted):
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize(("trigger", "mode"), [(0, "tree"), (1, "dual"), (6, "broadcast")])
-def test_the_default_node_catches_up_in_every_mode(trigger, mode):
+@pytest.mark.parametrize("mode", ["tree", "broadcast"])
+def test_the_default_node_catches_up_in_every_mode(mode):
     world = chain(7, secret="emulated")
-    host = 6 if trigger < 6 else 5
+    host = 6
     program = world.subscribe(host)
-    destabilize(world.brokers[trigger])
+    if mode == "broadcast":
+        leave_tree(world.brokers[0])
     world.run(6)
     world.crash(host)
     expected = [world.publish()]

@@ -5,7 +5,7 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.recovery.durable.participant import ABSENCE, HEARTBEAT_INTERVAL, LINGER, TRIGGER_DELAY
 from tests.node.support.recovery.durable_world import READER, DurableWorld
-from tests.node.support.recovery.lone_subscriber import FILTER, PUBLISHER, cursor_at, heartbeat
+from tests.node.support.recovery.lone_subscriber import FILTER, PUBLISHER, cursor_at, heartbeat, log_request
 
 SUBSCRIBER_HEARTBEAT = heartbeat(None, has_subscribers=True, filters=(FILTER,))
 
@@ -120,6 +120,6 @@ def test_a_stopping_node_announces_its_log_and_lingers_only_if_subscribers_may_l
 @pytest.mark.parametrize(("subscriber", "lingers"), [(5, True), (0, False)])
 def test_only_a_request_of_another_node_prolongs_the_stop(subscriber, lingers):
     node = Node()
-    node.durable.received(wire.LogRequest(subscriber, 0, 1, False, (FILTER,), None, 0, (), 0, 1200))
+    node.durable.received(log_request(subscriber, 0))
     node.run(LINGER - 0.1)
     assert node.durable.is_needed() == lingers

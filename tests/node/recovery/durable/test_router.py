@@ -10,7 +10,7 @@ from roamcast.node.link.unicast.source_route import SourceRouter
 from roamcast.node.recovery.durable.router import MAX_ROUTE, SEARCH_DELAY, DurableRouter
 from roamcast.node.recovery.durable.scheduler import fetch_airtime
 from tests.node.support.recovery.budget_nodes import BudgetHost, Charges
-from tests.node.support.recovery.lone_subscriber import FILTER, heartbeat
+from tests.node.support.recovery.lone_subscriber import heartbeat, log_reply, log_request
 
 
 class Host(BudgetHost):
@@ -54,7 +54,7 @@ class Host(BudgetHost):
 
 
 def request(publisher=7, **fields):
-    return wire.LogRequest(1, publisher, 0, False, (FILTER,), (1, 0), 0, (), 0, 1200)._replace(**fields)
+    return log_request(1, publisher, position=(1, 0))._replace(**fields)
 
 
 @pytest.mark.parametrize(("next_hop", "route"), [(3, (1, 3)), (None, (1, 2, 7)), (9, (1, 2, 7))])
@@ -88,7 +88,7 @@ def test_a_request_for_this_broker_ends_here_and_its_reply_takes_the_reverse_rou
     host.next_hops[1] = 3
     message = request(publisher=1, subscriber=5)
     host.routed_message((5, 2, 1), message)
-    reply = wire.LogReply(5, 1, 0, (), (1, 0), True, (1, 0), 0, 0)
+    reply = log_reply(log_request(5, 1), (1, 0), hop_count=0)
     host.router.send(reply)
     assert (host.delivered, host.routed()) == ([message], [((1, 2, 5), reply)])
 

@@ -13,7 +13,6 @@ from roamcast.node.recovery.durable.scheduler import (
     MESSAGE_BYTES,
     MIN_BATCH_BYTES,
     MIN_PAUSE,
-    PROBE_WEIGHT,
     RETRY_DELAYS,
     TURN_TIME,
 )
@@ -80,9 +79,10 @@ def test_a_request_pays_for_a_full_batch_in_advance_and_gets_the_unused_part_bac
     airtime = node.budget.load.unicast_airtime
     charges = Charges(node.budget)
     node.receive(2)
-    assert charges.recovery == pytest.approx(airtime(MESSAGE_BYTES) + airtime(MIN_BATCH_BYTES))
+    asking = airtime(MESSAGE_BYTES + len(node.requests[0].changes))
+    assert charges.recovery == pytest.approx(asking + airtime(MIN_BATCH_BYTES))
     reply = node.answer(entry(1, size=300))
-    assert charges.recovery == pytest.approx(airtime(MESSAGE_BYTES) + airtime(len(wire.encode_message(reply))))
+    assert charges.recovery == pytest.approx(asking + airtime(len(wire.encode_message(reply))))
     assert charges.speculation == 0
 
 
@@ -92,8 +92,9 @@ def test_a_probe_is_speculation_on_every_hop_and_for_every_subscriber_and_is_not
     charges = Charges(node.budget)
     node.hear(heartbeat(5, route=(7, 8, 9)))
     node.run(30)
-    round_trip = 2 * node.budget.load.unicast_airtime(MESSAGE_BYTES)
-    assert charges.speculation == pytest.approx(PROBE_WEIGHT * 3 * 5 * round_trip)
+    airtime = node.budget.load.unicast_airtime
+    round_trip = airtime(MESSAGE_BYTES + len(node.requests[0].changes)) + airtime(MESSAGE_BYTES)
+    assert charges.speculation == pytest.approx(3 * 5 * round_trip)
     assert len(node.requests) == 1
 
 

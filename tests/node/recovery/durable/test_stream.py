@@ -3,10 +3,18 @@
 import pytest
 
 from roamcast.node.recovery.durable.reply_entry import Kind
-from roamcast.node.recovery.durable.silence import hash_filters
 from roamcast.node.recovery.durable.stream import MAX_WAIT, REORDER_DELAY
 from roamcast.node.wire.events import size_of
-from tests.node.support.recovery.lone_subscriber import FILTER, PUBLISHER, SLOT, LoneSubscriber, entry, event, heartbeat
+from tests.node.support.recovery.lone_subscriber import (
+    ASKING_TIME,
+    FILTERS,
+    PUBLISHER,
+    SLOT,
+    LoneSubscriber,
+    entry,
+    event,
+    heartbeat,
+)
 
 
 def assert_output_after(node, seconds, expected):
@@ -127,8 +135,8 @@ def test_only_a_fresh_event_shows_how_far_the_subscriber_lags():
 @pytest.mark.parametrize(
     ("filters", "seconds", "is_delivered"),
     [
-        pytest.param(hash_filters([FILTER]), 20, True, id="silence since before the subscription"),
-        pytest.param(hash_filters([FILTER]), 5, False, id="a match during the subscription"),
+        pytest.param(FILTERS.short_hash, 20, True, id="silence since before the subscription"),
+        pytest.param(FILTERS.short_hash, 5, False, id="a match during the subscription"),
         pytest.param(0, 20, False, id="slot of other filters"),
     ],
 )
@@ -225,7 +233,10 @@ def test_without_a_slot_the_wait_starts_with_the_first_probe_or_else_with_the_la
     node.hear(heartbeat(5))
     node.run(15)
     node.hear(heartbeat(5))
-    assert_output_after(node, wait, ["timeout between 1.0 and 1.6"])
+    node.run(wait - 0.25)
+    assert not node.output
+    node.run(ASKING_TIME)
+    assert node.output == ["timeout between 1.0 and 1.6"]
 
 
 def test_the_held_events_are_delivered_before_the_notice_for_the_announced_ones_after_them():

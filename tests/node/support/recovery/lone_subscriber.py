@@ -8,16 +8,21 @@ from roamcast.node import wire
 from roamcast.node.filters import parse
 from roamcast.node.filters.location.locator import Locator
 from roamcast.node.recovery.durable.cursor import Cursor, LogPosition, Registration
+from roamcast.node.recovery.durable.filter_upload import NO_FILTERS, FilterSet, next_upload
 from roamcast.node.recovery.durable.reply_entry import Entry, Kind
-from roamcast.node.recovery.durable.scheduler import FetchScheduler
+from roamcast.node.recovery.durable.scheduler import RETRY_DELAYS, FetchScheduler
+from roamcast.node.recovery.durable.stream import MIN_REQUESTS
 from roamcast.node.recovery.durable.subscriber import Context, Subscriber
 from tests.node.support.lone_node import START
 from tests.node.support.recovery.budget_nodes import BudgetNode
 
 PUBLISHER = 7
 FILTER = parse("n > 0")
+FILTERS = FilterSet.of([FILTER])
 SLOT = 0
 CREDIT = 1 << 30  # bytes
+# The requests that a timeout needs are all in vain within this many seconds.
+ASKING_TIME = sum(RETRY_DELAYS[:MIN_REQUESTS])
 
 
 def event(sequence, epoch=1, size=0, silence=None, publisher=PUBLISHER):
@@ -36,6 +41,19 @@ def entry(sequence, epoch=1, kind=Kind.EVENT, age=0, size=0):
     """Return an entry of a reply, with an age in ms."""
     data = wire.encode_message(event(sequence, epoch, size)) if kind is Kind.EVENT else b""
     return Entry(kind.value, epoch, sequence, age, data)
+
+
+def log_request(subscriber, publisher, wanted=FILTERS, base=NO_FILTERS, **fields):
+    """Return a request from the start of a subscription, to a publisher that has confirmed the filters `base`."""
+    upload = next_upload(base, wanted)
+    filters = (wanted.hash, base.hash, upload.is_delta, upload.changes)
+    return wire.LogRequest(subscriber, publisher, 0, False, *filters, None, 0, (), 0, 1200)._replace(**fields)
+
+
+def log_reply(request, end, **fields):
+    """Return a reply that confirms the request's filters, and has no events up to the log's end."""
+    header = (request.subscriber, request.publisher, request.request, request.filters)
+    return wire.LogReply(*header, (), end, True, end, SLOT, 1)._replace(**fields)
 
 
 def cursor_at(position):
@@ -111,12 +129,12 @@ class LoneSubscriber(BudgetNode):
         self.scheduler.heartbeat_received(stream)
         self.run(0)
 
-    def answer(self, *entries, position=None, end=None):
+    def answer(self, *entries, position=None, end=None, **fields):
         """Answer the latest request. By default, the batch ends with its last entry, and the log with the batch."""
         request = self.requests[-1]
         position = position or (entries[-1].epoch, entries[-1].sequence)
         end = end or position
-        reply = wire.LogReply(0, request.publisher, request.request, entries, position, position == end, end, SLOT, 1)
+        reply = log_reply(request, end, entries=entries, position=position, is_last=position == end, **fields)
         self.scheduler.reply_received(reply, self.time)
         return reply
 
