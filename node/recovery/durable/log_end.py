@@ -63,6 +63,11 @@ class LogEnd:
         reported = self._reported
         return None if reported and reported.epoch == last.epoch and reported.sequence >= last.sequence else last
 
+    def is_reached_by(self, event: LogPosition) -> bool:
+        """Return whether the publisher has been heard, and has shown no event after this one."""
+        last = self._last
+        return last is not None and last.epoch == event.epoch and last.sequence <= event.sequence
+
     def mark_reported(self, last: LogPosition) -> None:
         self._reported = last
 

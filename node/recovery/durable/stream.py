@@ -177,8 +177,9 @@ class Stream:
                 self._waiting_since = self._missing_since = self._env.now()
                 if self._is_next(previous, position):
                     self._buffer.deliver_in_turn(self._buffer.take(position))
-                    # The routing has taken over, and the next event or heartbeat will show any further hole.
-                    self._fetcher.must_fetch = False
+                    if self.end.is_reached_by(position):
+                        # The routing has taken over, and the next event or heartbeat will show any further hole.
+                        self._fetcher.must_fetch = False
                 else:
                     self._buffer.deliver_out_of_turn(self._buffer.take(position))
         if self._heartbeat is not None and self._sink.is_ready():

@@ -3,6 +3,7 @@
 import pytest
 
 from roamcast.node.recovery.durable.reply_entry import Kind
+from roamcast.node.recovery.durable.scheduler import RETRY_DELAYS
 from roamcast.node.recovery.durable.stream import MAX_WAIT, REORDER_DELAY
 from roamcast.node.wire.events import size_of
 from tests.node.support.recovery.lone_subscriber import (
@@ -69,6 +70,33 @@ def test_an_event_that_finds_no_room_is_left_to_a_request(spare, held):
     node.receive(2)
     node.run(REORDER_DELAY)
     assert [request.held for request in node.requests] == [held]
+
+
+def test_an_event_that_found_no_room_is_fetched_although_the_events_before_it_are_in_turn():
+    node = LoneSubscriber()
+    node.pause()
+    node.subscriber.room = size_of(event(1))
+    node.receive(1, 2)
+    node.resume()
+    node.run(REORDER_DELAY)
+    assert (node.output, {request.position for request in node.requests}) == (["1.1"], {(1, 1)})
+
+
+@pytest.mark.parametrize("has_answered", [False, True])
+def test_an_old_event_in_turn_does_not_end_the_reading_of_a_backlog(has_answered):
+    node = LoneSubscriber(must_fetch=True)
+    if has_answered:
+        node.answer(position=(1, 0), end=(1, 9))
+    node.subscriber.offer(event(1), node.time - 5)
+    node.run(RETRY_DELAYS[0])
+    assert (node.output, node.requests[-1].position) == (["1.1"], (1, 1))
+
+
+def test_the_publishers_latest_event_in_turn_ends_the_reading_of_the_log():
+    node = LoneSubscriber(must_fetch=True)
+    node.receive(9, silence=[SLOT, 8])
+    node.run(2 * MAX_WAIT)
+    assert (node.output, len(node.requests)) == (["1.9"], 1)
 
 
 def test_an_event_in_turn_needs_no_room():
