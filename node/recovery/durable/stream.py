@@ -273,6 +273,7 @@ class Stream:
         is_due = remaining <= REORDER_DELAY and not self._buffer
         if not is_due or not self._has_asked_in_vain(self._missing_since):
             if is_due:  # no event waits, so the notice can wait for the requests
+                self._fetcher.must_fetch = True
                 self._fetch(self, 0.0)
             self._missing_timer = self._env.call_later(max(remaining, REORDER_DELAY), self._check_missing)
             return

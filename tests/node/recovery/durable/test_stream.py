@@ -309,3 +309,15 @@ def test_events_that_were_announced_before_the_subscription_cause_no_notice(age,
     node.resume()
     node.run(2 * MAX_WAIT)
     assert node.output == output
+
+
+def test_events_that_were_announced_before_the_stream_opened_are_fetched_before_any_notice():
+    node = LoneSubscriber()
+    node.pause()
+    node.subscriber.stream(PUBLISHER).end.heartbeat_received(heartbeat(1), node.time)
+    node.resume()
+    node.run(MAX_WAIT)
+    assert node.requests
+    node.answer(entry(1))
+    node.run(2 * MAX_WAIT)
+    assert node.output == ["1.1"]
