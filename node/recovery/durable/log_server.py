@@ -73,14 +73,16 @@ class LogServer:
     def _register(self, request: wire.LogRequest) -> FilterSet:
         """Apply a request's changes (filter_upload.py), and return the resulting filters. Any such get a slot."""
         slots = self._slots
-        filters = slots.filters_of(request.filters)
+        origin = (request.base, request.filters)
+        # If the reply is lost, the same request comes again, although its base has been released.
+        filters = slots.filters_of(request.filters) or slots.result_of(*origin)
         if filters is None:
             base = slots.filters_of(request.base) if request.is_delta else NO_FILTERS
             filters = NO_FILTERS if base is None else apply_changes(base, request.changes)
         if request.base != filters.hash:
             slots.release(request.base, request.subscriber)
         if filters.filters and slots.filters_of(filters.hash) is None:
-            slots.add(filters, request.subscriber, *self._log.last_match(filters.filters))
+            slots.add(filters, request.subscriber, *self._log.last_match(filters.filters), origin)
         return filters
 
     def _find_start(self, request: wire.LogRequest, now: float) -> tuple[int, list[Entry]]:

@@ -55,6 +55,7 @@ class _Slot:
     sequence: int  # of the last event that may match
     time: float  # s, of that event
     owner: NodeId | None  # the subscribers' node, or None if there are several
+    origin: tuple[int, int] | None  # the hashes in the request that has uploaded the filters; see `result_of`
     is_announced: bool = False  # whether the next matching event names the slot
     is_named: bool = False  # whether a heartbeat or a reply has named the slot
 
@@ -83,7 +84,13 @@ class SilenceTable:
         number = self._numbers.get(filters_hash)
         return None if number is None else self._slots[number].filters
 
-    def add(self, filters: FilterSet, subscriber: NodeId, sequence: int, time: float) -> None:
+    def result_of(self, base_hash: int, wanted_hash: int) -> FilterSet | None:
+        """Return the filters that a request with these hashes has uploaded, if they still have a slot."""
+        return next((slot.filters for slot in self._slots.values() if slot.origin == (base_hash, wanted_hash)), None)
+
+    def add(
+        self, filters: FilterSet, subscriber: NodeId, sequence: int, time: float, origin: tuple[int, int] | None = None
+    ) -> None:
         """Give new filters a slot. No event after the one with this number and time (s) may match them."""
         if self.is_full():
             self._remove(self.first_slot)
@@ -94,7 +101,7 @@ class SilenceTable:
                 self._remove(self.first_slot)
             self._index.add(subscription, number)
             self._quota.add(subscription)
-        self._slots[number] = _Slot(filters, sequence, time, subscriber)
+        self._slots[number] = _Slot(filters, sequence, time, subscriber, origin)
         self._numbers[filters.hash] = number
         self._next_number += 1
 

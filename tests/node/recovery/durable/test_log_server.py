@@ -2,48 +2,25 @@
 
 import pytest
 
-from roamcast.node import wire
-from roamcast.node.base.group_commit import Database
 from roamcast.node.filters import parse
 from roamcast.node.recovery.durable.filter_upload import FilterSet
-from roamcast.node.recovery.durable.log import MAX_RECENT, PublicationLog
-from roamcast.node.recovery.durable.log_server import MAX_BATCH_BYTES, MAX_ENTRIES, LogServer
+from roamcast.node.recovery.durable.log import MAX_RECENT
+from roamcast.node.recovery.durable.log_server import MAX_BATCH_BYTES, MAX_ENTRIES
 from roamcast.node.recovery.durable.reply_entry import Entry, Kind
-from roamcast.node.recovery.durable.silence import SilenceTable
 from roamcast.node.storage import ROW_OVERHEAD, TRUNCATION
 from roamcast.node.wire.events import MAX_AGE
-from tests.node.support.lone_node import LoneNode
-from tests.node.support.recovery.lone_subscriber import log_request
+from tests.node.support.recovery.lone_publisher import LonePublisher
+from tests.node.support.recovery.lone_subscriber import PUBLISHER, log_request
 
 A = parse("kind = 'a'")
 
 
-class Publisher(LoneNode):
-    def __init__(self, log_bytes=1 << 20):
-        super().__init__()
-        self.log_bytes = log_bytes
-        self.boot(epoch=1)
-
-    def boot(self, epoch):
-        self.epoch = epoch
-        self.database = Database(self.env, 1)
-        self.log = PublicationLog(self.database, epoch, self.log_bytes)
-        self.server = LogServer(self.local, self.database, self.log, SilenceTable(self.limiter), None)
-        self.database.open()
-
-    def publish(self, kinds="a", size=0, wait=1.0):
-        """Log an event of each kind, and return the encoding of the last one."""
-        for kind in kinds:
-            event = wire.Event(0, self.epoch, self.log.sequence + 1, 0.0, 1, {"kind": kind}, bytes(size))
-            self.log.append(event, self.time)
-            self.run(wait)
-        return wire.encode_message(event)
-
+class Publisher(LonePublisher):
     def ask(self, position=None, age=MAX_AGE, held=(), received_bytes=0, max_bytes=1 << 15):
         """Return the kind and sequence number of each entry of the reply."""
-        request = log_request(5, 0, FilterSet.of([A]), position=position, age=age, held=held)
+        request = log_request(5, PUBLISHER, FilterSet.of([A]), position=position, age=age, held=held)
         request = request._replace(received_bytes=received_bytes, max_bytes=max_bytes)
-        self.reply = self.server.reply(request, self.log.end)
+        self.reply = self.answer(request)
         self.entries = [Entry(*entry) for entry in self.reply.entries]
         return [(Kind(entry.kind).name, entry.sequence) for entry in self.entries]
 

@@ -1,0 +1,71 @@
+"""A subscriber's filters on their way to a publisher, between a real fetcher and a real server."""
+
+import pytest
+
+from roamcast.node.base import capacity
+from roamcast.node.recovery.durable.filter_upload import NO_FILTERS, apply_changes, next_upload
+from roamcast.node.recovery.durable.stream import MAX_WAIT
+from tests.node.support.lone_node import START
+from tests.node.support.recovery.lone_publisher import LonePublisher, filter_for, random_kinds
+from tests.node.support.recovery.lone_subscriber import FILTER, LoneSubscriber
+
+KINDS = random_kinds(capacity.FILTERS_PER_CLIENT)
+# A test looks for a new request after this many seconds.
+STEP = 0.05
+
+
+class Pair:
+    """A subscriber of the first `count` KINDS that is about to fetch, and a publisher with two matching events."""
+
+    OUTPUT = ["1.1", "1.3"]
+
+    def __init__(self, count=200):
+        self.publisher = LonePublisher()
+        self.publisher.publish([KINDS[0], "other", KINDS[count - 1]])
+        self.node = LoneSubscriber(has_slot=False)
+        self.subscriber = self.node.subscriber
+        self.subscriber.unsubscribe(FILTER)
+        for kind in KINDS[:count]:
+            self.subscriber.subscribe(filter_for(kind), START - 10)
+        self.subscriber.seek(self.node.cursor)
+        self.replies = []
+        self.parts = count_parts(self.subscriber.filters)
+
+    def exchange(self, is_lost=False):
+        """Let the publisher answer the next request, and return False if none comes."""
+        node = self.node
+        until = node.time + MAX_WAIT / 2
+        while len(node.requests) == len(self.replies):
+            if node.time > until:
+                return False
+            node.run(STEP)
+        self.replies.append(self.publisher.answer(node.requests[len(self.replies)]))
+        if not is_lost:
+            node.scheduler.reply_received(self.replies[-1], node.time)
+        return True
+
+    def finish(self, lose_every=None):
+        """Answer until the requests end, and return their number."""
+        for number in range(1, 4 * self.parts + 4):
+            if not self.exchange(is_lost=lose_every is not None and number % lose_every == 0):
+                return number - 1
+        pytest.fail("the requests do not end")
+
+
+def count_parts(wanted):
+    """Return the number of requests that upload these filters."""
+    base = NO_FILTERS
+    count = 0
+    while base != wanted:
+        upload = next_upload(base, wanted)
+        base = apply_changes(base, upload.changes)
+        assert base == upload.result
+        count += 1
+    return count
+
+
+def test_a_lost_reply_costs_one_request_and_does_not_restart_the_upload():
+    pair = Pair()
+    assert pair.parts > 3
+    assert pair.finish(lose_every=2) == 2 * pair.parts - 1
+    assert pair.node.output == Pair.OUTPUT
