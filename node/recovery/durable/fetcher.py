@@ -75,7 +75,7 @@ class Fetcher:
         self._partial = b""  # the start of the large event after `_partial_after`
         self._partial_after: LogPosition | None = None
         self._uploaded = NO_FILTERS  # as confirmed by the publisher
-        self._uploaded_in: Epoch | None = None
+        self._known_epochs: set[Epoch] = set()  # at that confirmation
 
     def close(self) -> None:
         """Drop a partly received event."""
@@ -112,7 +112,7 @@ class Fetcher:
         if heartbeat_epoch is not None:
             epochs.append(heartbeat_epoch)
         # A publisher that has restarted has forgotten all filters.
-        base = self._uploaded if self._uploaded_in in epochs or not epochs else NO_FILTERS
+        base = self._uploaded if self._known_epochs.issuperset(epochs) else NO_FILTERS
         wanted = self._sink.filters
         upload = next_upload(base, wanted)
         held = ((epoch, sequence) for epoch in buffer.epochs() for sequence in buffer.numbers(epoch))
@@ -137,7 +137,7 @@ class Fetcher:
     def reply_received(self, request: Request, reply: wire.LogReply, uptime: float) -> bool:
         """Deliver a batch. Return False if there is none, or it is outdated or invalid. `uptime` (s) is the host's."""
         self.state = FetchState.IDLE
-        self._uploaded_in = reply.end[0]
+        self._known_epochs = {*request.highest, reply.end[0]}
         if reply.filters != request.message.filters:
             self._uploaded = request.uploaded if reply.filters == request.uploaded.hash else NO_FILTERS
             return False

@@ -7,7 +7,7 @@ from roamcast.node.recovery.durable.filter_upload import NO_FILTERS, apply_chang
 from roamcast.node.recovery.durable.stream import MAX_WAIT
 from tests.node.support.lone_node import START
 from tests.node.support.recovery.lone_publisher import LonePublisher, filter_for, random_kinds
-from tests.node.support.recovery.lone_subscriber import FILTER, LoneSubscriber
+from tests.node.support.recovery.lone_subscriber import FILTER, LoneSubscriber, heartbeat
 
 KINDS = random_kinds(capacity.FILTERS_PER_CLIENT)
 # A test looks for a new request after this many seconds.
@@ -68,4 +68,21 @@ def test_a_lost_reply_costs_one_request_and_does_not_restart_the_upload():
     pair = Pair()
     assert pair.parts > 3
     assert pair.finish(lose_every=2) == 2 * pair.parts - 1
+    assert pair.node.output == Pair.OUTPUT
+
+
+def test_an_upload_ends_although_the_publisher_has_restarted_since_its_last_heartbeat():
+    pair = Pair()
+    pair.node.hear(heartbeat(3))
+    pair.publisher.boot(epoch=2)
+    assert pair.finish() == pair.parts
+    assert pair.node.output == Pair.OUTPUT
+
+
+def test_a_heartbeat_that_shows_a_restart_saves_the_request_with_a_forgotten_base():
+    pair = Pair()
+    pair.exchange()
+    pair.publisher.boot(epoch=2)
+    pair.node.hear(heartbeat(0, epoch=2, previous=(1, 3)))
+    assert pair.finish() == pair.parts
     assert pair.node.output == Pair.OUTPUT
