@@ -315,7 +315,11 @@ class Stream:
         """Deliver a batch, and return whether the stream has advanced. `uptime` (s) is the host's."""
         before = self._fetcher.progress()
         if not self._fetcher.reply_received(request, reply, uptime):
-            return before != self._fetcher.progress()
+            if has_advanced := before != self._fetcher.progress():
+                # The publisher answers, so no timeout is due. The held events still wait no longer than MAX_WAIT.
+                self._requested_at.clear()
+                self._missing_since = self._env.now()
+            return has_advanced
         self.end.reply_received(reply, request.sent_at, self._env.now())
         if reply.is_last and self._heartbeat is request.heartbeat:
             self._heartbeat = None

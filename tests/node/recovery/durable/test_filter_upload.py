@@ -1,7 +1,10 @@
 """A subscriber's filters on their way to a publisher, between a real fetcher and a real server."""
 
+from unittest.mock import patch
+
 import pytest
 
+from roamcast.node import wire
 from roamcast.node.base import capacity
 from roamcast.node.recovery.durable.filter_upload import NO_FILTERS, apply_changes, next_upload
 from roamcast.node.recovery.durable.stream import MAX_WAIT
@@ -43,6 +46,14 @@ class Pair:
         if not is_lost:
             node.scheduler.reply_received(self.replies[-1], node.time)
         return True
+
+    def hold_requests(self, seconds):
+        """Let this time pass without a turn of the recovery budget."""
+        actions = []
+        with patch.object(self.node.budget, "request", actions.append):
+            self.node.run(seconds)
+        for action in actions:
+            self.node.budget.request(action)
 
     def finish(self, lose_every=None):
         """Answer until the requests end, and return their number."""
@@ -86,3 +97,21 @@ def test_a_heartbeat_that_shows_a_restart_saves_the_request_with_a_forgotten_bas
     pair.node.hear(heartbeat(0, epoch=2, previous=(1, 3)))
     assert pair.finish() == pair.parts
     assert pair.node.output == Pair.OUTPUT
+
+
+@pytest.mark.parametrize(("shown_by", "reasons"), [("heartbeat", []), ("event", ["congestion"])])
+def test_a_publisher_that_answers_a_slow_upload_causes_no_timeout(shown_by, reasons):
+    pair = Pair()
+    node = pair.node
+    if shown_by == "event":
+        node.subscriber.offer(wire.decode_message(pair.publisher.publish([KINDS[0]])), None)
+    else:
+        node.hear(heartbeat(3))
+    began = node.time
+    for _ in range(pair.parts - 1):
+        assert pair.exchange()
+        pair.hold_requests(1.2 * MAX_WAIT / (pair.parts - 1))
+    assert node.time - began > MAX_WAIT
+    pair.finish()
+    assert [line.split()[0] for line in node.output if "between" in line] == reasons
+    assert len(node.output) - len(reasons) == 2 + (shown_by == "event")
