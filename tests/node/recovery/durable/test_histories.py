@@ -29,6 +29,8 @@ class Publication(NamedTuple):
 class History:
     """Three or four brokers and a device. The faults end with all hosts up and in a row."""
 
+    values = range(6)  # of n, in the events
+
     def __init__(self, seed):
         rng = self.rng = random.Random(seed)
         self.device = rng.randint(3, 4)
@@ -44,6 +46,7 @@ class History:
         self.hosts = range(self.device + 1)
         self.published = {}  # by event id
         self.subscribed_at = {}  # by host and value of n
+        self.withdrawn = set()  # pairs of a host and a value of n that were once subscribed
         self.forgotten = set()  # the incarnations that a restored card lacks, by host and number
 
     def run(self):
@@ -51,15 +54,21 @@ class History:
         world.link(*self.hosts[: self.rng.choice([2, 5])])
         for host in self.rng.sample(self.hosts, 3):
             self.subscribe(host)
-        weights = self.weights()
-        for _ in range(STEPS):
+        self.disturb()
+        self.settle()
+
+    def disturb(self):
+        self.take_steps(STEPS, self.weights())
+
+    def take_steps(self, count, weights):
+        world = self.world
+        for _ in range(count):
             host = self.rng.choice(self.hosts)
             if host in world.brokers:
                 self.rng.choices(list(weights), weights.values())[0](host)
             else:
                 self.boot(host)
             world.run(self.rng.choices([0.002, 0.05, 1.5, 65.0], [60, 60, 80, 1])[0])
-        self.settle()
 
     def weights(self):
         return {
@@ -74,11 +83,14 @@ class History:
     def boot(self, host):
         self.world.boot(host)
 
+    def boot_all(self):
+        for host in self.hosts:
+            if host not in self.world.brokers:
+                self.boot(host)
+
     def settle(self):
         world = self.world
-        for host in self.hosts:
-            if host not in world.brokers:
-                self.boot(host)
+        self.boot_all()
         world.link(*self.hosts)
         for program in world.programs.values():
             self.continue_program(program)
@@ -90,7 +102,7 @@ class History:
         for _ in range(rng.choice([1, 1, 2, 8])):
             size = rng.choices([0, 200, 5000], [30, 9, 1])[0]
             new = Publication(
-                self.world.time, rng.randrange(6), rng.randbytes(size), rng.choices([None, 5], [19, 1])[0]
+                self.world.time, rng.choice(self.values), rng.randbytes(size), rng.choices([None, 5], [19, 1])[0]
             )
             with suppress(StorageUnavailableError):
                 self.published[self.world.publish(host, new.n, new.payload, lifetime=new.lifetime)] = new
@@ -155,7 +167,7 @@ class History:
         for event in program.events:
             publication = self.published[event.id]
             assert event.payload == publication.payload
-            assert (host, publication.n) in self.subscribed_at, "not subscribed"
+            assert (host, publication.n) in self.subscribed_at.keys() | self.withdrawn, "not subscribed"
             rank = self.world.rank(event.id)
             if rank < latest.get(rank[0], rank):
                 assert event.late, f"{event.id} is out of order"
@@ -264,6 +276,74 @@ class PiHistory(History):
         return rank[0] == self.dead or rank[:2] in self.forgotten
 
 
+class MergeHistory(History):
+    """The network splits, and one partition leaves the tree. It later meets the other, which is still on the tree."""
+
+    def disturb(self):
+        world = self.world
+        in_place = self.weights() | {self.move: 0, self.broadcast: 0}
+        cut = self.rng.randrange(1, self.device)
+        leaving, staying = self.rng.sample([range(cut), range(cut, self.device)], 2)
+        world.link(*self.hosts)
+        self.take_steps(STEPS // 4, in_place)
+        world.unlink(cut - 1, cut)
+        self.boot_all()
+        self.broadcast(leaving[0])
+        self.take_steps(STEPS // 2, in_place)
+        # The steps may have restarted the one partition, or taken the other off the tree.
+        self.boot_all()
+        for host in leaving:
+            self.broadcast(host)
+        if self.modes(staying) != {"tree"}:
+            for host in staying:
+                world.crash(host)
+            self.boot_all()
+        assert (self.modes(leaving), self.modes(staying)) == ({"broadcast"}, {"tree"})
+        for host in self.hosts:
+            self.publish(host)
+        world.link(cut - 1, cut)
+        self.take_steps(STEPS // 4, in_place | {self.restart: 0})
+
+    def settle(self):
+        super().settle()
+        assert self.modes(range(self.device)) == {"broadcast"}
+
+    def modes(self, hosts):
+        return {self.world.brokers[host].routing.mode() for host in hosts}
+
+
+class ManyFiltersHistory(History):
+    """Each subscriber has hundreds of filters that hardly compress, and changes them. All leave the tree midway."""
+
+    def __init__(self, seed):
+        super().__init__(seed)
+        self.values = [self.rng.getrandbits(52) for _ in range(6)]
+        self.unpublished = [self.rng.getrandbits(52) for _ in range(500)]
+
+    def weights(self):
+        return super().weights() | {self.subscribe: 6, self.broadcast: 0}
+
+    def disturb(self):
+        self.take_steps(STEPS // 2, self.weights())
+        self.boot_all()
+        self.broadcast(self.rng.randrange(self.device))
+        self.take_steps(STEPS // 2, self.weights())
+
+    def subscribe(self, host):
+        """Add or withdraw some filters. Only the subscriptions that last to the end are owed their events."""
+        program = self.world.programs.get(host)
+        if program is not None and program.node is None:
+            return
+        published, unpublished = (3, 250) if program is None else (1, self.rng.choice([0, 5, 150]))
+        for n in self.rng.sample(self.values, published) + self.rng.sample(self.unpublished, unpublished):
+            if self.subscribed_at.pop((host, n), None) is None:
+                program = self.world.subscribe(host, f"n = {n}")
+                self.subscribed_at[host, n] = self.world.time
+            else:
+                program.unsubscribe(f"n = {n}")
+                self.withdrawn.add((host, n))
+
+
 def check_history(seed, kind=History):
     history = kind(seed)
     history.run()
@@ -282,3 +362,14 @@ def test_each_event_is_delivered_or_reported(seed):
 @pytest.mark.seeds(24)
 def test_each_event_is_delivered_or_reported_despite_the_faults_of_a_raspberry_pi(seed):
     check_history(seed, PiHistory)
+
+
+@pytest.mark.seeds(2, extended=12)
+def test_each_event_is_delivered_or_reported_when_a_partition_on_the_tree_meets_one_that_has_left_it(seed):
+    check_history(seed, MergeHistory)
+
+
+@pytest.mark.extended
+@pytest.mark.seeds(3, expensive=12)
+def test_each_event_is_delivered_or_reported_to_subscribers_with_hundreds_of_changing_filters(seed):
+    check_history(seed, ManyFiltersHistory)

@@ -54,6 +54,10 @@ class Program:
         subscription = self.node.subscribe(READER, text)
         self.checkpoint.subscribed(str(subscription), self.node.durable.subscriber(READER).start_of(subscription))
 
+    def unsubscribe(self, text):
+        self.node.unsubscribe(READER, text)
+        self.checkpoint.unsubscribed(text)
+
     def _on_update(self, update):
         content = update.gap
         if (event := update.event) is not None:
