@@ -4,6 +4,7 @@ from functools import partial
 
 import pytest
 
+from roamcast.node.link.recovery_budget import CAPACITY
 from tests.node.support.recovery.budget_nodes import BudgetHost, report
 
 FRAME = 0.005
@@ -61,8 +62,18 @@ def test_recovery_keeps_a_tenth_of_the_room_under_any_load(neighbors):
 @pytest.mark.parametrize(("senders", "together"), [(2, 1.0), (3, 2 / 3), (4, 0.5), (10, 0.5)])
 def test_senders_get_equal_parts_and_many_get_half_of_the_time_together(senders, together):
     host = BudgetHost()
-    host.add_neighbors(senders - 1, report(recovery=0.05))
+    host.add_neighbors(senders - 1, report(recovery=together / senders))
     assert senders * steady_share(host) == about(together)
+
+
+@pytest.mark.parametrize(("has_retries", "share"), [(False, CAPACITY - 3 * 0.05), (True, CAPACITY / 4)])
+def test_a_backlog_gets_what_the_other_senders_leave_unless_unicasts_need_many_retries(has_retries, share):
+    host = BudgetHost()
+    host.load.has_many_retries = lambda: has_retries
+    host.add_neighbors(3, report(recovery=0.05))
+    sender = Sender(host)
+    host.run(60)
+    assert sender.share(10) == pytest.approx(share, rel=0.05)
 
 
 def test_a_turn_comes_even_among_many_senders_on_a_saturated_channel():

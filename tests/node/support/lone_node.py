@@ -41,7 +41,7 @@ class LoneNode(ClockedWorld):
     def broadcast(self, *messages):
         self.broadcasts.append((round(self.time - START, 4), *messages))
 
-    def limit_reached(self, name, limit):
+    def limit_reached(self, name, limit, detail=None):
         self.limits.append(name)
 
     def event(self, sequence, size=0, age=0.0):

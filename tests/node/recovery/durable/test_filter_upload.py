@@ -6,8 +6,17 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.base import capacity
-from roamcast.node.recovery.durable.filter_upload import NO_FILTERS, apply_changes, next_upload
+from roamcast.node.filters import parse
+from roamcast.node.recovery.durable.filter_upload import (
+    MAX_CHANGE_BYTES,
+    NO_FILTERS,
+    FilterSet,
+    apply_changes,
+    next_upload,
+)
+from roamcast.node.recovery.durable.reply_entry import Entry
 from roamcast.node.recovery.durable.stream import MAX_WAIT
+from roamcast.node.wire import filter_rows
 from tests.node.support.lone_node import START
 from tests.node.support.recovery.lone_publisher import LonePublisher, filter_for, random_kinds
 from tests.node.support.recovery.lone_subscriber import FILTER, LoneSubscriber, heartbeat
@@ -115,3 +124,79 @@ def test_a_publisher_that_answers_a_slow_upload_causes_no_timeout(shown_by, reas
     pair.finish()
     assert [line.split()[0] for line in node.output if "between" in line] == reasons
     assert len(node.output) - len(reasons) == 2 + (shown_by == "event")
+
+
+@pytest.mark.extended
+def test_as_many_filters_as_a_client_may_have_arrive_despite_lost_replies_and_a_restart_midway():
+    pair = Pair(len(KINDS))
+    assert pair.parts > 20
+    for number in range(pair.parts):
+        assert pair.exchange(is_lost=number % 2 == 0)
+    assert not pair.node.output
+    pair.publisher.boot(epoch=2)
+    pair.publisher.publish(["other", KINDS[500]])
+    pair.finish(lose_every=3)
+    assert pair.node.output == [*Pair.OUTPUT, "2.2"]
+    assert max(len(request.changes) for request in pair.node.requests) <= MAX_CHANGE_BYTES
+    assert len(pair.publisher.slots.silences(pair.publisher.log.sequence)) == 1, "the parts have left slots behind"
+
+
+def test_a_subscriber_with_many_filters_fetches_only_matching_events():
+    pair = Pair()
+    pair.publisher.publish(KINDS[198:250])
+    pair.finish()
+    assert [Entry(*entry).sequence for reply in pair.replies for entry in reply.entries] == [1, 3, 4, 5]
+
+
+@pytest.mark.parametrize("change", ["none", "added", "removed"])
+def test_a_later_request_carries_only_the_changed_filter(change):
+    pair = Pair()
+    pair.finish()
+    if change == "added":
+        pair.subscriber.subscribe(filter_for(KINDS[300]), START - 10)
+    elif change == "removed":
+        pair.subscriber.unsubscribe(filter_for(KINDS[1]))
+    pair.publisher.publish([KINDS[1], KINDS[300]])
+    pair.node.hear(heartbeat(5))
+    assert pair.finish() == 1
+    rows = filter_rows.unpack(pair.node.requests[-1].changes)
+    assert [row.filter for row in rows] == {"none": [], "added": [filter_for(KINDS[300])], "removed": [None]}[change]
+    assert pair.node.output[2:] == {"none": ["1.4"], "added": ["1.4", "1.5"], "removed": []}[change]
+
+
+def test_a_publisher_that_has_the_filters_of_another_subscriber_needs_no_upload():
+    first = Pair()
+    first.finish()
+    second = Pair()
+    second.publisher = first.publisher
+    assert (second.finish(), second.node.output) == (1, Pair.OUTPUT)
+
+
+def test_filters_that_change_during_the_upload_arrive_as_they_are_at_its_end():
+    pair = Pair()
+    pair.exchange()
+    pair.exchange(is_lost=True)
+    for kind in KINDS[:100]:
+        pair.subscriber.unsubscribe(filter_for(kind))
+    pair.subscriber.subscribe(filter_for("other"), START - 10)
+    pair.finish()
+    assert pair.node.output == ["1.2", "1.3"]
+
+
+@pytest.mark.parametrize(("kept", "is_delta", "rows"), [(3, True, 1), (2, False, 2)])
+def test_the_filters_that_stay_are_sent_again_unless_more_stay_than_go(kept, is_delta, rows):
+    filters = [filter_for(kind) for kind in "abcd"]
+    upload = next_upload(FilterSet.of(filters), FilterSet.of(filters[:kept]))
+    assert (upload.is_delta, len(filter_rows.unpack(upload.changes))) == (is_delta, rows)
+
+
+@pytest.mark.parametrize("text", ["n exists", "n > 1 and n <= 2.5", "kind prefix 'a/'", "n != 3"])
+def test_each_kind_of_filter_arrives_unchanged(text):
+    assert count_parts(FilterSet.of([parse(text)])) == 1
+
+
+def test_malformed_changes_and_more_filters_than_a_client_may_have_give_no_filters():
+    full = FilterSet.of(map(filter_for, KINDS))
+    one_more = next_upload(NO_FILTERS, FilterSet.of([FILTER])).changes
+    assert apply_changes(full, b"") == full
+    assert apply_changes(full, b"\xff") == apply_changes(full, one_more) == NO_FILTERS

@@ -143,6 +143,36 @@ def test_an_announced_subscription_needs_no_request(monkeypatch, restarts):
     assert program.ids == expected
 
 
+def test_a_publisher_of_only_hidden_events_names_the_slot_and_gets_no_probe():
+    world = chain(3)
+    world.publish(n=0)
+    program = world.subscribe(2)
+    for _ in range(3):
+        world.run(HEARTBEAT_INTERVAL)
+        world.publish(n=0)
+    assert "LOG_REQUEST" not in world.sent()
+    event = world.publish()
+    world.run(0.1)
+    assert program.ids == [event]
+
+
+def test_a_program_keeps_its_events_when_another_at_its_node_replaces_the_same_filters():
+    world, program = subscribed_chain()
+    node = world.brokers[2]
+    node.attach("other", print)
+    node.resume("other", lambda update: None)
+    for text in program.checkpoint.subscriptions:
+        node.subscribe("other", text)
+    node.grant("other", 1 << 20)
+    expected = [publish_unrouted(world)]
+    world.run(HEARTBEAT_INTERVAL + 3)
+    node.subscribe("other", "n = 0")
+    for _ in range(2):
+        expected.append(publish_unrouted(world))
+        world.run(HEARTBEAT_INTERVAL + 3)
+    assert (program.ids, program.gaps) == (expected, [])
+
+
 def test_an_event_that_precedes_the_announcement_is_not_skipped(monkeypatch):
     monkeypatch.setattr(FetchScheduler, "heartbeat_received", lambda self, stream: None)
     world = chain(3)

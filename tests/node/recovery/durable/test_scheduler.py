@@ -5,6 +5,7 @@ from itertools import pairwise
 import pytest
 
 from roamcast.node import wire
+from roamcast.node.link.channel_load import REPORT_LIFETIME
 from roamcast.node.link.recovery_budget import SPECULATIVE_BURST_TIME, SPECULATIVE_SHARE
 from roamcast.node.recovery.durable.cursor import Cursor
 from roamcast.node.recovery.durable.log_server import MAX_BATCH_BYTES
@@ -16,7 +17,8 @@ from roamcast.node.recovery.durable.scheduler import (
     RETRY_DELAYS,
     TURN_TIME,
 )
-from tests.node.support.recovery.budget_nodes import Charges
+from roamcast.node.recovery.durable.stream import REORDER_DELAY
+from tests.node.support.recovery.budget_nodes import Charges, cause_retries, saturate
 from tests.node.support.recovery.lone_subscriber import LoneSubscriber, entry, heartbeat
 
 
@@ -123,3 +125,34 @@ def test_a_heartbeat_that_shows_nothing_new_costs_no_probe():
     charges = Charges(node.budget)
     node.hear(heartbeat(5))
     assert (node.requests, charges.speculation) == ([], 0)
+
+
+@pytest.mark.parametrize(
+    ("has_retries", "is_loaded", "was_up_to_date", "is_speculative"),
+    [(True, True, True, True), (False, True, True, False), (True, False, True, False), (True, True, False, False)],
+)
+def test_on_a_contended_channel_a_stream_that_has_been_up_to_date_fetches_as_speculation(
+    has_retries, is_loaded, was_up_to_date, is_speculative
+):
+    node = LoneSubscriber((1, 0) if was_up_to_date else None)
+    if has_retries:
+        cause_retries(node.monitor, node.time)
+    if is_loaded:
+        saturate(node.budget.load)
+    charges = Charges(node.budget)
+    node.receive(2)
+    node.run(REORDER_DELAY)
+    assert node.requests
+    assert (charges.speculation > 0) == is_speculative
+
+
+def test_a_speculative_fetch_waits_until_the_channel_is_no_longer_contended():
+    node = LoneSubscriber()
+    cause_retries(node.monitor, node.time)
+    saturate(node.budget.load)
+    node.budget.charge_speculative(100.0)
+    node.receive(2)
+    node.run(REORDER_DELAY + RETRY_DELAYS[0])
+    assert not node.requests
+    node.run(REPORT_LIFETIME)
+    assert node.requests

@@ -2,9 +2,12 @@
 
 import pytest
 
+from roamcast.node.filters import parse
+from roamcast.node.recovery.durable.participant import HEARTBEAT_INTERVAL
 from roamcast.node.recovery.durable.reply_entry import Kind
 from roamcast.node.recovery.durable.scheduler import RETRY_DELAYS
-from roamcast.node.recovery.durable.stream import MAX_WAIT, REORDER_DELAY
+from roamcast.node.recovery.durable.silence import NEW_SLOT
+from roamcast.node.recovery.durable.stream import LAST_CALL, MAX_WAIT, MIN_REQUESTS, REORDER_DELAY
 from roamcast.node.wire.events import size_of
 from tests.node.support.recovery.lone_subscriber import (
     ASKING_TIME,
@@ -195,6 +198,110 @@ def test_a_first_heartbeat_does_not_make_the_events_before_the_subscription_due(
     node = LoneSubscriber(position=None)
     node.hear(heartbeat(9))
     assert [request.position for request in node.requests] == [None]
+
+
+# ---- named slots
+NAME = NEW_SLOT.pack(0, FILTERS.short_hash)
+
+
+@pytest.mark.parametrize("position", [None, (1, 0)])
+@pytest.mark.parametrize(("name", "probes"), [(NAME, 0), (NEW_SLOT.pack(0, 1), 1), (b"", 1)])
+def test_a_heartbeat_that_names_the_slot_avoids_the_probe(position, name, probes):
+    node = LoneSubscriber(position, has_slot=False)
+    node.hear(heartbeat(5, hidden=5, new_slots=name))
+    node.run(HEARTBEAT_INTERVAL)
+    assert (len(node.requests), node.cursor.position) == (probes, position if probes else (1, 5))
+
+
+@pytest.mark.parametrize(("hidden", "previous"), [(4, None), (5, (9, 3))])
+def test_a_named_slot_does_not_skip_an_earlier_match_or_an_earlier_epoch(hidden, previous):
+    node = LoneSubscriber(position=None)
+    node.hear(heartbeat(5, hidden=hidden, previous=previous, new_slots=NAME))
+    node.run(REORDER_DELAY)
+    assert [request.position for request in node.requests] == [None]
+
+
+@pytest.mark.parametrize(("change", "position"), [("none", (1, 9)), ("filters", (1, 5)), ("epoch", (2, 0))])
+def test_a_named_slot_holds_only_for_its_filters_and_its_epoch(change, position):
+    node = LoneSubscriber(has_slot=False)
+    node.hear(heartbeat(5, hidden=5, new_slots=NAME))
+    if change == "filters":
+        node.subscriber.subscribe(parse("m > 0"), None)
+    node.hear(heartbeat(9, epoch=2, previous=(1, 5), hidden=9) if change == "epoch" else heartbeat(9, hidden=9))
+    assert (node.cursor.position, len(node.requests)) == (position, change != "none")
+
+
+def test_the_first_reply_of_a_backlog_names_the_slot():
+    node = LoneSubscriber(has_slot=False, must_fetch=True)
+    node.answer(entry(1), end=(1, 8))
+    node.receive(9, silence=[SLOT, 7])
+    node.run(2 * MAX_WAIT)
+    assert (node.output, len(node.requests)) == (["1.1", "1.9"], 1)
+
+
+# ---- timeout or congestion
+def ration_requests(node, count):
+    """Let the recovery budget give turns only until this number of requests is sent. Return the refused turns."""
+    refused = []
+    node.budget.request = lambda action: action() if len(node.requests) < count else refused.append(action)
+    return refused
+
+
+@pytest.mark.parametrize(
+    ("requests", "reason"), [(0, "congestion"), (MIN_REQUESTS - 1, "congestion"), (MIN_REQUESTS, "timeout")]
+)
+def test_the_wait_for_held_events_ends_with_a_timeout_only_after_enough_requests_in_vain(requests, reason):
+    node = LoneSubscriber()
+    ration_requests(node, requests)
+    node.receive(2)
+    assert_output_after(node, MAX_WAIT, [f"{reason} between 1.0 and 1.2", "1.2"])
+
+
+def test_the_events_of_a_gap_for_congestion_arrive_late_once_there_is_room():
+    node = LoneSubscriber()
+    ration_requests(node, 0)
+    node.receive(2)
+    node.run(MAX_WAIT)
+    ration_requests(node, 1)
+    node.hear(heartbeat(2))
+    node.run(REORDER_DELAY)
+    node.answer(entry(1), entry(2))
+    assert node.output == ["congestion between 1.0 and 1.2", "1.2", "1.1 late"]
+
+
+def test_a_stream_that_has_had_no_room_to_ask_tries_again_before_the_wait_ends():
+    node = LoneSubscriber()
+    refused = ration_requests(node, 0)
+    node.receive(2)
+    node.run(MAX_WAIT - LAST_CALL - 1)
+    ration_requests(node, MIN_REQUESTS)
+    refused[-1]()
+    assert not node.requests
+    assert_output_after(node, LAST_CALL + 1, ["timeout between 1.0 and 1.2", "1.2"])
+
+
+def test_without_held_events_no_notice_comes_until_there_has_been_room_to_ask():
+    node = LoneSubscriber()
+    refused = ration_requests(node, 0)
+    node.hear(heartbeat(1))
+    node.run(3 * MAX_WAIT)
+    assert not node.output
+    ration_requests(node, MIN_REQUESTS)
+    refused[-1]()
+    node.run(ASKING_TIME)
+    assert node.output == ["timeout between 1.0 and 1.2"]
+
+
+def test_a_lost_probe_causes_no_notice():
+    node = LoneSubscriber(has_slot=False)
+    node.hear(heartbeat(5))
+    node.run(MAX_WAIT - 2 * REORDER_DELAY)
+    assert len(node.requests) == 1
+    node.run(2 * REORDER_DELAY)
+    assert len(node.requests) > 1
+    node.answer(position=(1, 5))
+    node.run(2 * MAX_WAIT)
+    assert not node.output
 
 
 # ---- the bounded wait

@@ -25,6 +25,12 @@ def saturate(load):
         load.hop_handlers[wire.Load](Peer(node, 1), report(fresh=0.5))
 
 
+def cause_retries(monitor, now):
+    """Give a `CongestionMonitor` unicasts that have taken far longer than their nominal airtime."""
+    for _ in range(100):
+        monitor.sample_unicast(0.01, 0.2, now)
+
+
 class Charges:
     """Notes the airtime (s) that a budget is charged from now on. The budget works as before."""
 
@@ -50,7 +56,7 @@ class BudgetNode(LoneNode):
 
     def __init__(self, **config):
         super().__init__(**config)
-        monitor = CongestionMonitor(self.config.data_rate)
+        monitor = self.monitor = CongestionMonitor(self.config.data_rate)
         self.budget = RecoveryBudget(self, ChannelLoad(self, Neighbors(self, self, monitor), monitor))
 
 

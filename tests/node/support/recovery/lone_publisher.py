@@ -26,11 +26,16 @@ def filter_for(kind):
 
 
 class LonePublisher(LoneNode):
-    """The node PUBLISHER."""
+    """The node PUBLISHER.
+
+    Attributes:
+        stamped: The latest event, with its silences.
+    """
 
     def __init__(self, log_bytes=1 << 20):
         super().__init__()
         self.log_bytes = log_bytes
+        self.stamped = None
         self.boot(epoch=1)
 
     def boot(self, epoch):
@@ -46,7 +51,7 @@ class LonePublisher(LoneNode):
         for kind in kinds:
             event = wire.Event(PUBLISHER, self.local.epoch, self.log.sequence + 1, 0.0, 1, {"kind": kind}, bytes(size))
             self.log.append(event, self.time)
-            self.slots.stamp(event, self.time)
+            self.stamped = self.slots.stamp(event, self.time)
             self.run(wait)
         return wire.encode_message(event)
 
