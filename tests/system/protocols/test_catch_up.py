@@ -195,3 +195,47 @@ def test_requests_do_not_overload_a_fast_network_with_a_slow_radio():
     )
     assert durable["ratio_to_bound"] > ordinary["ratio_to_bound"] - 0.03
     assert durable["airtime_share"] < 1.5 * ordinary["airtime_share"]
+
+
+def idle_grid(hosts, area, **run):
+    """Return a still grid, in which each host sends readings to host 0, and waits for commands in its own name."""
+    flows = [{"to": [0], "every": 30, "jitter": 0.1}, {"hosts": [0], "every": 5}]
+    return {
+        "run": {"warm_up": 30, "deadline": 10, "seed": 601} | run,
+        "hosts": {"count": hosts},
+        "mobility": {"model": "static_grid", "area": [area, area]},
+        "radio": {"range": 150, "standard": "802.11b"},
+        "workload": {"catch_up": True, "payload": 100, "flows": flows},
+    }
+
+
+@pytest.mark.parametrize(
+    ("hosts", "area", "duration"), [pytest.param(30, 550, 300, marks=pytest.mark.expensive), (16, 380, 120)]
+)
+def test_an_undisturbed_grid_causes_no_gap_notice(hosts, area, duration):
+    published, delivered = published_and_delivered(idle_grid(hosts, area, duration=duration))
+    assert len(published) > 2 * hosts
+    assert {event for event, time in published.items() if time < duration - 10} <= delivered.keys()
+
+
+@pytest.mark.expensive
+def test_a_host_that_returns_to_an_idle_grid_gets_a_message_from_every_other_within_20_seconds():
+    hosts = 30
+    absent = 22
+    back_at = 200
+    scenario = idle_grid(hosts, 550, duration=back_at + 20, warm_up=35, window=[35, 45], grace=0)
+    scenario["workload"]["publish"] = [{"at": 40, "spread": 2, "event": {"to": absent}}]
+    scenario["faults"] = [
+        {"at": at, "link": [absent, other], "action": action}
+        for at, action in ((30, "cut"), (back_at, "restore"))
+        for other in range(hosts)
+        if other != absent
+    ]
+    publishers = set()
+
+    def record(time, node, kind, fields):
+        if kind == "delivered" and node == absent and 40 <= fields["published"] <= 42:
+            publishers.add(int(fields["event"].partition(".")[0]))
+
+    observe(topologies.build(scenario), record)
+    assert publishers >= set(range(hosts)) - {absent}
