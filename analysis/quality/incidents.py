@@ -12,10 +12,16 @@ from roamcast.node.schema.record_values import FLOOD_RATE, REJECTIONS
 
 # Normal suppression, which needs no action: after a crash, in a dense cell, and while many trees merge.
 ROUTINE_LIMITS = ("relay_retries", "dense_cell_replies", "offers_to_parent", "event_store")
-# At these limits, wider filters stand in for those of a host. Each text says what the host had.
-WIDENING_LIMITS = {
-    "announced_filters": "more filters than the routing without a tree can announce",
-    "durable_filters": "a durable subscriber with more filters than its requests can hold",
+# These limits on filters cost airtime, but no events. The texts say what a host had, and what followed.
+FILTER_LIMITS = {
+    "announced_filters": (
+        "more filters than the routing without a tree can announce",
+        "wider filters stood in, and unwanted events took airtime",
+    ),
+    "durable_filters": (
+        "more filters of durable subscribers than a publisher can keep",
+        "subscribers had to send their filters again, which took airtime",
+    ),
 }
 # A full channel needs no action if the run still delivers this share of the bound in time.
 HARMLESS_RATIO = 0.995
@@ -84,18 +90,15 @@ def _check_limits(counts: Tables, names: Names) -> Iterator[Diagnostic]:
     limits = counts["limit_reached"]
     if not len(limits):
         return
-    others = limits[~limits["name"].isin([FLOOD_RATE, *WIDENING_LIMITS, *ROUTINE_LIMITS])]
+    others = limits[~limits["name"].isin([FLOOD_RATE, *FILTER_LIMITS, *ROUTINE_LIMITS])]
     if reached := enumerate_briefly(
         f"{name} (limit {limit}; {format_times(rows['n'].sum())} at {list_hosts(rows['node'], names)})"
         for (name, limit), rows in sorted(others.groupby(["name", "limit"]), key=lambda group: -group[1]["n"].sum())
     ):
         yield Diagnostic("limit-reached", "", f"nodes reached a limit: {reached}")
-    for name, excess in WIDENING_LIMITS.items():
+    for name, (excess, effect) in FILTER_LIMITS.items():
         if len(rows := limits[limits["name"] == name]):
-            message = (
-                f"{list_hosts(rows['node'], names)} had {excess} ({name}), so wider filters stood in, "
-                "and unwanted events took airtime"
-            )
+            message = f"{list_hosts(rows['node'], names)} had {excess} ({name}), so {effect}"
             yield Diagnostic("limit-reached", "", message, "subscribe with fewer or more general filters")
     # This limit is named separately, because flooding is the baseline of comparisons.
     if len(rows := limits[limits["name"] == FLOOD_RATE]):
