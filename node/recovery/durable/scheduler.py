@@ -6,7 +6,8 @@ the subscriber. For the rest of the path, a growing round trip is the sign to se
 A stream has at most one *transfer*. A *probe* sends a single request, and becomes an ordinary transfer if it gets a
 reply or the stream asks for a fetch. An ordinary transfer repeats its requests until the stream is no longer behind, or
 PATIENCE has run out. Probes are speculative recovery. On a contended channel, so are the requests for holes that the
-routing may still fill, at a lower cost. Only the last two requests of a transfer can be answered, and the first reply closes both.
+routing may still fill, at a lower cost. Only the last two requests of a transfer can be answered, and the first reply
+closes both.
 """
 
 from __future__ import annotations

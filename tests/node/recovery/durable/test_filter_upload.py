@@ -190,9 +190,21 @@ def test_the_filters_that_stay_are_sent_again_unless_more_stay_than_go(kept, is_
     assert (upload.is_delta, len(filter_rows.unpack(upload.changes))) == (is_delta, rows)
 
 
-@pytest.mark.parametrize("text", ["n exists", "n > 1 and n <= 2.5", "kind prefix 'a/'", "n != 3"])
+@pytest.mark.parametrize("text", ["n exists", "n > 1 and n <= 2.5", "kind prefix 'a/'", "room in [1, 2, 'hall']"])
 def test_each_kind_of_filter_arrives_unchanged(text):
     assert count_parts(FilterSet.of([parse(text)])) == 1
+
+
+def test_a_filter_that_exceeds_the_bytes_of_a_request_travels_alone():
+    pair = Pair()
+    pair.finish()
+    kinds = ["".join(KINDS[start : start + 30]) for start in (300, 400, 500, 600)]
+    pair.subscriber.subscribe(parse(f"kind in {kinds}"), START - 10)
+    pair.publisher.publish(kinds[:1])
+    pair.node.hear(heartbeat(4))
+    pair.finish()
+    assert max(len(request.changes) for request in pair.node.requests) > MAX_CHANGE_BYTES
+    assert pair.node.output == [*Pair.OUTPUT, "1.4"]
 
 
 def test_malformed_changes_and_more_filters_than_a_client_may_have_give_no_filters():
