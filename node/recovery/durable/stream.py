@@ -177,8 +177,9 @@ class Stream:
                 self._waiting_since = self._missing_since = self._env.now()
                 if self._is_next(previous, position):
                     self._buffer.deliver_in_turn(self._buffer.take(position))
-                    # The routing has taken over, and the next event or heartbeat will show any further hole.
-                    self._fetcher.must_fetch = False
+                    if self.end.is_reached_by(position):
+                        # The routing has taken over, and the next event or heartbeat will show any further hole.
+                        self._fetcher.must_fetch = False
                 else:
                     self._buffer.deliver_out_of_turn(self._buffer.take(position))
         if self._heartbeat is not None and self._sink.is_ready():
@@ -272,6 +273,7 @@ class Stream:
         is_due = remaining <= REORDER_DELAY and not self._buffer
         if not is_due or not self._has_asked_in_vain(self._missing_since):
             if is_due:  # no event waits, so the notice can wait for the requests
+                self._fetcher.must_fetch = True
                 self._fetch(self, 0.0)
             self._missing_timer = self._env.call_later(max(remaining, REORDER_DELAY), self._check_missing)
             return
@@ -313,7 +315,11 @@ class Stream:
         """Deliver a batch, and return whether the stream has advanced. `uptime` (s) is the host's."""
         before = self._fetcher.progress()
         if not self._fetcher.reply_received(request, reply, uptime):
-            return before != self._fetcher.progress()
+            if has_advanced := before != self._fetcher.progress():
+                # The publisher answers, so no timeout is due. The held events still wait no longer than MAX_WAIT.
+                self._requested_at.clear()
+                self._missing_since = self._env.now()
+            return has_advanced
         self.end.reply_received(reply, request.sent_at, self._env.now())
         if reply.is_last and self._heartbeat is request.heartbeat:
             self._heartbeat = None

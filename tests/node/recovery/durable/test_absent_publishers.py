@@ -5,14 +5,14 @@ from unittest.mock import patch
 
 import pytest
 
-from roamcast.node import wire
 from roamcast.node.recovery.durable.gap import Gap
 from roamcast.node.recovery.durable.participant import HEARTBEAT_INTERVAL, LINGER
 from roamcast.node.recovery.durable.scheduler import FetchScheduler
+from roamcast.node.recovery.durable.silence import SilenceTable
 from roamcast.node.recovery.durable.stream import MAX_WAIT
 from roamcast.node.roaming.device import STOP_DEADLINE, STOP_POLL_INTERVAL
 from tests.node.support.recovery.durable_world import READER, DurableWorld, chain, publish_unrouted, subscribed_chain
-from tests.node.support.recovery.lone_subscriber import FILTER
+from tests.node.support.recovery.lone_subscriber import ASKING_TIME, log_request
 
 
 def lags(world, host=1):
@@ -74,6 +74,7 @@ def test_a_new_subscription_gets_no_notice_for_a_publisher_that_died_before():
 
 def test_a_subscriber_without_a_slot_gets_a_notice_only_when_the_heartbeats_end(monkeypatch):
     monkeypatch.setattr(FetchScheduler, "heartbeat_received", lambda self, stream: None)
+    monkeypatch.setattr(SilenceTable, "take_new_slots", lambda self: b"")
     world = chain(2)
     program = world.subscribe(1)
     world.run(2)
@@ -81,7 +82,7 @@ def test_a_subscriber_without_a_slot_gets_a_notice_only_when_the_heartbeats_end(
     world.run(MAX_WAIT + HEARTBEAT_INTERVAL)
     assert not program.gaps
     world.crash(0)
-    world.run(MAX_WAIT + 1)
+    world.run(MAX_WAIT + ASKING_TIME)
     assert world.reasons(program, lost) == {"timeout"}
 
 
@@ -161,7 +162,7 @@ def test_a_device_ends_just_before_the_deadline_although_subscribers_still_fetch
     device = world.brokers[1]
     began = world.time
     for second in range(10):
-        request = wire.LogRequest(0, 1, second, False, (FILTER,), None, 0, (), 0, 1200)
+        request = log_request(0, 1, request=second)
         world.at(began + second, partial(device.durable.received, request))
     ended = []
     device.drain(lambda: ended.append(world.time - began))

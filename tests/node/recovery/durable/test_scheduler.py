@@ -5,6 +5,7 @@ from itertools import pairwise
 import pytest
 
 from roamcast.node import wire
+from roamcast.node.link.channel_load import REPORT_LIFETIME
 from roamcast.node.link.recovery_budget import SPECULATIVE_BURST_TIME, SPECULATIVE_SHARE
 from roamcast.node.recovery.durable.cursor import Cursor
 from roamcast.node.recovery.durable.log_server import MAX_BATCH_BYTES
@@ -13,11 +14,11 @@ from roamcast.node.recovery.durable.scheduler import (
     MESSAGE_BYTES,
     MIN_BATCH_BYTES,
     MIN_PAUSE,
-    PROBE_WEIGHT,
     RETRY_DELAYS,
     TURN_TIME,
 )
-from tests.node.support.recovery.budget_nodes import Charges
+from roamcast.node.recovery.durable.stream import REORDER_DELAY
+from tests.node.support.recovery.budget_nodes import Charges, cause_retries, saturate
 from tests.node.support.recovery.lone_subscriber import LoneSubscriber, entry, heartbeat
 
 
@@ -80,9 +81,10 @@ def test_a_request_pays_for_a_full_batch_in_advance_and_gets_the_unused_part_bac
     airtime = node.budget.load.unicast_airtime
     charges = Charges(node.budget)
     node.receive(2)
-    assert charges.recovery == pytest.approx(airtime(MESSAGE_BYTES) + airtime(MIN_BATCH_BYTES))
+    asking = airtime(MESSAGE_BYTES + len(node.requests[0].changes))
+    assert charges.recovery == pytest.approx(asking + airtime(MIN_BATCH_BYTES))
     reply = node.answer(entry(1, size=300))
-    assert charges.recovery == pytest.approx(airtime(MESSAGE_BYTES) + airtime(len(wire.encode_message(reply))))
+    assert charges.recovery == pytest.approx(asking + airtime(len(wire.encode_message(reply))))
     assert charges.speculation == 0
 
 
@@ -92,8 +94,9 @@ def test_a_probe_is_speculation_on_every_hop_and_for_every_subscriber_and_is_not
     charges = Charges(node.budget)
     node.hear(heartbeat(5, route=(7, 8, 9)))
     node.run(30)
-    round_trip = 2 * node.budget.load.unicast_airtime(MESSAGE_BYTES)
-    assert charges.speculation == pytest.approx(PROBE_WEIGHT * 3 * 5 * round_trip)
+    airtime = node.budget.load.unicast_airtime
+    round_trip = airtime(MESSAGE_BYTES + len(node.requests[0].changes)) + airtime(MESSAGE_BYTES)
+    assert charges.speculation == pytest.approx(3 * 5 * round_trip)
     assert len(node.requests) == 1
 
 
@@ -122,3 +125,34 @@ def test_a_heartbeat_that_shows_nothing_new_costs_no_probe():
     charges = Charges(node.budget)
     node.hear(heartbeat(5))
     assert (node.requests, charges.speculation) == ([], 0)
+
+
+@pytest.mark.parametrize(
+    ("has_retries", "is_loaded", "was_up_to_date", "is_speculative"),
+    [(True, True, True, True), (False, True, True, False), (True, False, True, False), (True, True, False, False)],
+)
+def test_on_a_contended_channel_a_stream_that_has_been_up_to_date_fetches_as_speculation(
+    has_retries, is_loaded, was_up_to_date, is_speculative
+):
+    node = LoneSubscriber((1, 0) if was_up_to_date else None)
+    if has_retries:
+        cause_retries(node.monitor, node.time)
+    if is_loaded:
+        saturate(node.budget.load)
+    charges = Charges(node.budget)
+    node.receive(2)
+    node.run(REORDER_DELAY)
+    assert node.requests
+    assert (charges.speculation > 0) == is_speculative
+
+
+def test_a_speculative_fetch_waits_until_the_channel_is_no_longer_contended():
+    node = LoneSubscriber()
+    cause_retries(node.monitor, node.time)
+    saturate(node.budget.load)
+    node.budget.charge_speculative(100.0)
+    node.receive(2)
+    node.run(REORDER_DELAY + RETRY_DELAYS[0])
+    assert not node.requests
+    node.run(REPORT_LIFETIME)
+    assert node.requests
