@@ -148,12 +148,18 @@ class ChannelLoad(Component):
         if self._monitor.routed:
             return 1.0, 1
         heard = self._neighbors.heard_within(MAX_SILENCE)
-        silent = self._neighbors.two_way.keys() - heard
+        silent = self.silent_neighbors()
         reported = [one.load.recovery for node, one in self._reports.items() if node not in silent]
         senders = 1.0 + len(silent)
         for recovery in reported:
             senders += min(recovery / SENDER_LOAD, 1.0)
         return senders, 1 + len(silent) + max(len(heard), len(reported))
+
+    def silent_neighbors(self) -> set[NodeId]:
+        """Return the neighbors whose beacon is overdue."""
+        if self._monitor.routed:
+            return set()
+        return self._neighbors.two_way.keys() - self._neighbors.heard_within(MAX_SILENCE)
 
     # ---- reports
     def for_beacon(self) -> tuple[wire.Message, ...]:

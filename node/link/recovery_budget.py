@@ -130,8 +130,9 @@ class RecoveryBudget:
         share = room * _equal_part(senders)
         if not self.load.has_many_retries():
             # Most senders need less than an equal part, so a node with a backlog gets its part of what they leave.
-            unused = room * CAPACITY - self.load.neighborhood().recovery
-            share = max(share, used + unused / senders)
+            reserved = share * len(self.load.silent_neighbors())
+            unused = room * CAPACITY - self.load.neighborhood().recovery - reserved
+            share = max(share, used + min(unused, unused / senders))
         # Slow start: the neighbors may have met the same disturbance, and their reports take a beacon to say so.
         return min(share, max(room * _equal_part(hosts), GROWTH * used))
 

@@ -24,8 +24,8 @@ from roamcast.node.types import NodeId
 # others can join them.
 JITTER: Final = 0.1
 # After a datagram, a node pauses for this multiple of its airtime for each host within two hops. All of those may be
-# sending filters, and then take about half of the time together.
-PAUSE_RATIO: Final = 2.0
+# sending filters, and then just fill the channel together.
+PAUSE_RATIO: Final = 1.0
 
 
 @dataclass
