@@ -1,27 +1,14 @@
 """Brokers with the strategy `adaptive`, whose modes the tests set."""
 
-from roamcast.node.strategies.adaptive import damping, mode
-from roamcast.node.strategies.adaptive.conditions import ConditionEstimator
+from roamcast.node.strategies.adaptive.mode import Cause
 from tests.node.support.radio_world import RadioWorld
 
 
-def destabilize(broker, seconds=60.0):
-    """Make a broker's region leave the tree as if its links kept breaking for a time. Flap damping may prolong that."""
-    estimator = broker.routing._estimator
-    until = broker.env.now() + seconds
-
-    def update(reported, load):
-        ConditionEstimator.update(estimator, reported, load)
-        if broker.env.now() < until:
-            estimator.levels = estimator.levels._replace(breaks=mode.SPIKE_LEVEL)
-
-    estimator.update = update
-
-
-def shorten_absences(monkeypatch, seconds=5.0):
-    """Let every node return to the tree after this time, if its links are stable."""
-    monkeypatch.setattr(mode, "HOLD_TIME", seconds)
-    monkeypatch.setattr(damping, "MAX_SUPPRESSION", seconds)
+def leave_tree(broker):
+    """Make a broker leave the tree at once, as if its links had kept breaking. All nodes connected to it follow."""
+    selector = broker.routing.selector
+    if selector.cause is None:
+        selector._leave(Cause.BREAKS, None)
 
 
 class AdaptiveChain(RadioWorld):
