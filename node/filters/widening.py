@@ -93,11 +93,23 @@ def _common_constraints(first: Constraint, second: Constraint) -> list[Constrain
         return [second]
     values: list[Any] = [*first.values, *second.values]
     types = set(map(type_of, values))
+    if types == {"number"}:
+        return _common_bounds(first, second)
     if not {first.op, second.op} <= {"=", "in", "prefix"} or len(types) > 1 or types == {"bool"}:
         return []
-    if types == {"number"}:
-        return [Constraint(first.name, ">=", [min(values)]), Constraint(first.name, "<=", [max(values)])]
     return [Constraint(first.name, "prefix", [os.path.commonprefix(values)])]
+
+
+def _common_bounds(first: Constraint, second: Constraint) -> list[Constraint]:
+    """Return the bounds that two constraints on numbers share. An equality is a bound on both sides."""
+    values: list[Any] = [*first.values, *second.values]
+    operators = {first.op, second.op} - {"=", "in"}
+    bounds = []
+    if operators <= {">", ">="}:
+        bounds.append(Constraint(first.name, ">=", [min(values)]))
+    if operators <= {"<", "<="}:
+        bounds.append(Constraint(first.name, "<=", [max(values)]))
+    return bounds
 
 
 def _loss(merger: Filter, first: Filter, second: Filter) -> _Loss:
