@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import random
 from collections import Counter
+from contextlib import suppress
 
 import pytest
 
@@ -352,7 +353,7 @@ def test_a_hostile_tree_neighbor_neither_crashes_a_node_nor_keeps_it_from_healin
     for node in range(4):
         attach(world, node, f"x = {node}", client="honest")
     rng = random.Random(seed)
-    tables = list(schema.messages().values())
+    tables = [table for name, table in schema.messages().items() if name != "MODE"]  # which ends the tree for good
     sent = 0
     for _ in range(2000):
         try:
@@ -373,6 +374,27 @@ def test_a_hostile_tree_neighbor_neither_crashes_a_node_nor_keeps_it_from_healin
         for link, announced in broker.routing.links.items():
             peer = world.brokers[link.other_end(broker.local.node)]
             assert announced.filters == peer.routing.table.filters_of(link)
+
+
+@pytest.mark.seeds(1, expensive=4)
+def test_a_network_that_a_hostile_neighbor_takes_off_the_tree_still_delivers(seed):
+    world = RadioWorld(4, seed=seed)
+    world.link(0, 1, 2, 3, 0)
+    settle(world)
+    got = [attach(world, node, "honest exists") for node in range(4)]
+    world.brokers[1].endpoint.broadcast(wire.Mode(1, 0, 0))
+    rng = random.Random(seed)
+    tables = list(schema.messages().values())
+    for _ in range(2000):
+        with suppress(ValueError):  # out of bounds, so the codec would reject it too
+            world.brokers[1].endpoint.broadcast(MessageFuzzer(rng, world, 1).message(rng.choice(tables)))
+        world.run(0.005)
+    world.run(40.0)
+    for broker in world.brokers.values():
+        assert broker.routing.mode() == "broadcast"
+        broker.publish("c", {"honest": True})
+    world.run(2.0)
+    assert [len(events) for events in got] == [4] * 4
 
 
 def test_an_exhausted_datagram_counter_silences_the_node_and_is_recorded():

@@ -4,7 +4,7 @@ import pytest
 
 from roamcast.node.broker.planned_stop import DEADLINE
 from tests.node.support.stop_world import StopWorld, grid, ring
-from tests.node.support.strategies.adaptive_world import destabilize
+from tests.node.support.strategies.adaptive_world import leave_tree
 
 
 def check_drain(world, stops=1):
@@ -63,7 +63,7 @@ def test_all_brokers_can_stop_together():
 def test_the_last_events_of_the_stopping_broker_arrive(mode):
     world = StopWorld(grid(2))
     if mode == "broadcast":
-        destabilize(world.sim.brokers[0])
+        leave_tree(world.sim.brokers[0])
         world.run(4)
     assert world.sim.brokers[3].routing.mode() == mode
     for _ in range(10):

@@ -62,7 +62,7 @@ def walk_drive_walk(folder: Path, seed: int) -> dict[str, Any]:
         return DRIVING if DRIVE_START <= t < DRIVE_END else WALKING
 
     rng = random.Random(seed)
-    duration = DRIVE_END + 150
+    duration = DRIVE_END + 40
     hosts = [random_waypoint(rng, duration, speeds) for _ in range(MOVING_HOSTS)]
     return scenario(folder / f"walk-drive-walk-{seed}.movements", hosts, duration, seed)
 
@@ -70,7 +70,7 @@ def walk_drive_walk(folder: Path, seed: int) -> dict[str, Any]:
 def still_beside_fast(folder: Path, seed: int) -> dict[str, Any]:
     """Return a scenario with a row of still hosts that leads out of the drivers' square. The last ids are farthest."""
     rng = random.Random(seed)
-    duration = 90  # the drivers may stall the common tree at first, and its retry takes a minute
+    duration = 45
     hosts = [random_waypoint(rng, duration, lambda t: DRIVING) for _ in range(MOVING_HOSTS)]
     places = [(SIDE + 110 * (column - 1), y) for column in range(STILL_COLUMNS) for y in (260, 340)]
     hosts += [[(0, *place), (duration, *place)] for place in places]
@@ -80,7 +80,8 @@ def still_beside_fast(folder: Path, seed: int) -> dict[str, Any]:
 class ModeChange(NamedTuple):
     t: float
     node: int
-    mode: str
+    cause: str
+    neighbor: int | None
 
 
 def simulate(keys: dict[str, Any]) -> tuple[dict[str, float], list[ModeChange]]:
@@ -92,13 +93,7 @@ def simulate(keys: dict[str, Any]) -> tuple[dict[str, float], list[ModeChange]]:
     def record(t: float, node: int, kind: str, fields: dict[str, Any]) -> None:
         collector.record(t, node, kind, fields)
         if kind == "mode_changed":
-            changes.append(ModeChange(t, node, fields["mode"]))
+            changes.append(ModeChange(t, node, fields["cause"], fields["neighbor"]))
 
     observe(built, record)
     return collector.metrics(), changes
-
-
-def return_time(changes: list[ModeChange]) -> float:
-    """Return the seconds from DRIVE_END until all hosts use only the tree, or infinity."""
-    final_modes = {change.node: change.mode for change in changes}
-    return changes[-1].t - DRIVE_END if set(final_modes.values()) == {"tree"} else math.inf

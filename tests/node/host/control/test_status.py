@@ -9,6 +9,7 @@ from roamcast.node.host.control.status import Totals, node_status
 from tests.node.support.radio_world import RadioWorld
 from tests.node.support.recovery.durable_world import subscribed_chain
 from tests.node.support.roaming_world import APP, World
+from tests.node.support.strategies.adaptive_world import leave_tree
 
 
 def status_of(world: World, host: int) -> dict:
@@ -44,6 +45,21 @@ def test_status_of_the_middle_node_of_a_chain():
     world.run(20.0)
     counters = status_of(world, 2)["counters"]
     assert counters["delivered_remote"] == counters["delivered"] > 0
+
+
+def test_status_says_when_and_why_a_node_left_the_tree_and_whom_it_followed():
+    world = World(2, devices=1)
+    world.run(8.0)
+    assert status_of(world, 0)["left_tree"] is None
+    leave_tree(world.sim.brokers[0])
+    for seconds in (3.0, 6.0):
+        world.run(3.0)
+        for host, neighbor in [(0, None), (1, 0)]:
+            status = status_of(world, host)
+            ago = pytest.approx(seconds, abs=0.1)
+            assert status["mode"] == "broadcast"
+            assert status["left_tree"] == {"seconds_ago": ago, "cause": "breaks", "neighbor": neighbor}
+    assert status_of(world, 2)["left_tree"] is None
 
 
 def test_status_shows_the_lag_behind_a_publisher_and_when_it_was_last_heard():

@@ -4,7 +4,14 @@ import math
 
 import pytest
 
-from roamcast.node.strategies.adaptive.conditions import ConditionEstimator, Conditions
+from roamcast.node.strategies.adaptive.conditions import (
+    BREAK_MEMORY,
+    BREAK_RATE_LIMIT,
+    MIN_DEGREE,
+    TIME_CONSTANT,
+    ConditionEstimator,
+    Conditions,
+)
 from tests.node.support.lone_node import LoneNode
 
 FIRST_GAIN = 1 - 1 / math.e  # of a sample that covers the whole uptime
@@ -27,18 +34,39 @@ class Node(LoneNode):
     def heard_within(self, intervals):
         return [node for node in [*self.two_way, 99] if self.silence.get(node, 0) < intervals]
 
-    def update(self, after=2.0, reported=(), load=0.0):
+    def update(self, after=2.0, reported=()):
         self.run(after)
-        self.estimator.update(reported, load)
+        self.estimator.update(reported)
         return self.estimator.estimate
 
 
-@pytest.mark.parametrize(("neighbors", "links"), [(9, 10), (2, 6)])
+@pytest.mark.parametrize(("neighbors", "links"), [(8, 10), (2, 6)])
 def test_a_break_counts_once_per_link_and_second_among_at_least_six_links(neighbors, links):
     node = Node(neighbors)
-    node.estimator.count_break()
-    assert node.update() == pytest.approx((FIRST_GAIN / links / 2 / 0.016, 0))
+    node.estimator.count_break(20)
+    node.estimator.count_break(21)
+    assert node.update() == pytest.approx((FIRST_GAIN * 2 / links / 2 / BREAK_RATE_LIMIT, 0))
     assert node.update(after=1e4) == pytest.approx((0, 0), abs=1e-9)
+
+
+@pytest.mark.parametrize(
+    ("lost", "pause", "counted"),
+    [
+        ([20], 1.0, 0),
+        ([20, 20, 20], 1.0, 0),
+        ([20, 21], 0.9 * BREAK_MEMORY, 2),
+        ([20, 21], 1.1 * BREAK_MEMORY, 0),
+        ([20, 21, 22], 1.0, 3),
+    ],
+)
+def test_a_lost_neighbor_counts_only_if_another_is_lost_at_about_that_time(lost, pause, counted):
+    node = Node(neighbors=0)
+    for neighbor in lost:
+        node.run(pause)
+        node.estimator.count_break(neighbor)
+    elapsed = pause * len(lost)
+    gain = 1 - math.exp(-elapsed / min(elapsed, TIME_CONSTANT))
+    assert node.update(after=0.0).breaks == pytest.approx(gain * counted / MIN_DEGREE / elapsed / BREAK_RATE_LIMIT)
 
 
 @pytest.mark.parametrize(("silence", "loss"), [(2.0, 0.75 / 2), (2.5, 0.25)])
@@ -66,33 +94,15 @@ def test_an_estimate_decays_in_twelve_seconds():
 
 
 @pytest.mark.parametrize(
-    ("levels", "load", "weighted"),
-    [
-        ((0.4, 0.1), 0.0, 0.4),
-        ((0.4, 0.1), 0.1, 0.8),
-        ((0.4, 0.1), 0.2, 2.0),
-        ((0.4, 0.1), 0.7, 2.5),
-        ((0.0, 0.4), 0.7, 0.4),
-    ],
-)
-def test_the_lasting_instability_weighs_only_breaks_by_the_load_and_averages_over_half_a_minute(levels, load, weighted):
-    node = Node()
-    node.estimator.estimate = Conditions(*levels)
-    node.update(after=30.0, reported=[Conditions(*levels)] * 6, load=load)
-    assert node.estimator.lasting_instability == pytest.approx((1 - 1 / math.e) * weighted)
-    assert node.estimator.levels == pytest.approx(levels)
-
-
-@pytest.mark.parametrize(
     ("neighbors", "own", "reported", "levels"),
     [
         (6, (0, 0), [(0.7, 1.4)] * 6, (0.6, 1.2)),
         (6, (1, 1), [], (2.5 / 7, 4 / 7)),
-        (9, (2, 2), [(2, 2)] * 9, (1.3, 1.3)),
-        (1, (7, 0.7), [(7, 0.7)], (1.3, 0.2)),
+        (9, (2, 2), [(2, 2)] * 9, (2, 2)),
+        (1, (7, 0.7), [(7, 0.7)], (2, 0.2)),
         (0, (0, 0), [(0.7, 0)] * 6, (0.6, 0)),
     ],
-    ids=["mean", "silent neighbors", "highest level", "few neighbors", "one-way neighbors"],
+    ids=["mean", "silent neighbors", "many neighbors", "few neighbors", "one-way neighbors"],
 )
 def test_the_levels_average_the_neighborhood(neighbors, own, reported, levels):
     node = Node(neighbors)

@@ -1,17 +1,21 @@
-"""The changes of mode and the reports of one node, whose measurements the tests set."""
+"""The decision and the reports of one node, whose measurements the tests set."""
+
+import math
 
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.link.channel_load import ChannelLoad
+from roamcast.node.link.channel_load import SATURATION, ChannelLoad
 from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.discovery.neighbors import Neighbors
 from roamcast.node.strategies.adaptive.conditions import Conditions
-from roamcast.node.strategies.adaptive.mode import Mode, ModeSelector
+from roamcast.node.strategies.adaptive.mode import COSTLY_LOAD, MAX_EVIDENCE, MAX_LEVEL, ON_TREE, Cause, ModeSelector
 from roamcast.node.types import Peer
 from tests.node.support.lone_node import LoneNode
+from tests.node.support.recovery.budget_nodes import report
 
-TREE, DUAL, BROADCAST = range(3)  # in the message MODE
+# At the highest level, a decision takes this many seconds.
+SHORTEST_DECISION = MAX_EVIDENCE / (MAX_LEVEL - 1)
 
 
 class Node(LoneNode):
@@ -21,151 +25,134 @@ class Node(LoneNode):
         super().__init__()
         self.updated_at = self.time
         self.estimate = self.levels = Conditions(0.0, 0.0)
-        self.lasting_instability = 0.0
+        self.reported = None
         self.broadcast_time = self.unicast_time = 0.0
         monitor = CongestionMonitor(self.config.data_rate)
         self.load = ChannelLoad(self, Neighbors(self, self, monitor), monitor)
-        self.previous_modes = []
-        self.selector = ModeSelector(self, self, self.load, self.previous_modes.append)
+        self.departures = []
+        self.selector = ModeSelector(self, self, self.load, lambda: self.departures.append(self.time))
 
-    def update(self, reported, load):
+    def update(self, reported):
         self.updated_at = self.time
         self.reported = reported
-        self.tree_load = load
 
-    def beacons(self, count=1, breaks=0.0, losses=0.0, lasting=0.0, interval=1.0):
-        """Return the first letter of the mode after each beacon."""
+    def beacons(self, count=1, breaks=0.0, losses=0.0, fresh=0.0, recovery=0.0, interval=1.0):
+        """Send beacons under these conditions, and return the number of those after which the node is on the tree."""
         self.estimate = self.levels = Conditions(breaks, losses)
-        self.lasting_instability = lasting
-        modes = ""
-        for _ in range(count):
+        on_tree = 0
+        for _ in range(math.ceil(count)):
             self.run(interval)
+            for neighbor in (1, 2):
+                self.load.hop_handlers[wire.Load](Peer(neighbor, 1), report(fresh / 2, recovery / 2))
             self.report = self.selector.for_beacon()
-            modes += self.selector.mode.name[0].lower()
-        return modes
+            on_tree += self.selector.cause is None
+        return on_tree
 
-    def hear(self, mode, distance=5, neighbor=1, levels=(0, 0)):
-        self.selector.report_received(Peer(neighbor, 1), wire.Mode(mode, distance, *levels))
+    def hear(self, cause, neighbor=1, levels=(0, 0)):
+        self.selector.report_received(Peer(neighbor, 1), wire.Mode(cause, *levels))
 
-    def follow(self, count, **levels):
-        """Return the modes after some beacons next to an unstable node."""
-        modes = ""
-        for _ in range(count):
-            self.hear(BROADCAST, 0)
-            modes += self.beacons(**levels)
-        return modes
-
-    def causes(self):
-        return [record["cause"] for record in self.records]
+    def changes(self):
+        return [(record["cause"], record["neighbor"]) for record in self.records]
 
 
 @pytest.mark.parametrize("cause", ["breaks", "losses"])
-def test_a_node_leaves_the_tree_at_the_limit_and_returns_well_below_it(cause):
+@pytest.mark.parametrize("level", [1.1, 1.5, MAX_LEVEL, 10 * MAX_LEVEL])
+def test_a_node_leaves_the_tree_the_sooner_the_further_a_level_exceeds_its_limit(cause, level):
     node = Node()
-    for level, modes in [(0.99, "tt"), (1.0, "b"), (0.6, "b" * 65), (0.59, "dddt")]:
-        assert node.beacons(len(modes), lasting=level, **{cause: level}) == modes
-    assert node.causes() == [cause, "stable", "stable"]
-    assert node.previous_modes == [Mode.TREE, Mode.BROADCAST, Mode.DUAL]
+    seconds = MAX_EVIDENCE / (min(level, MAX_LEVEL) - 1)
+    assert node.beacons(2 * seconds, **{cause: level}) == pytest.approx(seconds - 0.5, abs=0.6)
+    assert node.changes() == [(cause, None)]
 
 
-def test_an_unstable_node_stays_without_the_tree_for_a_minute_and_tells_its_neighbors_at_once():
+def test_levels_below_their_limits_are_no_evidence():
+    assert Node().beacons(500, breaks=0.95, losses=0.95) == 500
+
+
+def test_a_calm_past_does_not_delay_the_decision():
     node = Node()
-    assert node.beacons(breaks=1.0, losses=0.9) + node.beacons(64) == "b" * 60 + "dddtt"
-    assert node.broadcasts == [(1.0, wire.Mode(BROADCAST, 0, 100, 90))]
-    assert node.causes()[0] == "breaks"
+    node.beacons(200)
+    assert node.beacons(2 * SHORTEST_DECISION, breaks=MAX_LEVEL) <= SHORTEST_DECISION
 
 
-@pytest.mark.parametrize("levels", [{"breaks": 1.0}, {"lasting": 1.0, "breaks": 0.3, "losses": 0.5}])
-def test_a_sudden_or_a_lasting_instability_is_enough_to_leave_the_tree(levels):
+@pytest.mark.parametrize(("pause", "leaves"), [(0, True), (MAX_EVIDENCE, False)])
+def test_bad_moments_add_up_only_if_they_are_close(pause, leaves):
     node = Node()
-    assert node.beacons(**levels) == "b"
-    assert node.causes() == ["breaks"]
+    for _ in range(5):
+        node.beacons(MAX_EVIDENCE, breaks=1.5)
+        node.beacons(pause)
+    assert bool(node.departures) == leaves
 
 
-def test_after_half_a_minute_a_moment_of_breaks_must_be_well_above_the_limit():
+@pytest.mark.parametrize(
+    ("conditions", "changes"),
+    [
+        ({"breaks": 0.7, "fresh": COSTLY_LOAD}, [("breaks", None)]),
+        ({"breaks": 0.7, "recovery": COSTLY_LOAD}, [("breaks", None)]),
+        ({"breaks": 0.4, "fresh": COSTLY_LOAD}, []),
+        ({"breaks": 0.3, "recovery": 2 * COSTLY_LOAD}, [("breaks", None)]),
+        ({"losses": 0.9, "fresh": COSTLY_LOAD}, []),
+        ({"fresh": 0.9 * SATURATION}, []),
+        ({"fresh": 1.1 * SATURATION}, [("load", None)]),
+        ({"recovery": 1.1 * SATURATION}, []),
+    ],
+    ids=str,
+)
+def test_load_makes_breaks_weigh_more_and_is_a_cause_only_if_fresh_traffic_saturates_the_channel(conditions, changes):
     node = Node()
-    node.beacons(30)
-    assert node.beacons(3, breaks=1.24) + node.beacons(breaks=1.25) == "tttb"
+    node.beacons(10 * MAX_EVIDENCE, **conditions)
+    assert node.changes() == changes
 
 
-def test_a_node_that_leaves_the_tree_again_and_again_stays_away_longer():
+def test_a_node_that_leaves_tells_its_neighbors_at_once_and_in_every_later_beacon():
     node = Node()
-    absences = []
-    for _ in range(3):
-        modes = node.beacons(breaks=1.3)
-        while modes[-1] != "t":
-            modes += node.beacons()
-        absences.append(modes.count("b"))
-    assert absences == [60, 167, 342]
+    node.beacons(2 * SHORTEST_DECISION, losses=MAX_LEVEL)
+    left = wire.Mode(Cause.LOSSES, 0, 0)
+    assert [messages for _, *messages in node.broadcasts] == [[left]]
+    for _ in range(2):
+        assert node.beacons(300, interval=0.5) == 0
+        assert node.report == (left,)
+    assert len(node.departures) == 1
 
 
-def test_a_follower_stays_without_the_tree_for_half_a_minute():
+@pytest.mark.parametrize("cause", Cause)
+def test_a_node_follows_the_first_neighbor_that_has_left_and_passes_its_cause_on(cause):
     node = Node()
-    assert node.follow(1) + node.beacons(33) == "b" * 29 + "dddtt"
+    node.hear(cause, neighbor=7)
+    node.hear(Cause.BREAKS, neighbor=8)
+    node.hear(ON_TREE, neighbor=7)
+    assert node.changes() == [(cause.name.lower(), 7)]
+    assert node.broadcasts == [(0.0, wire.Mode(cause, 0, 0))]
+    assert len(node.departures) == 1
 
 
-@pytest.mark.parametrize(("lasting", "mode"), [(0.79, "t"), (0.8, "b")])
-def test_a_follower_waits_for_the_unstable_node_and_stays_if_it_would_soon_leave_again(lasting, mode):
+@pytest.mark.parametrize("cause", [ON_TREE, max(Cause) + 1, 255])
+def test_a_node_follows_neither_a_neighbor_on_the_tree_nor_an_unknown_cause(cause):
     node = Node()
-    assert node.follow(100, lasting=lasting) == "b" * 100
-    assert node.beacons(10, lasting=lasting)[-1] == mode
+    node.hear(cause, levels=(255, 255))
+    assert node.beacons(2) == 2
 
 
-def test_without_the_tree_the_load_counts_twice_because_the_tree_would_take_that_much():
+@pytest.mark.parametrize(("interval", "beacons"), [(1.0, 5), (4.0, 3)])
+def test_a_report_lasts_for_five_seconds_or_three_beacons(interval, beacons):
     node = Node()
-    node.load.hop_handlers[wire.Load](Peer(1, 1), wire.Load(40, 20))
-    for load in (0.15, 0.3):
-        node.beacons(breaks=1.0)
-        assert node.tree_load == pytest.approx(load)
-
-
-@pytest.mark.parametrize(("distance", "mode"), [(3, Mode.BROADCAST), (4, Mode.DUAL)])
-def test_a_node_follows_an_unstable_one_within_four_hops(distance, mode):
-    node = Node()
-    node.hear(BROADCAST, distance)
-    assert (node.selector.mode, node.selector.distance, node.causes()) == (mode, distance + 1, ["neighbor"])
-
-
-def test_the_nearest_broadcasting_neighbor_gives_the_distance():
-    node = Node()
-    for neighbor, (mode, distance) in enumerate([(BROADCAST, 3), (BROADCAST, 1), (DUAL, 0)]):
-        node.hear(mode, distance, neighbor)
-    assert node.selector.distance == 4  # until the next update
-    node.beacons()
-    assert node.selector.distance == 2
-
-
-def test_only_a_growing_distance_is_reported_between_beacons():
-    node = Node()
-    node.hear(BROADCAST, 0)
-    for distance, reported in [(0, []), (2, [3]), (1, [])]:
-        node.hear(BROADCAST, distance)
-        assert [report.distance for report in node.selector.triggered_update()] == reported
-
-
-@pytest.mark.parametrize(("interval", "modes"), [(1.0, "dddddt"), (4.0, "dddt")])
-def test_a_report_lasts_for_five_seconds_or_three_beacons(interval, modes):
-    node = Node()
-    node.hear(BROADCAST)
-    assert node.beacons(len(modes), interval=interval) == modes
-
-
-def test_a_neighbor_takes_broadcasts_unless_it_is_on_the_tree_alone():
-    node = Node()
-    for mode in (TREE, DUAL, BROADCAST):
-        node.hear(mode, neighbor=mode)
-    assert list(map(node.selector.takes_broadcasts, range(4))) == [False, True, True, False]
+    node.hear(ON_TREE)
+    node.beacons(beacons, interval=interval)
+    assert node.reported
+    node.beacons(interval=interval)
+    assert not node.reported
 
 
 def test_a_node_on_the_tree_reports_from_half_the_limit_and_once_more():
     node = Node()
     for level, reported in [(0.49, []), (0.5, [50]), (0.1, [10]), (0.1, []), (9.0, [255])]:
         node.beacons(losses=level)
-        assert [report.losses for report in node.report] == reported
+        assert node.report == tuple(wire.Mode(ON_TREE, 0, losses) for losses in reported)
 
 
 def test_the_estimator_gets_the_reported_levels_but_not_at_every_quick_beacon():
     node = Node()
-    node.hear(TREE, levels=(25, 50))
-    assert node.beacons(2, breaks=1.0, interval=0.5) == "tb"
+    node.hear(ON_TREE, levels=(25, 50))
+    node.beacons(interval=0.5)
+    assert node.reported is None
+    node.beacons(interval=0.5)
     assert node.reported == [(0.25, 0.5)]

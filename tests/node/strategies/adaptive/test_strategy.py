@@ -1,4 +1,4 @@
-"""Changes of mode and borders between the modes, on whole brokers whose modes the tests set."""
+"""Leaving the tree, on whole brokers whose modes the tests set."""
 
 from __future__ import annotations
 
@@ -9,11 +9,9 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.routing import message_codec
-from roamcast.node.strategies.adaptive import mode
 from roamcast.node.strategies.mesh.mpl.header import Header
-from roamcast.node.types import Peer
 from tests.node.support.roaming_world import World
-from tests.node.support.strategies.adaptive_world import AdaptiveChain, destabilize, shorten_absences
+from tests.node.support.strategies.adaptive_world import AdaptiveChain, leave_tree
 
 SIGNED = {"secret": "emulated", "signatures": True}
 KINDS = range(2)
@@ -31,19 +29,21 @@ def test_a_stable_network_runs_exactly_like_the_tree_alone():
 
 
 @pytest.mark.parametrize(("config", "size"), [({}, 0), (SIGNED, 3000), ({}, 20_000)])
-def test_events_cross_the_border_in_both_directions(config, size):
+def test_a_network_leaves_the_tree_at_once_and_as_a_whole_and_loses_no_event(config, size):
     network = AdaptiveChain(8, **config)
-    destabilize(network.brokers[0])
-    network.run(5)
-    assert network.modes() == "bbbbbdtt"
-    assert [len(links) for links in network.tree_links().values()] == [0, 0, 0, 0, 0, 1, 2, 1]
-    network.toggle_subscription(0, 1)  # which no node of the tree knows
+    network.publish(7, size=size)  # which is still on its way
+    leave_tree(network.brokers[0])
+    network.run(0.1)
+    assert network.modes() == "b" * 8
+    assert [change["neighbor"] for change in network.of_kind("mode_changed")] == [None, *range(7)]
+    network.toggle_subscription(0, 1)
     network.run(2.5)
+    assert not any(network.tree_links().values())
     network.publish(0, size=size)
     network.publish(7, kind=1, size=size)
-    network.run(4)
+    network.run(15)
     assert not network.missing()
-    assert sorted(network.delivered[0]) == [0, 1]
+    assert sorted(network.delivered[0]) == [0, 1, 2]
 
 
 def test_events_that_the_tree_has_lost_are_handed_over_to_the_broadcasts():
@@ -51,7 +51,7 @@ def test_events_that_the_tree_has_lost_are_handed_over_to_the_broadcasts():
     network.unlink(1, 2)
     network.publish(0)
     for host in (0, 2):
-        destabilize(network.brokers[host])
+        leave_tree(network.brokers[host])
     network.run(3)
     assert network.missing()
     network.link(1, 2)
@@ -60,78 +60,48 @@ def test_events_that_the_tree_has_lost_are_handed_over_to_the_broadcasts():
     assert not network.missing()
 
 
-def test_the_tree_returns_and_backfills_the_events_that_were_broadcast():
-    network = AdaptiveChain(4)
+@pytest.mark.parametrize("config", [{}, SIGNED], ids=["plain", "signed"])
+def test_a_node_that_starts_beside_a_network_without_a_tree_follows_at_the_first_beacon(config):
+    network = AdaptiveChain(3, **config)
+    leave_tree(network.brokers[0])
+    for _ in range(2):
+        network.run(10)
+        network.crash(2)
+        network.records.clear()
+        broker = network.boot(2)
+        assert broker.routing.mode() == "tree"
+        messages = []
+        broker.hop_handlers[wire.Neighbors] = lambda sender, message, messages=messages: messages.append(message)
+        while not messages:  # each beacon without a tree has NEIGHBORS
+            assert network.advance(network.time + 5)
+        broker.hop_handlers[wire.Neighbors] = broker.routing.hop_handlers[wire.Neighbors]
+        assert broker.routing.mode() == "broadcast"
+        assert [(one["node"], one["neighbor"]) for one in network.of_kind("mode_changed")] == [(2, 1)]
+        network.run(3)
+        network.publish(0, size=NEVER_FLOODED)
+        network.run(2)
+        assert not network.missing()
+
+
+@pytest.mark.parametrize("size", [0, NEVER_FLOODED])
+def test_a_partition_on_the_tree_follows_one_that_has_left_and_both_get_the_events_of_the_other(size):
+    network = AdaptiveChain(6)
     network.unlink(2, 3)
-    destabilize(network.brokers[0], 10.0)
+    leave_tree(network.brokers[0])
+    network.run(8)
+    for host in (0, 2, 3, 5):
+        network.publish(host, size=size)
     network.run(3)
-    network.publish(0)
-    network.run(0.5)
-    network.crash(0)
-    network.run(40)
-    network.records.clear()
+    assert network.modes() == "bbbttt"
     network.link(2, 3)
-    network.run(5)
-    assert network.modes() == "ttt"
-    assert network.delivered[3] == [0]
-    network.publish(3, kind=1)  # without subscribers
-    network.run(1)
-    assert not network.of_kind("event_sent")
-    assert not network.of_kind("forwarded", 3)
-
-
-def test_a_tree_that_forms_again_does_not_carry_the_routed_events_a_second_time():
-    network = AdaptiveChain(4)
-    destabilize(network.brokers[0], 12.0)
-    network.run(8)
-    for _ in range(5):
-        network.publish(0, kind=1)  # without subscribers, so no other node sees the event
-    network.run(60)
-    assert network.modes() == "tttt"
-    assert not network.of_kind("forwarded")
-
-
-def test_a_node_that_has_just_returned_to_the_tree_attracts_no_routes():
-    network = AdaptiveChain(2)
-    destabilize(network.brokers[0], 2.0)
-    network.run(3)
-    while network.modes() != "tt":
-        network.run(0.5)
-    routing = network.brokers[0].routing
-    assert routing._mesh is not None
-    assert wire.Distances not in map(type, routing.beacon_status())
-
-
-def test_a_border_node_backfills_a_new_link_of_the_tree():
-    network = AdaptiveChain(7)
-    network.unlink(5, 6)
-    destabilize(network.brokers[0])
-    network.run(8)
-    network.publish(0)
-    network.run(2)
-    network.link(5, 6)
-    network.run(6)
-    assert network.modes() == "bbbbbdt"
-    assert network.delivered[6] == [0]
-
-
-def test_a_node_that_returns_to_the_tree_only_briefly_goes_on_broadcasting():
-    network = AdaptiveChain(2)
-    passing_host = Peer(9, 1)
-    network.brokers[0].hop_handlers[wire.Mode](passing_host, wire.Mode(mode.Mode.BROADCAST, mode.INFINITY, 0, 0))
-    assert network.modes() == "dt"
-    network.run(7)
-    assert network.modes() == "tt"
-    destabilize(network.brokers[0])
-    network.run(10)
-    network.publish(0)
-    network.run(5)
-    assert network.delivered[1] == [0]
+    network.run(15)
+    assert network.modes() == "bbbbbb"
+    assert all(sorted(numbers) == [0, 1, 2, 3] for numbers in network.delivered.values())
 
 
 def test_a_node_without_the_tree_asks_only_for_the_events_of_its_clients():
     network = AdaptiveChain(2)
-    destabilize(network.brokers[0])
+    leave_tree(network.brokers[0])
     network.run(8)
     network.publish(0, kind=1)
     network.run(2)
@@ -144,14 +114,14 @@ def test_a_node_without_the_tree_asks_only_for_the_events_of_its_clients():
     assert [record["event"] for record in network.of_kind("event_sent")] == ["0.1.2"]
 
 
-def test_a_node_on_the_tree_takes_an_event_that_is_routed_to_it():
+def test_a_node_on_the_tree_ignores_the_messages_of_shortest_path():
     network = AdaptiveChain(2)
     header = message_codec.encode(Header(False, (1,)))
-    event = wire.Event(9, 1, 1, 0.0, 1, {"n": 0, "kind": 0}, b"")
-    network.brokers[0].source_router.send((0, 1), wire.StrategyEvent(header, 0, event))
+    event = wire.StrategyEvent(header, 0, wire.Event(9, 1, 1, 0.0, 1, {"n": 0, "kind": 0}, b""))
+    network.brokers[0].source_router.send((0, 1), event)
+    network.brokers[0].endpoint.broadcast(event, wire.HostFilters(0, 0, 0, 1, 0, b""))
     network.run(6)
-    assert network.delivered[1] == [0]
-    assert network.brokers[1].routing._mesh is None
+    assert (network.delivered[1], network.modes()) == ([], "tt")
 
 
 def test_an_overtaken_event_that_looks_fresh_is_not_delivered_again_after_a_restart():
@@ -160,7 +130,8 @@ def test_an_overtaken_event_that_looks_fresh_is_not_delivered_again_after_a_rest
     network.run(0.1)
     [stored] = network.brokers[0].store
     network.crash(1)
-    network.boot(1)
+    network.unlink(0, 1)
+    leave_tree(network.boot(1))
     network.run(0.2)
     later = stored.event._replace(sequence=stored.event.sequence + 1, attributes={"n": 1, "kind": 0})
     header = message_codec.encode(Header(False, (1,)))
@@ -169,19 +140,15 @@ def test_an_overtaken_event_that_looks_fresh_is_not_delivered_again_after_a_rest
     assert network.delivered[1] == [0, 1]
 
 
-def test_a_subscription_keeps_its_start_while_its_node_is_a_border():
+def test_a_subscription_keeps_its_start_when_its_node_leaves_the_tree():
     network = AdaptiveChain(2)
     network.unlink(0, 1)
-    destabilize(network.brokers[0])
+    leave_tree(network.brokers[0])
     network.run(8)
     network.publish(0, size=NEVER_FLOODED)
+    network.run(6)
+    leave_tree(network.brokers[1])
     network.run(3)
-    passing_host = Peer(9, 1)
-    network.brokers[1].hop_handlers[wire.Mode](passing_host, wire.Mode(mode.Mode.BROADCAST, mode.INFINITY, 0, 0))
-    assert network.modes() == "bd"
-    destabilize(network.brokers[1])
-    network.run(3)
-    assert network.modes() == "bb"
     network.link(0, 1)
     network.run(6)
     assert network.delivered[1] == [0]
@@ -190,7 +157,7 @@ def test_a_subscription_keeps_its_start_while_its_node_is_a_border():
 def test_an_event_survives_the_crash_of_its_relay():
     network = AdaptiveChain(3)
     network.toggle_subscription(2, 1)
-    destabilize(network.brokers[0])
+    leave_tree(network.brokers[0])
     network.run(10)
     network.unlink(1, 2)
     network.publish(0, kind=1, size=NEVER_FLOODED)
@@ -205,7 +172,7 @@ def test_an_event_survives_the_crash_of_its_relay():
 
 def test_load_never_brings_the_tree_back():
     network = AdaptiveChain(3, base_rate=2e5)
-    destabilize(network.brokers[0])
+    leave_tree(network.brokers[0])
     network.run(2)
     assert network.modes() == "bbb"
     network.records.clear()
@@ -217,23 +184,14 @@ def test_load_never_brings_the_tree_back():
     assert not network.missing()
 
 
-def test_a_region_waits_for_its_unstable_node_and_returns_as_a_whole():
-    network = AdaptiveChain(3)
-    destabilize(network.brokers[0], 2.0)
-    network.run(58)
-    assert [record["mode"] for record in network.of_kind("mode_changed")] == ["broadcast"] * 3
-    network.run(10)
-    assert network.modes() == "ttt"
-
-
 def test_a_node_has_next_hops_and_a_backlog_of_floods_only_without_the_tree():
     network = AdaptiveChain(3)
     routing = network.brokers[0].routing
     assert (routing.neighbor_towards(2), routing.has_backlog()) == (None, False)
-    destabilize(network.brokers[0])
+    leave_tree(network.brokers[0])
     network.run(5)
     assert (routing.neighbor_towards(2), routing.has_backlog()) == (1, False)
-    routing._mesh._two_hop.turnover = 0.9  # makes floods cheaper than unicasts
+    routing._mesh._should_flood = lambda event, targets: True
     for _ in range(120):
         network.publish(0, size=1000)
     while not routing.has_backlog():
@@ -261,41 +219,34 @@ def test_neither_a_restart_nor_a_forged_number_makes_later_events_look_overtaken
 
 
 @pytest.mark.parametrize(("old", "new"), [(1, 7), (7, 1)])
-def test_a_roaming_client_fetches_its_buffer_across_the_border(old, new):
+def test_a_roaming_client_fetches_its_buffer_across_the_change(old, new):
     world = World(8)
     [device] = world.devices
     world.subscribe(device, "n exists")
     world.run(8)
-    destabilize(world.sim.brokers[0])
     world.hear(device, [old])
     world.run(8)
     world.hear(device, [])
     world.run(2)
     published = [world.publish(host, n=1) for host in (0, 6)]
     world.run(2)
+    leave_tree(world.sim.brokers[0])
     world.hear(device, [new])
     world.run(12)
-    assert [world.sim.brokers[host].routing.mode() for host in (1, 7)] == ["broadcast", "tree"]
+    assert [world.sim.brokers[host].routing.mode() for host in (1, 7)] == ["broadcast"] * 2
     assert sorted(event for _, event in world.delivered[device]) == published
 
 
-def check_history(seed, monkeypatch):
-    """Run random changes of modes, links, subscriptions and incarnations. The clients check each delivery."""
-    rng = random.Random(seed)
-    monkeypatch.setattr(mode, "INFINITY", rng.choice([1, 2, 5]))  # small regions have more borders
-    hosts = range(5)
-    network = AdaptiveChain(len(hosts), seed=seed, loss=rng.choice([0, 0.2]))
-    weights = {"publish": 12, "link": 2, "unlink": 4, "crash": 0.5, "stop": 0.5, "trigger": 1, "subscribe": 2}
-    actions = [*rng.choices(list(weights), list(weights.values()), k=50), "trigger"]
-    rng.shuffle(actions)
+def play(network, rng, partitions, actions):
+    """Take each action within a random partition, with random pauses. The clients check each delivery."""
     for action in actions:
-        host, other = rng.sample(hosts, 2)
+        host, other = rng.sample(rng.choice(partitions), 2)
         if action == "publish":
             network.publish(host, rng.choice(KINDS), rng.choice([0, 0, 900, 2000]))
         elif action == "subscribe":
             network.toggle_subscription(host, rng.choice(KINDS))
-        elif action == "trigger":
-            destabilize(network.brokers[host], 10.0)
+        elif action == "leave":
+            leave_tree(network.brokers[host])
         elif action in ("crash", "stop"):
             getattr(network, action)(host)
             network.run(0.2)
@@ -303,25 +254,44 @@ def check_history(seed, monkeypatch):
         else:
             getattr(network, action)(host, other)
         network.run(rng.choice([0, 0.003, 0.03, 2.5]))
+
+
+def check_that_all_arrives(network):
     network.loss = 0.0
-    for pair in combinations(hosts, 2):
-        network.link(*pair)
-    network.run(3)
-    for broker in network.brokers.values():  # unlike backfill, the summaries find every event that a store holds
-        destabilize(broker)
     for _ in range(8):
         network.run(5)
         if not network.missing():
-            return
-    pytest.fail(f"seed {seed} lost {network.missing()}")
+            break
+    assert not network.missing()
+    assert set(network.modes()) == {"b"}
 
 
 @pytest.mark.seeds(3, expensive=100)
-def test_random_histories_deliver_each_event_once_and_only_to_subscribers(seed, monkeypatch):
-    check_history(seed, monkeypatch)
+def test_random_histories_across_the_change_deliver_each_event_once_and_only_to_subscribers(seed):
+    rng = random.Random(seed)
+    hosts = range(5)
+    network = AdaptiveChain(len(hosts), seed=seed, loss=rng.choice([0, 0.2]))
+    weights = {"publish": 12, "link": 2, "unlink": 4, "crash": 0.5, "stop": 0.5, "leave": 0.3, "subscribe": 2}
+    actions = [*rng.choices(list(weights), list(weights.values()), k=50), "leave"]
+    rng.shuffle(actions)
+    play(network, rng, [hosts], actions)
+    for pair in combinations(hosts, 2):
+        network.link(*pair)
+    leave_tree(network.brokers[0])  # a restart may have ended the only node that had left
+    check_that_all_arrives(network)
 
 
-@pytest.mark.seeds(1, expensive=100)
-def test_random_histories_in_which_the_tree_returns_soon_deliver_each_event_once(seed, monkeypatch):
-    shorten_absences(monkeypatch)
-    check_history(seed, monkeypatch)
+@pytest.mark.seeds(2, expensive=60)
+def test_random_histories_that_merge_a_tree_with_a_partition_without_one_deliver_each_event_once(seed):
+    rng = random.Random(seed)
+    left = range(3)
+    right = range(3, 6)
+    network = AdaptiveChain(6, seed=seed)
+    network.unlink(2, 3)
+    leave_tree(network.brokers[0])
+    play(network, rng, [left, right], rng.choices(["publish", "subscribe", "link"], [12, 2, 1], k=25))
+    assert network.modes() == "bbbttt"
+    network.loss = rng.choice([0, 0.2])
+    network.link(rng.choice(left), rng.choice(right))
+    play(network, rng, [range(6)], rng.choices(["publish", "subscribe"], [6, 1], k=10))
+    check_that_all_arrives(network)

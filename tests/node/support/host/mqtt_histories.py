@@ -39,9 +39,9 @@ assert boot.boot_id and boot.uptime
 boot.boot_id = lambda: str(booted_at)
 boot.uptime = lambda: time.monotonic() - booted_at
 if sys.argv[1] == "node" and os.environ["MODE"] == "broadcast":
-    from roamcast.node.strategies.adaptive.mode import ModeSelector
-    assert ModeSelector._check_unstable
-    ModeSelector._check_unstable = lambda self, now: True
+    from roamcast.node.strategies.adaptive.mode import Cause, ModeSelector
+    assert ModeSelector._update
+    ModeSelector._update = lambda self: self._leave(Cause.BREAKS, None)
 from roamcast.cli.main import main
 main(sys.argv[1:])
 """
