@@ -4,6 +4,8 @@ from functools import partial
 
 import pytest
 
+from roamcast.node.link.channel_load import SATURATION
+from roamcast.node.link.recovery_budget import CAPACITY
 from tests.node.support.recovery.budget_nodes import BudgetHost, report
 
 FRAME = 0.005
@@ -59,10 +61,29 @@ def test_recovery_keeps_a_tenth_of_the_room_under_any_load(neighbors):
 
 
 @pytest.mark.parametrize(("senders", "together"), [(2, 1.0), (3, 2 / 3), (4, 0.5), (10, 0.5)])
-def test_senders_get_equal_parts_and_many_get_half_of_the_time_together(senders, together):
+def test_senders_with_backlogs_get_equal_parts_and_many_get_half_of_the_time_together(senders, together):
     host = BudgetHost()
-    host.add_neighbors(senders - 1, report(recovery=0.05))
+    host.add_neighbors(senders - 1, report(recovery=together / senders))
     assert senders * steady_share(host) == about(together)
+
+
+@pytest.mark.parametrize("fresh", [0.0, 0.375])
+def test_a_backlog_gets_the_room_that_the_other_senders_leave(fresh):
+    host = BudgetHost()
+    host.add_neighbors(3, report(fresh=fresh / 3, recovery=0.02))
+    sender = Sender(host)
+    host.run(60)
+    assert sender.share(10) == pytest.approx((1 - fresh / SATURATION) * CAPACITY - 3 * 0.02, rel=0.1)
+    host.beacons = dict.fromkeys(host.beacons, (report(recovery=CAPACITY / 4),))
+    host.run(60)
+    assert sender.share(10) == pytest.approx(CAPACITY / 4, rel=0.1)
+
+
+def test_a_backlog_gets_only_an_equal_part_while_unicasts_need_many_retries():
+    host = BudgetHost()
+    host.need_retries()
+    host.add_neighbors(3, report(recovery=0.02))
+    assert steady_share(host) == about(CAPACITY / 4)
 
 
 def test_a_turn_comes_even_among_many_senders_on_a_saturated_channel():
@@ -75,8 +96,9 @@ def test_a_turn_comes_even_among_many_senders_on_a_saturated_channel():
     assert turns == [about(4.0)]
 
 
-def test_neighbors_that_fall_silent_count_as_senders():
+def test_neighbors_that_fall_silent_count_as_senders_while_unicasts_need_many_retries():
     host = BudgetHost()
+    host.need_retries()
     host.add_neighbors(3)
     sender = Sender(host)
     host.run(10)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from roamcast.node import wire
-from roamcast.node.link.channel_load import UNIT, ChannelLoad
+from roamcast.node.link.channel_load import RETRY_FACTOR, UNIT, ChannelLoad
 from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.discovery.neighbors import Neighbors
 from roamcast.node.link.recovery_budget import RecoveryBudget
@@ -80,6 +80,10 @@ class BudgetHost(LoneHost):
             self.hello(node, *range(self._sequence - 2, self._sequence + 1))
             self.receive(node, *messages)
         return nodes
+
+    def need_retries(self):
+        """Let this host's unicasts need many retries from now on."""
+        self.monitor.unicast_factor = lambda now: 2 * RETRY_FACTOR
 
     def run(self, seconds, broadcasts=0.0, unicasts=0.0):
         """Exchange beacons while this host's transmissions take these shares of the time at the nominal rates."""
