@@ -71,17 +71,13 @@ def test_a_weak_link_is_left_to_a_neighbor_with_a_better_one():
     assert world.broadcasters() == [0, 2] * 5
 
 
-def test_the_turnover_follows_the_share_of_neighbors_that_leave():
+def test_the_mean_degree_follows_the_neighbors_that_leave():
     world = network(5, *clique(range(5)), settle=5.0)
     two_hop = world.brokers[0].routing._two_hop
-    assert (two_hop.turnover, two_hop.mean_degree()) == (0, 4)
+    assert two_hop.mean_degree() == 4
     world.crash(4)
-    highest = 0
-    for _ in range(8):
-        world.run(0.5)
-        highest = max(highest, two_hop.turnover)
-    assert highest == pytest.approx(0.2 / 4)
-    assert two_hop.turnover < highest
+    world.run(4)
+    assert two_hop.mean_degree() == 3
 
 
 def test_summaries_and_neighbors_travel_only_with_beacons():

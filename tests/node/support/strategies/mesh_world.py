@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from itertools import combinations
 
+from roamcast.node.filters import parse
+from roamcast.node.strategies.mesh.shortest_path.announcement import Announcement
 from tests.node.support.radio_world import RadioWorld
 
 
@@ -70,3 +72,10 @@ class MeshWorld(RadioWorld):
 def clique(hosts):
     """Return the links among all these hosts."""
     return list(combinations(hosts, 2))
+
+
+def announcement_of(host, *filters, **fields):
+    """Return a HOST_FILTERS with these filters in a host's name. `fields` replace those of the message."""
+    announcement = Announcement(host, 0, 0.0, 0.0)
+    announcement.replace(dict.fromkeys(map(parse, filters), 0.0))
+    return announcement.message(0, 0.0)._replace(**fields)

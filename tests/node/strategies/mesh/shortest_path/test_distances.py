@@ -29,7 +29,6 @@ def test_a_distance_is_the_best_offer_plus_its_link_and_its_age():
     table.hear(1, {9: 4, 0: 0}, link_cost=1.5)
     table.hear(2, {9: 2}, link_cost=3.0)
     table.hear(3, {9: 6})
-    assert table.mean([1, 9]) == 3.25
     assert table.beacon(after=2.1) == {0: 0, 1: 3.75, 2: 5.25, 3: 3.25, 9: 7.25}
 
 

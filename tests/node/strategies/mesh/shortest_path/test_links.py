@@ -11,8 +11,8 @@ from tests.node.support.lone_node import LoneNode
 class Node(LoneNode):
     """Also stands in for the neighbor table. Its neighbors 1 and 2 have just been heard."""
 
-    def __init__(self, base_rate=1e6):
-        super().__init__(weak_signal=-80.0, base_rate=base_rate, data_rate=16e6)
+    def __init__(self):
+        super().__init__(weak_signal=-80.0)
         self.two_way = {1: 1.0, 2: 1.0}  # with their ETX
         self.heard = dict.fromkeys(self.two_way, self.time)
         self.signals = {}
@@ -50,25 +50,19 @@ def test_a_neighbor_is_no_next_hop_after_a_failure_or_two_lost_beacons():
 
 
 @pytest.mark.parametrize(
-    ("signals", "rate"),
-    [({}, 16e6), ({2: -80}, 16e6 / 2.2), ({1: -80, 2: -80}, 16e6 / 3.4), ({1: -50, 2: -80}, 16e6 / 2.2)],
+    ("signals", "cost"), [({}, 0), ({2: -80}, 1.2), ({1: -80, 2: -80}, 2.4), ({1: -50, 2: -80}, 1.2)]
 )
-def test_the_typical_rate_falls_with_the_mean_cost_of_weak_signals(signals, rate):
+def test_the_mean_signal_cost_counts_weak_signals_but_no_lost_beacons(signals, cost):
     node = Node()
+    node.two_way[1] = 4.0
     node.signals.update(signals)
-    assert node.costs.typical_rate() == pytest.approx(rate)
-
-
-def test_the_typical_rate_is_at_least_the_base_rate_and_without_neighbors_the_data_rate():
-    node = Node(base_rate=8e6)
-    node.signals.update({1: -99, 2: -99})
-    assert node.costs.typical_rate() == 8e6
+    assert node.costs.mean_signal_cost() == pytest.approx(cost)
     node.two_way.clear()
-    assert node.costs.typical_rate() == 16e6
+    assert node.costs.mean_signal_cost() == 0
 
 
 @pytest.mark.parametrize("signal", [-60, -30])
-def test_a_constant_strong_signal_changes_no_cost_or_rate(signal):
+def test_a_constant_strong_signal_changes_no_cost(signal):
     node = Node()
     node.signals.update({1: signal, 2: signal})
-    assert (node.costs.usable(), node.costs.typical_rate()) == ({1: 1.5, 2: 1.5}, 16e6)
+    assert (node.costs.usable(), node.costs.mean_signal_cost()) == ({1: 1.5, 2: 1.5}, 0)

@@ -6,15 +6,15 @@ from collections import Counter
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.filters import parse
 from roamcast.node.link.airtime import transfer_cost
 from roamcast.node.routing import message_codec
 from roamcast.node.strategies.mesh.mpl.history import MAX_ENTRIES
 from roamcast.node.strategies.mesh.shortest_path import distances, strategy
+from roamcast.node.strategies.mesh.shortest_path.airtime import MIN_FLOOD_TARGETS
 from roamcast.node.types import Peer
 from tests.node.support import memory
 from tests.node.support.recovery.budget_nodes import Charges, saturate
-from tests.node.support.strategies.mesh_world import MeshWorld, clique
+from tests.node.support.strategies.mesh_world import MeshWorld, announcement_of, clique
 
 A, B = "kind = 'a'", "kind = 'b'"
 SIGNED = {"secret": "emulated", "signatures": True}
@@ -73,11 +73,20 @@ def test_unicasts_count_as_slower_on_links_with_a_weak_signal(signal, floods):
     assert bool(world.broadcasters()) == floods
 
 
-def test_a_flood_is_preferred_among_neighbors_that_come_and_go():
-    world = diamond()
-    world.brokers[0].routing._two_hop.turnover = 0.9
+@pytest.mark.extended
+@pytest.mark.parametrize("subscribers", [1, MIN_FLOOD_TARGETS])
+def test_lost_beacons_never_turn_unicasts_into_a_flood(subscribers):
+    links = [(0, host) for host in range(1, 10)] + [(host, host + 9) for host in range(1, 10)]
+    world = MeshWorld(19, *links, subscribers=dict.fromkeys(range(1, subscribers + 1), A), data_rate=54e6, settle=5.0)
     world.publish(0, size=SIZE)
-    assert world.hops()[0] == (0, None)
+    assert not world.broadcasters()
+    world.loss = 0.3
+    for _ in range(12):
+        saturate(world.brokers[0].load)  # rules out a fallback flood
+        congest(world, 0)
+        world.publish(0, size=SIZE)
+    assert world.hops()
+    assert 0 not in world.broadcasters()
 
 
 @pytest.mark.parametrize(("weak", "relay"), [((0, 1), 2), ((2, 3), 1)])
@@ -95,6 +104,68 @@ def test_another_neighbor_takes_over_and_the_failed_one_is_not_tried_again(size)
         world.publish(0, size=size, wait=0.45)
     assert world.hops() == [(0, 1), (0, 2), (2, 3), (0, 2), (2, 3)]
     assert world.delivered[3] == [0, 1]
+
+
+def test_a_second_attempt_is_charged_to_the_budget():
+    world = diamond(signals=DETOUR)
+    charges = Charges(world.brokers[0].budget)
+    world.crash(1)
+    world.publish(0, size=SIZE)
+    assert world.delivered[3] == [0]
+    assert charges.recovery == pytest.approx(world.brokers[0].load.unicast_airtime(SIZE), rel=0.5)
+
+
+def test_a_second_attempt_without_credit_is_held_but_first_attempts_go_on():
+    world = diamond(signals=DETOUR)
+    world.crash(1)
+    world.brokers[0].budget.charge(2.0)
+    for _ in range(2):
+        world.publish(0, size=SIZE, wait=0.4)
+    assert world.hops() == [(0, 1), (0, 2), (2, 3)]
+    world.run(25)
+    assert world.delivered[3] == [1, 0]
+    assert not world.broadcasters()
+
+
+def receive_routed(world, host, sender, targets, hop_count, number=0):
+    """Give a host a copy of an event for these targets."""
+    header = message_codec.encode(strategy.Header(False, targets))
+    event = wire.Event(9, 1, 1 + number, 0.0, hop_count, {"n": number, "kind": "a"}, b"")
+    world.brokers[host].routing.routed_handlers[wire.StrategyEvent](
+        (sender, host), wire.StrategyEvent(header, 0, event)
+    )
+    world.run(0.1)
+
+
+@pytest.mark.parametrize(
+    ("targets", "hop_count", "recipients"),
+    [((2,), 2, []), ((2,), 1, []), ((2, 3), 2, [3]), ((2,), 4, [2])],
+    ids=["as many hops", "fewer hops", "a further target", "after a loop"],
+)
+def test_a_relay_drops_a_second_copy_for_the_same_targets(targets, hop_count, recipients):
+    world = MeshWorld(4, (0, 1, 2), (1, 3), settle=5.0)
+    for number in range(2):
+        world.forget()
+        receive_routed(world, 1, 0, (2,), 2, number)
+        receive_routed(world, 1, 0, targets, hop_count, number)
+        assert [recipient for _, recipient in world.hops()] == [2, *recipients]
+
+
+def test_an_event_that_has_come_back_and_waited_does_not_look_like_a_second_copy():
+    world = MeshWorld(3, range(3), subscribers={2: A})
+    publisher = world.brokers[0]
+    relay = world.brokers[1].routing
+    # Outdated tables make the relay return the event, and leave the publisher without a route for a moment.
+    relay._forward = lambda transfer: 0.0
+    world.publish(0, size=LARGE, wait=0.3)
+    del relay._forward
+    [stored] = publisher.store
+    publisher.routing._link_costs.failed(1)
+    returned = stored.event._replace(hop_count=2)
+    message = wire.StrategyEvent(message_codec.encode(strategy.Header(False, (2,))), 0, returned)
+    publisher.routing.routed_handlers[wire.StrategyEvent]((1, 0), message)
+    world.run(5)
+    assert world.delivered[2] == [0]
 
 
 @pytest.mark.parametrize("restarts", [False, True])
@@ -226,7 +297,7 @@ def test_long_round_trips_do_not_turn_a_cheap_flood_into_unicasts():
     assert world.hops() == [(0, None)]
 
 
-def test_a_flood_wins_sooner_if_some_subscribers_are_out_of_reach():
+def test_a_subscriber_out_of_reach_does_not_make_a_flood_look_cheaper():
     world = MeshWorld(5, (0, 4), *clique(range(4)), subscribers={1: A, 4: A})
     world.publish(0, size=300)
     assert world.hops() == [(0, 1), (0, 4)]
@@ -235,7 +306,7 @@ def test_a_flood_wins_sooner_if_some_subscribers_are_out_of_reach():
     world.forget()
     saturate(world.brokers[0].load)  # rules out a fallback flood
     world.publish(0, size=300)
-    assert world.hops() == [(0, None)]
+    assert world.hops() == [(0, 1)]
 
 
 def test_fallback_floods_stop_with_the_budget_and_the_held_events_arrive_later():
@@ -332,7 +403,7 @@ def test_a_fallback_flood_counts_as_recovery_at_every_relay(is_fallback):
         world.crash(0)
         world.boot(0)
     else:
-        world.brokers[0].routing._two_hop.turnover = 0.9
+        world.brokers[0].routing._should_flood = lambda event, targets: True
     world.publish(0, size=SIZE, wait=0.2)
     assert world.broadcasters() == [0, 1, 2]
     relay = world.brokers[2]
@@ -351,13 +422,12 @@ def test_the_next_hop_is_on_the_shortest_working_path_to_any_host():
     assert next_hop(9) is None
 
 
-@pytest.mark.parametrize(("data_rate", "is_busy", "marked"), [(6e6, True, 1), (6e6, False, 0), (24e6, True, 0)])
-def test_a_busy_channel_gets_broadcasts_in_place_of_equally_slow_unicasts(data_rate, is_busy, marked):
-    world = MeshWorld(8, (0, 1), (0, *range(2, 8)), subscribers={1: A}, data_rate=data_rate)
-    world.brokers[0]._monitor.is_busy = lambda now: is_busy
+def test_a_busy_channel_gets_no_broadcasts_in_place_of_equally_slow_unicasts():
+    world = MeshWorld(8, (0, 1), (0, *range(2, 8)), subscribers={1: A}, data_rate=6e6)
+    world.brokers[0]._monitor.is_busy = lambda now: True
     world.publish(0, size=SIZE)
     assert (world.hops(), world.delivered[1]) == ([(0, 1)], [0])
-    assert len(world.sent(wire.Addressed)) == marked
+    assert not world.sent(wire.Addressed)
 
 
 def test_events_that_overflow_a_queue_are_sent_later(monkeypatch):
@@ -468,7 +538,7 @@ def test_memory_levels_off_under_forged_tables_and_routed_events():
             header = message_codec.encode(strategy.Header(False, (number,)))
             for message in (
                 wire.Neighbors(((number, b"\xff" * 16),)),
-                wire.HostFilters(number, (0, 0), 0, ((parse(f"x = {number}"), 0),)),
+                announcement_of(number, f"x = {number}"),
                 wire.StrategyEvent(header, 0, wire.Event(number, 1, 1, 0.0, 1, {"x": 0}, bytes(200))),
             ):
                 broker.hop_handlers[type(message)](Peer(number, 1), message)
