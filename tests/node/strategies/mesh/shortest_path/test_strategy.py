@@ -7,6 +7,7 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.link.airtime import transfer_cost
+from roamcast.node.link.unicast.relay import BLOCK_TIME
 from roamcast.node.routing import message_codec
 from roamcast.node.strategies.mesh.mpl.history import MAX_ENTRIES
 from roamcast.node.strategies.mesh.shortest_path import distances, strategy
@@ -104,6 +105,19 @@ def test_another_neighbor_takes_over_and_the_failed_one_is_not_tried_again(size)
         world.publish(0, size=size, wait=0.45)
     assert world.hops() == [(0, 1), (0, 2), (2, 3), (0, 2), (2, 3)]
     assert world.delivered[3] == [0, 1]
+
+
+@pytest.mark.parametrize("is_loaded", [False, True])
+def test_routed_events_share_their_acknowledgements_only_on_a_loaded_channel(is_loaded):
+    world = MeshWorld(3, range(3), subscribers={2: A})
+    for _ in range(20):
+        for broker in world.brokers.values() if is_loaded else ():
+            saturate(broker.load)
+        world.publish(0, size=SIZE, wait=BLOCK_TIME / 4)
+    world.run(3)
+    assert world.delivered[2] == list(range(20))
+    assert sorted(world.hops()) == [(0, 1)] * 20 + [(1, 2)] * 20
+    assert (len(world.sent(wire.RelayAck)) < 30) == is_loaded
 
 
 def test_a_second_attempt_is_charged_to_the_budget():
