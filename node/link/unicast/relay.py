@@ -8,9 +8,9 @@ A message is *in flight* from its first try until it is acknowledged or has *fai
 and never from within `send`. A failure does not prove a loss, since only the acknowledgements may be missing. The
 receiver acknowledges every copy, and passes only the first to its handler, within DUPLICATE_WINDOW.
 
-On a loaded channel, a neighbor that has just acknowledged a message may delay the next acknowledgements
-(delayed_acks.py). Each block of such messages ends with one that needs an immediate acknowledgement, which also
-measures the round trip.
+On a loaded channel, the messages to a neighbor form *blocks*. The first of a block needs an immediate acknowledgement,
+which measures the round trip and reveals a departure. The neighbor may delay the others (delayed_acks.py), and each of
+those gets a single try.
 """
 
 from __future__ import annotations
@@ -53,12 +53,12 @@ UNRESPONSIVE_AFTER = 10
 # Acknowledgements may be delayed once this node and its neighbors take this share of the time. On a quieter channel,
 # they cause few collisions, and immediate ones reveal a loss sooner.
 DELAYED_ACK_LOAD = 0.2
-# A block lasts for this many seconds after an immediate acknowledgement. A longer one saves more acknowledgements, but
+# A block lasts for this many seconds after its first message. A longer one saves more acknowledgements, but
 # sends more messages after a departed neighbor.
 BLOCK_TIME = 0.6
 # A block has at most this many messages, which bounds those in the radio's queue.
 BLOCK_MESSAGES = 8
-# A delayed acknowledgement waits for up to this many seconds, in which the message that ends its block mostly arrives.
+# A delayed acknowledgement waits for up to this many seconds, in which the next block mostly begins.
 ACK_DELAY = 0.7
 
 Handler = Callable[[Peer, wire.Message], None]
