@@ -96,9 +96,8 @@ def test_a_turn_comes_even_among_many_senders_on_a_saturated_channel():
     assert turns == [about(4.0)]
 
 
-def test_neighbors_that_fall_silent_count_as_senders_while_unicasts_need_many_retries():
+def test_neighbors_that_fall_silent_count_as_senders():
     host = BudgetHost()
-    host.need_retries()
     host.add_neighbors(3)
     sender = Sender(host)
     host.run(10)

@@ -7,7 +7,9 @@ import pytest
 from roamcast.node.strategies.adaptive.conditions import (
     BREAK_MEMORY,
     BREAK_RATE_LIMIT,
+    LOSS_LIMIT,
     MIN_DEGREE,
+    REPORT_LEVEL,
     TIME_CONSTANT,
     ConditionEstimator,
     Conditions,
@@ -74,7 +76,7 @@ def test_the_loss_is_the_mean_over_the_neighbors_that_are_present(silence, loss)
     node = Node()
     node.two_way = {1: 1 / 0.75**2, 2: 4.0}
     node.silence[2] = silence
-    assert node.update().losses == pytest.approx(FIRST_GAIN * loss / 0.08)
+    assert node.update().losses == pytest.approx(FIRST_GAIN * loss / LOSS_LIMIT)
 
 
 def test_losses_are_ignored_for_eight_seconds_after_a_busy_moment():
@@ -97,7 +99,7 @@ def test_an_estimate_decays_in_twelve_seconds():
     ("neighbors", "own", "reported", "levels"),
     [
         (6, (0, 0), [(0.7, 1.4)] * 6, (0.6, 1.2)),
-        (6, (1, 1), [], (2.5 / 7, 4 / 7)),
+        (6, (1, 1), [], ((1 + 3 * REPORT_LEVEL) / 7, (1 + 6 * REPORT_LEVEL) / 7)),
         (9, (2, 2), [(2, 2)] * 9, (2, 2)),
         (1, (7, 0.7), [(7, 0.7)], (2, 0.2)),
         (0, (0, 0), [(0.7, 0)] * 6, (0.6, 0)),

@@ -8,14 +8,25 @@ from roamcast.node import wire
 from roamcast.node.link.channel_load import SATURATION, ChannelLoad
 from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.discovery.neighbors import Neighbors
-from roamcast.node.strategies.adaptive.conditions import Conditions
-from roamcast.node.strategies.adaptive.mode import COSTLY_LOAD, MAX_EVIDENCE, MAX_LEVEL, ON_TREE, Cause, ModeSelector
+from roamcast.node.strategies.adaptive.conditions import REPORT_LEVEL, Conditions
+from roamcast.node.strategies.adaptive.mode import (
+    COSTLY_LOAD,
+    EVIDENCE_GROWTH,
+    LARGE_EVENT_MEMORY,
+    MAX_EVIDENCE,
+    MAX_LEVEL,
+    ON_TREE,
+    Cause,
+    ModeSelector,
+)
 from roamcast.node.types import Peer
 from tests.node.support.lone_node import LoneNode
 from tests.node.support.recovery.budget_nodes import report
 
 # At the highest level, a decision takes this many seconds.
 SHORTEST_DECISION = MAX_EVIDENCE / (MAX_LEVEL - 1)
+# After this many seconds, a node needs the full evidence.
+START_TIME = MAX_EVIDENCE / EVIDENCE_GROWTH
 
 
 class Node(LoneNode):
@@ -36,12 +47,13 @@ class Node(LoneNode):
         self.updated_at = self.time
         self.reported = reported
 
-    def beacons(self, count=1, breaks=0.0, losses=0.0, fresh=0.0, recovery=0.0, interval=1.0):
+    def beacons(self, count=1, breaks=0.0, losses=0.0, fresh=0.0, recovery=0.0, own=0.0, interval=1.0):
         """Send beacons under these conditions, and return the number of those after which the node is on the tree."""
         self.estimate = self.levels = Conditions(breaks, losses)
         on_tree = 0
         for _ in range(math.ceil(count)):
             self.run(interval)
+            self.broadcast_time += own * interval
             for neighbor in (1, 2):
                 self.load.hop_handlers[wire.Load](Peer(neighbor, 1), report(fresh / 2, recovery / 2))
             self.report = self.selector.for_beacon()
@@ -59,9 +71,16 @@ class Node(LoneNode):
 @pytest.mark.parametrize("level", [1.1, 1.5, MAX_LEVEL, 10 * MAX_LEVEL])
 def test_a_node_leaves_the_tree_the_sooner_the_further_a_level_exceeds_its_limit(cause, level):
     node = Node()
+    node.beacons(START_TIME)
     seconds = MAX_EVIDENCE / (min(level, MAX_LEVEL) - 1)
     assert node.beacons(2 * seconds, **{cause: level}) == pytest.approx(seconds - 0.5, abs=0.6)
     assert node.changes() == [(cause, None)]
+
+
+def test_a_node_that_has_just_started_needs_less_evidence():
+    node = Node()
+    node.beacons(4)
+    assert node.beacons(MAX_EVIDENCE, breaks=1.5) < MAX_EVIDENCE
 
 
 def test_levels_below_their_limits_are_no_evidence():
@@ -77,6 +96,7 @@ def test_a_calm_past_does_not_delay_the_decision():
 @pytest.mark.parametrize(("pause", "leaves"), [(0, True), (MAX_EVIDENCE, False)])
 def test_bad_moments_add_up_only_if_they_are_close(pause, leaves):
     node = Node()
+    node.beacons(START_TIME)
     for _ in range(5):
         node.beacons(MAX_EVIDENCE, breaks=1.5)
         node.beacons(pause)
@@ -87,20 +107,38 @@ def test_bad_moments_add_up_only_if_they_are_close(pause, leaves):
     ("conditions", "changes"),
     [
         ({"breaks": 0.7, "fresh": COSTLY_LOAD}, [("breaks", None)]),
-        ({"breaks": 0.7, "recovery": COSTLY_LOAD}, [("breaks", None)]),
+        ({"breaks": 0.7, "recovery": COSTLY_LOAD}, []),
         ({"breaks": 0.4, "fresh": COSTLY_LOAD}, []),
-        ({"breaks": 0.3, "recovery": 2 * COSTLY_LOAD}, [("breaks", None)]),
+        ({"breaks": 0.3, "fresh": 2 * COSTLY_LOAD}, [("breaks", None)]),
         ({"losses": 0.9, "fresh": COSTLY_LOAD}, []),
-        ({"fresh": 0.9 * SATURATION}, []),
-        ({"fresh": 1.1 * SATURATION}, [("load", None)]),
+        ({"own": 0.5 * SATURATION, "fresh": 0.4 * SATURATION}, []),
+        ({"own": 0.5 * SATURATION, "fresh": 0.6 * SATURATION}, [("load", None)]),
+        ({"fresh": 1.1 * SATURATION}, []),  # only the senders know whether their events are large
         ({"recovery": 1.1 * SATURATION}, []),
     ],
     ids=str,
 )
-def test_load_makes_breaks_weigh_more_and_is_a_cause_only_if_fresh_traffic_saturates_the_channel(conditions, changes):
+def test_fresh_load_makes_breaks_weigh_more_and_is_a_cause_at_a_heavy_sender(
+    conditions, changes
+):
     node = Node()
     node.beacons(10 * MAX_EVIDENCE, **conditions)
     assert node.changes() == changes
+
+
+def test_saturation_does_not_count_for_a_while_after_a_large_event():
+    node = Node()
+    for _ in range(2):
+        node.selector.note_large_event()
+        node.beacons(LARGE_EVENT_MEMORY - 1, own=1.0)
+    assert not node.changes()
+    node.beacons(2 * MAX_EVIDENCE, own=1.0)
+    assert node.changes() == [("load", None)]
+
+
+def test_a_single_saturated_sample_does_not_decide_even_if_beacons_are_rare():
+    node = Node()
+    assert node.beacons(3, own=1.0, interval=4.0) == 1
 
 
 def test_a_node_that_leaves_tells_its_neighbors_at_once_and_in_every_later_beacon():
@@ -142,9 +180,10 @@ def test_a_report_lasts_for_five_seconds_or_three_beacons(interval, beacons):
     assert not node.reported
 
 
-def test_a_node_on_the_tree_reports_from_half_the_limit_and_once_more():
+def test_a_node_on_the_tree_reports_from_a_level_near_the_limit_and_once_more():
     node = Node()
-    for level, reported in [(0.49, []), (0.5, [50]), (0.1, [10]), (0.1, []), (9.0, [255])]:
+    node.beacons(START_TIME)
+    for level, reported in [(REPORT_LEVEL - 0.01, []), (REPORT_LEVEL, [70]), (0.1, [10]), (0.1, []), (9.0, [255])]:
         node.beacons(losses=level)
         assert node.report == tuple(wire.Mode(ON_TREE, 0, losses) for losses in reported)
 

@@ -4,7 +4,7 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.routing import message_codec
-from roamcast.node.strategies.adaptive.replay import REPLAY_DELAY
+from roamcast.node.strategies.adaptive.replay import REPLAY_DELAY, REPLAY_WINDOW
 from roamcast.node.strategies.mesh.mpl.header import Header
 from roamcast.node.wire.events import untagged
 from tests.node.support.recovery.budget_nodes import Charges
@@ -39,13 +39,20 @@ def test_an_event_is_sent_again_only_once_and_only_if_it_precedes_the_change():
     assert sorted(replayed(network)) == ["0.1.1", "0.1.3"]
 
 
-def test_an_old_event_is_sent_again_before_it_expires():
-    network = AdaptiveChain(2, backfill_window=30.0)
+@pytest.mark.parametrize("is_connected", [True, False])
+def test_an_old_event_is_sent_again_only_to_a_host_of_another_partition(is_connected):
+    network = AdaptiveChain(2, backfill_window=60.0)
+    if not is_connected:
+        network.unlink(0, 1)
     network.publish(0)
-    network.run(20)
+    network.run(2 * REPLAY_WINDOW)
     leave_tree(network.brokers[0])
-    network.run(5)
-    assert replayed(network) == ["0.1.1"]
+    network.run(10)
+    network.link(0, 1)
+    network.brokers[1].subscribe("app", "kind = 7")  # a later announcement is no sign of another partition
+    network.run(10)
+    assert replayed(network) == ([] if is_connected else ["0.1.1"])
+    assert not network.missing()
 
 
 def test_events_wait_for_room_to_speculate_and_then_reach_another_partition():
