@@ -147,7 +147,7 @@ class Broker:
         advertiser = self.core.tree_routing if "advertised" in config.features() else None
         self.clients = LocalClients(endpoint, router, advertiser, self.signatures)
         self.sessions = Sessions(
-            endpoint, self.neighbors, self.links, router, self.tree, self.source_router, self.signatures
+            endpoint, self.neighbors, self.links, router, self.tree, self.source_router, self.budget, self.signatures
         )
         self.delivery = EventDelivery(endpoint, self.clients, self.sessions, self.store, self.signatures)
         if config.is_active("overhearing"):

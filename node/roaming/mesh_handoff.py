@@ -4,6 +4,9 @@ STOP is flooded by broadcasts and records its route, like a route request of DSR
 that route with per-hop acknowledgements. No FIFO channel keeps STOP behind the subscriptions and the events in transit,
 so the new broker gives them a head start. The device has heard both brokers, so the first STOP travels only three
 hops, as in an expanding ring search (RFC 3561, section 6.4).
+
+Buffered events are recovery (link/recovery_budget.py). A jam makes devices change their brokers, so the handoffs would
+otherwise sustain it.
 """
 
 from __future__ import annotations
@@ -14,8 +17,10 @@ from typing import Any
 
 from roamcast.node import wire
 from roamcast.node.base.interfaces import Neighborhood, SourceRouting
+from roamcast.node.link.recovery_budget import RecoveryBudget
 from roamcast.node.roaming.handoff import Handoffs
 from roamcast.node.types import NodeId, Peer, Route
+from roamcast.node.util.containers import BoundedDict
 
 HEAD_START = 0.25  # of `handoff_wait`
 MESH_BATCH_BYTES = 640  # Bytes of the events in one HANDED, which then needs no fragments. Each STOP repeats one batch.
@@ -25,10 +30,12 @@ JITTER = 0.01  # s before a rebroadcast, at most
 class MeshHandoffs(Handoffs):
     """Handoffs over tree links where there are any, and over radio links. `args` are the arguments of `Handoffs`."""
 
-    def __init__(self, neighbors: Neighborhood, router: SourceRouting, *args: Any) -> None:
+    def __init__(self, neighbors: Neighborhood, router: SourceRouting, budget: RecoveryBudget, *args: Any) -> None:
         super().__init__(*args)
         self._neighbors = neighbors
         self._router = router
+        self._budget = budget
+        self._waiting: BoundedDict[NodeId, wire.Handed] = BoundedDict(self._max_buffers)  # the latest, by device
         self.hop_handlers = {wire.StopFlood: self._on_stop_flood}
         self.routed_handlers = {
             wire.Handed: partial(self._on_routed, self._on_handed),
@@ -68,7 +75,21 @@ class MeshHandoffs(Handoffs):
 
     def _forward(self, message: wire.Handed | wire.Fetch, index: int) -> None:
         hop = message.route[index : index + 2]
-        if self._broadcasts() and len(hop) == 2 and self._link_to(hop[1]) is None:
-            self._router.send(hop, message)
-        else:
+        if not self._broadcasts() or len(hop) < 2:
             super()._forward(message, index)
+        elif index == 0 and isinstance(message, wire.Handed) and message.events:
+            self._waiting.put(message.device, message)
+            self._budget.request(self._send_waiting)
+        else:
+            self._router.send(hop, message)
+
+    def _send_waiting(self) -> None:
+        """Send one batch, and pay for all its hops."""
+        if not self._waiting:
+            return
+        _, message = self._waiting.popitem(last=False)
+        self._router.send(message.route[:2], message)
+        airtime = self._budget.load.count_unicast(len(wire.encode_message(message)))
+        self._budget.charge(airtime * (len(message.route) - 1))
+        if self._waiting:
+            self._budget.request(self._send_waiting)

@@ -14,6 +14,7 @@ from roamcast.node.base.interfaces import FilterObserver, Neighborhood, Radio, S
 from roamcast.node.filters import Filter
 from roamcast.node.link.auth.signatures import Signatures
 from roamcast.node.link.discovery.neighbor import MAX_KEEPALIVE_INTERVALS
+from roamcast.node.link.recovery_budget import RecoveryBudget
 from roamcast.node.link.reliable.channels import ChannelManager
 from roamcast.node.overlay.tree import Tree
 from roamcast.node.roaming.buffer import Entry, record_dropped
@@ -38,6 +39,7 @@ class Sessions(Component):
         routing: SessionRouter,
         tree: Tree,
         router: SourceRouting,
+        budget: RecoveryBudget,
         verifier: Signatures | None = None,
     ) -> None:
         super().__init__()
@@ -62,7 +64,7 @@ class Sessions(Component):
         self._watcher: FilterObserver = lambda *_: None
         args = endpoint, channels, routing, tree, self, verifier
         may_broadcast = "broadcasts" in self._config.features()
-        self.handoffs = MeshHandoffs(neighbors, router, *args) if may_broadcast else Handoffs(*args)
+        self.handoffs = MeshHandoffs(neighbors, router, budget, *args) if may_broadcast else Handoffs(*args)
         self.hop_handlers = {
             **self.handoffs.hop_handlers,
             wire.Attach: self._on_attach,

@@ -118,9 +118,7 @@ def test_bad_moments_add_up_only_if_they_are_close(pause, leaves):
     ],
     ids=str,
 )
-def test_fresh_load_makes_breaks_weigh_more_and_is_a_cause_at_a_heavy_sender(
-    conditions, changes
-):
+def test_fresh_load_makes_breaks_weigh_more_and_is_a_cause_at_a_heavy_sender(conditions, changes):
     node = Node()
     node.beacons(10 * MAX_EVIDENCE, **conditions)
     assert node.changes() == changes
