@@ -29,6 +29,21 @@ def test_a_device_gets_each_event_once_across_a_move(strategy, missed, config):
     assert not world.sim.brokers[0].routing.table
 
 
+def test_buffered_events_wait_for_the_recovery_budget_of_the_previous_broker():
+    world = world_with_device(strategy="shortest_path", delay=0.002)
+    events = []
+    for previous, new in [(0, 2), (2, 0)]:
+        world.hear(DEVICE, [])
+        events += published(world, 3)
+        world.sim.brokers[previous].budget.charge(8.0)
+        world.hear(DEVICE, [new])
+        world.run(6)
+        assert broker_of(world) == new
+        assert events[-1] not in world.got(DEVICE)
+        world.run(40)
+        assert sorted(world.got(DEVICE)) == events
+
+
 @pytest.mark.parametrize(("new", "searches"), [(3, 1), (5, 2)])
 def test_the_first_stop_travels_only_three_hops(new, searches):
     world = World(9, strategy="mpl", delay=0.002)

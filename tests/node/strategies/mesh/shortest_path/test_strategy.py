@@ -12,6 +12,7 @@ from roamcast.node.routing import message_codec
 from roamcast.node.strategies.mesh.mpl.history import MAX_ENTRIES
 from roamcast.node.strategies.mesh.shortest_path import distances, strategy
 from roamcast.node.strategies.mesh.shortest_path.airtime import MIN_FLOOD_TARGETS
+from roamcast.node.strategies.mesh.shortest_path.strategy import SINGLE_FALLBACKS
 from roamcast.node.types import Peer
 from tests.node.support import memory
 from tests.node.support.recovery.budget_nodes import Charges, saturate
@@ -323,8 +324,22 @@ def test_a_subscriber_out_of_reach_does_not_make_a_flood_look_cheaper():
     assert world.hops() == [(0, 1)]
 
 
+def test_only_a_few_events_of_a_flow_to_one_absent_host_are_flooded_and_the_others_are_held():
+    world = cut_off()
+    for burst in (1, 2):
+        for _ in range(30):
+            world.publish(0, size=SIZE, wait=0.0)
+        world.run(SINGLE_FALLBACKS.burst / SINGLE_FALLBACKS.per_second + 1)
+        assert world.broadcasters().count(0) == burst * SINGLE_FALLBACKS.burst
+    world.link(0, 1)
+    world.run(8)
+    assert sorted(world.delivered[1]) == list(range(60))
+
+
 def test_fallback_floods_stop_with_the_budget_and_the_held_events_arrive_later():
     world = cut_off()
+    world.brokers[2].subscribe("app", A)  # events for a single host have a limit of their own
+    world.run(3)
     for _ in range(150):
         world.publish(0, size=SIZE, wait=0.0)
     world.run(3)
