@@ -396,7 +396,7 @@ METRICS: list[Metric] = [
            of(Modes, lambda f: share(f.broadcast, f.uptime)),
            "share of the hosts' time; otherwise they used the tree", shown="known"),
     Metric("suspensions", "Forwarding", "tree departures", "count", NEITHER, of(Modes, lambda f: f.suspensions),
-           "at all hosts", shown="some"),
+           "hosts that left the tree during the measured window", shown="some"),
 
     Metric("repairs", "Tree", "repairs", "count", NEITHER, of(Repairs, lambda f: f.joined),
            "a host lost its parent, and joined a tree again", shown="known", compared=True),

@@ -22,4 +22,4 @@ def check_tree_departure(changes: pd.DataFrame, names: Mapping[int, str]) -> Ite
     cause = LEFT_TREE.get(first["cause"], first["cause"])
     host = list_hosts([first["node"]], names)
     message = f"the network left the tree at {first['t']:,.0f} s, because {cause} (first at {host})"
-    yield Diagnostic("left-tree", "", message, 'node.strategy = "subscription" keeps the tree')
+    yield Diagnostic("left-tree", "", message, 'to study the tree, keep it with node.strategy = "subscription"')

@@ -24,7 +24,7 @@ class Tree(Component):
 
     def __init__(self) -> None:
         super().__init__()
-        self.suspended = False  # while the node broadcasts its events instead (node/strategies/adaptive)
+        self.suspended = False  # once the node routes without the tree (node/strategies/adaptive)
 
     def status(self) -> TreeStatus:
         """Return this node's position in its tree."""

@@ -1924,24 +1924,25 @@ class Distances(Message):
 class HostFilters(Message):
     """Changes to the filters of one host, flooded with the strategy shortest_path."""
 
-    __slots__ = ("host", "generation", "after", "version", "age", "changes")
-    _fields: ClassVar = ("host", "generation", "after", "version", "age", "changes")
+    __slots__ = ("host", "generation", "after", "version", "age", "changes", "tree")
+    _fields: ClassVar = ("host", "generation", "after", "version", "age", "changes", "tree")
     code: ClassVar = 16
     name: ClassVar = "HOST_FILTERS"
     family: ClassVar = "subscriptions"
     scope: ClassVar = "hop"
 
-    def __init__(self, host: NodeId, generation: int, after: int, version: int, age: int, changes: bytes) -> None:
+    def __init__(self, host: NodeId, generation: int, after: int, version: int, age: int, changes: bytes, tree: bytes = b"") -> None:
         self.host: Final = host  # the subscribers' broker
         self.generation: Final = generation  # random; drawn at each start of that host
         self.after: Final = after  # the version that the receiver must have; 0 for none
         self.version: Final = version  # the version that the receiver has afterwards
         self.age: Final = age  # ms: time since the host's latest change
         self.changes: Final = changes  # compressed rows (wire/filter_rows.py): the steps from the previous row's version and slot, the seconds for which the host had had the filter by then, and the filter or null
+        self.tree: Final = tree  # with the strategy adaptive: the id of the host's leader, some seconds before the host left the tree
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:
-        return (self.host, self.generation, self.after, self.version, self.age, self.changes)
+        return (self.host, self.generation, self.after, self.version, self.age, self.changes, self.tree)
 
 
 @final
@@ -2978,19 +2979,19 @@ class Heartbeat(Message):
 class LogRequest(Message):
     """A durable subscriber asks a publisher for the next events of its log."""
 
-    __slots__ = ("subscriber", "publisher", "request", "is_retry", "filters", "base", "is_delta", "changes", "position", "age", "held", "received_bytes", "max_bytes")
-    _fields: ClassVar = ("subscriber", "publisher", "request", "is_retry", "filters", "base", "is_delta", "changes", "position", "age", "held", "received_bytes", "max_bytes")
+    __slots__ = ("subscriber", "publisher", "request", "is_retry", "filters_hash", "base", "is_delta", "changes", "position", "age", "held", "received_bytes", "max_bytes")
+    _fields: ClassVar = ("subscriber", "publisher", "request", "is_retry", "filters_hash", "base", "is_delta", "changes", "position", "age", "held", "received_bytes", "max_bytes")
     code: ClassVar = 231
     name: ClassVar = "LOG_REQUEST"
     family: ClassVar = "recovery"
     scope: ClassVar = "hop"
 
-    def __init__(self, subscriber: NodeId, publisher: NodeId, request: int, is_retry: bool, filters: int, base: int, is_delta: bool, changes: bytes, position: tuple[Epoch, int] | None, age: int, held: tuple[tuple[Epoch, int], ...], received_bytes: int, max_bytes: int) -> None:
+    def __init__(self, subscriber: NodeId, publisher: NodeId, request: int, is_retry: bool, filters_hash: int, base: int, is_delta: bool, changes: bytes, position: tuple[Epoch, int] | None, age: int, held: tuple[tuple[Epoch, int], ...], received_bytes: int, max_bytes: int) -> None:
         self.subscriber: Final = subscriber  # a broker or device
         self.publisher: Final = publisher  # a broker or device
         self.request: Final = request  # random; repeated in the reply
         self.is_retry: Final = is_retry  # the previous request had no reply, so the first broker looks for another route
-        self.filters: Final = filters  # hash of the subscriber's filters
+        self.filters_hash: Final = filters_hash  # hash of the subscriber's filters
         self.base: Final = base  # hash of the filters that the publisher has from the subscriber
         self.is_delta: Final = is_delta  # the changes apply to that base; otherwise to no filters
         self.changes: Final = changes  # compressed rows (wire/filter_rows.py): a filter to add, or the hash of one to remove
@@ -3002,25 +3003,25 @@ class LogRequest(Message):
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:
-        return (self.subscriber, self.publisher, self.request, self.is_retry, self.filters, self.base, self.is_delta, self.changes, self.position, self.age, self.held, self.received_bytes, self.max_bytes)
+        return (self.subscriber, self.publisher, self.request, self.is_retry, self.filters_hash, self.base, self.is_delta, self.changes, self.position, self.age, self.held, self.received_bytes, self.max_bytes)
 
 
 @final
 class LogReply(Message):
     """The answer to LOG_REQUEST: all matching events and gaps up to a new position, oldest first."""
 
-    __slots__ = ("subscriber", "publisher", "request", "filters", "entries", "position", "is_last", "end", "slot", "hop_count")
-    _fields: ClassVar = ("subscriber", "publisher", "request", "filters", "entries", "position", "is_last", "end", "slot", "hop_count")
+    __slots__ = ("subscriber", "publisher", "request", "filters_hash", "entries", "position", "is_last", "end", "slot", "hop_count")
+    _fields: ClassVar = ("subscriber", "publisher", "request", "filters_hash", "entries", "position", "is_last", "end", "slot", "hop_count")
     code: ClassVar = 232
     name: ClassVar = "LOG_REPLY"
     family: ClassVar = "recovery"
     scope: ClassVar = "hop"
 
-    def __init__(self, subscriber: NodeId, publisher: NodeId, request: int, filters: int, entries: tuple[tuple[int, Epoch, int, int, bytes], ...], position: tuple[Epoch, int], is_last: bool, end: tuple[Epoch, int], slot: int, hop_count: int) -> None:
+    def __init__(self, subscriber: NodeId, publisher: NodeId, request: int, filters_hash: int, entries: tuple[tuple[int, Epoch, int, int, bytes], ...], position: tuple[Epoch, int], is_last: bool, end: tuple[Epoch, int], slot: int, hop_count: int) -> None:
         self.subscriber: Final = subscriber  # as in the request
         self.publisher: Final = publisher  # as in the request
         self.request: Final = request  # as in the request
-        self.filters: Final = filters  # hash of the filters that the publisher now has; unless they are the subscriber's, the later fields mean nothing
+        self.filters_hash: Final = filters_hash  # hash of the filters that the publisher now has; unless they are the subscriber's, the later fields mean nothing
         self.entries: Final = entries  # kind (durable/reply_entry.py), epoch, sequence number, age in ms, and the encoded event or a part of it
         self.position: Final = position  # the new position
         self.is_last: Final = is_last  # the log has no further committed event
@@ -3030,7 +3031,7 @@ class LogReply(Message):
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:
-        return (self.subscriber, self.publisher, self.request, self.filters, self.entries, self.position, self.is_last, self.end, self.slot, self.hop_count)
+        return (self.subscriber, self.publisher, self.request, self.filters_hash, self.entries, self.position, self.is_last, self.end, self.slot, self.hop_count)
 
 
 @final

@@ -20,6 +20,7 @@ from roamcast.node.types import NodeId
 DELAY_UNIT: Final = 0.01
 # RELAY_ACK gives this many of the lowest bytes of each earlier number, which tell the messages in flight apart.
 NUMBER_BYTES: Final = 2
+# This mask selects those bytes.
 NUMBER_MASK: Final = (1 << 8 * NUMBER_BYTES) - 1
 # One RELAY_ACK covers at most this many earlier messages, as its schema allows.
 MAX_EARLIER: Final = schema.bound("RELAY_ACK", "earlier") // NUMBER_BYTES

@@ -121,7 +121,7 @@ class Fetcher:
             publisher=cursor.publisher,
             request=number,
             is_retry=False,
-            filters=wanted.hash,
+            filters_hash=wanted.hash,
             base=base.hash,
             is_delta=upload.is_delta,
             changes=upload.changes,
@@ -138,8 +138,8 @@ class Fetcher:
         """Deliver a batch. Return False if there is none, or it is outdated or invalid. `uptime` (s) is the host's."""
         self.state = FetchState.IDLE
         self._known_epochs = {*request.highest, reply.end[0]}
-        if reply.filters != request.message.filters:
-            self._uploaded = request.uploaded if reply.filters == request.uploaded.hash else NO_FILTERS
+        if reply.filters_hash != request.message.filters_hash:
+            self._uploaded = request.uploaded if reply.filters_hash == request.uploaded.hash else NO_FILTERS
             return False
         self._uploaded = request.wanted
         cursor = self._cursor

@@ -53,7 +53,7 @@ class LogServer:
             subscriber=request.subscriber,
             publisher=self._local.node,
             request=request.request,
-            filters=filters.hash,
+            filters_hash=filters.hash,
             entries=(),
             position=end,
             is_last=True,
@@ -61,7 +61,7 @@ class LogServer:
             slot=self._slots.requested(filters, request.subscriber) if filters.filters else 0,
             hop_count=0,
         )
-        if not filters.filters or filters.hash != request.filters:
+        if not filters.filters or filters.hash != request.filters_hash:
             return reply
         now = self._database.now()
         offset, entries = self._find_start(request, now)
@@ -71,11 +71,11 @@ class LogServer:
         return reply._replace(entries=tuple(entries), position=log.position_of(offset), is_last=is_last)
 
     def _register(self, request: wire.LogRequest) -> FilterSet:
-        """Apply a request's changes (filter_upload.py), and return the resulting filters. Any such get a slot."""
+        """Apply a request's changes (filter_upload.py), and return the resulting filters. Those get a slot."""
         slots = self._slots
-        origin = (request.base, request.filters)
+        origin = (request.base, request.filters_hash)
         # If the reply is lost, the same request comes again, although its base has been released.
-        filters = slots.filters_of(request.filters) or slots.result_of(*origin)
+        filters = slots.filters_of(request.filters_hash) or slots.result_of(*origin)
         if filters is None:
             base = slots.filters_of(request.base) if request.is_delta else NO_FILTERS
             filters = NO_FILTERS if base is None else apply_changes(base, request.changes)

@@ -33,8 +33,8 @@ from roamcast.node.types import AGE_ERROR, Epoch, NodeId
 MAX_WAIT = 60.0
 # A timeout needs this many requests in vain, so that neither a lost request nor a long queue causes one.
 MIN_REQUESTS = 3
-# This many seconds before MAX_WAIT is over, a stream that has sent too few requests asks again. That suffices for them.
-LAST_CALL = 15.0
+# This many seconds before MAX_WAIT is over, a stream that has sent too few requests asks again, and retries.
+RETRY_MARGIN = 15.0
 # The routing usually fills a hole by itself within this many seconds, so a request waits that long.
 REORDER_DELAY = 1.0
 # After this many hidden events, the program gets a cursor without an event. Each such update costs the program a write,
@@ -242,8 +242,8 @@ class Stream:
             return
         remaining = self._waiting_since + MAX_WAIT - self._env.now()
         has_asked = self._has_asked_in_vain(self._waiting_since)
-        if remaining > LAST_CALL + REORDER_DELAY:
-            self._timer = self._env.call_later(remaining - LAST_CALL, self._check_wait)
+        if remaining > RETRY_MARGIN + REORDER_DELAY:
+            self._timer = self._env.call_later(remaining - RETRY_MARGIN, self._check_wait)
         elif remaining > REORDER_DELAY:
             if not has_asked:
                 self._fetch(self, 0.0)

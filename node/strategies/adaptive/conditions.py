@@ -79,12 +79,12 @@ class ConditionEstimator:
     def count_break(self, neighbor: NodeId) -> None:
         """Note the loss of a neighbor."""
         now = self._env.now()
-        has_company = neighbor != self._last_lost and now - self._last_lost_at <= BREAK_MEMORY
-        if has_company:
+        is_repeated = neighbor != self._last_lost and now - self._last_lost_at <= BREAK_MEMORY
+        if is_repeated:
             self._breaks += 1 if self._is_last_counted else 2
         self._last_lost = neighbor
         self._last_lost_at = now
-        self._is_last_counted = has_company
+        self._is_last_counted = is_repeated
 
     def update(self, reported: Collection[Conditions]) -> None:
         """Add a sample, given the neighbors' estimates."""

@@ -18,7 +18,7 @@ from tests.support.inputs.scenarios import chain
 
 SENTENCE = (
     "the network left the tree at 13 s, because radio links broke too often (first at host h2); "
-    'node.strategy = "subscription" keeps the tree'
+    'to study the tree, keep it with node.strategy = "subscription"'
 )
 
 

@@ -80,6 +80,7 @@ class Announcement:
         weight: The sum of the slots' weights.
         issued_at: The time of the host's latest known change.
         received_at: The time at which this copy last advanced.
+        tree: Names the tree that the host has left, if any (adaptive/replay.py).
     """
 
     def __init__(self, host: NodeId, generation: int, issued_at: float, now: float) -> None:
@@ -91,6 +92,7 @@ class Announcement:
         self.issued_at = issued_at
         self.created_at = now
         self.received_at = now
+        self.tree = b""
 
     def filters(self) -> set[Filter]:
         return {change.filter for change in self.slots.values() if change.filter is not None}
@@ -134,4 +136,5 @@ class Announcement:
             slot = change.slot
         data, count = filter_rows.pack(rows, MAX_CHANGE_BYTES)
         last = self.version if count == len(changes) else changes[count - 1].version
-        return wire.HostFilters(self.host, self.generation, after, last, age_of(self.issued_at, now), data)
+        age = age_of(self.issued_at, now)
+        return wire.HostFilters(self.host, self.generation, after, last, age, data, self.tree)

@@ -207,6 +207,7 @@ class HostFilterTable:
         announcement.version = message.version
         announcement.issued_at = now - message.age / 1000
         announcement.received_at = now
+        announcement.tree = message.tree
         lacking = self._two_hop.not_reached(self._two_hop.dependents(), sender)
         if announcement.issued_at < now - FLOOD_TIME < announcement.created_at:
             # The flood is over, so only the neighbors that have never heard of the host can lack its filters.

@@ -93,7 +93,7 @@ def test_a_reply_for_other_subscriptions_is_ignored_and_the_request_is_repeated(
     node.run(2 * MIN_PAUSE)
     assert (node.output, node.lag()) == ([], 0)
     assert [request.position for request in node.requests] == [(1, 0), (1, 0)]
-    assert [request.filters for request in node.requests] == [FILTERS.hash, node.subscriber.filters.hash]
+    assert [request.filters_hash for request in node.requests] == [FILTERS.hash, node.subscriber.filters.hash]
 
 
 @pytest.mark.parametrize("kind", [Kind.OVERFLOW, Kind.EXPIRED, Kind.LOG_LOST])

@@ -23,7 +23,7 @@ class Publisher(LonePublisher):
     def ask(self, subscriber, wanted, base=NO_FILTERS):
         """Return the slot that a request gets, or None if the publisher has forgotten the base."""
         reply = self.answer(log_request(subscriber, PUBLISHER, wanted, base))
-        return reply.slot if reply.filters == wanted.hash else None
+        return reply.slot if reply.filters_hash == wanted.hash else None
 
     def has(self, wanted):
         return self.slots.filters_of(wanted.hash) is not None

@@ -7,7 +7,7 @@ from roamcast.node.recovery.durable.participant import HEARTBEAT_INTERVAL
 from roamcast.node.recovery.durable.reply_entry import Kind
 from roamcast.node.recovery.durable.scheduler import RETRY_DELAYS
 from roamcast.node.recovery.durable.silence import NEW_SLOT
-from roamcast.node.recovery.durable.stream import LAST_CALL, MAX_WAIT, MIN_REQUESTS, REORDER_DELAY
+from roamcast.node.recovery.durable.stream import MAX_WAIT, MIN_REQUESTS, REORDER_DELAY, RETRY_MARGIN
 from roamcast.node.wire.events import size_of
 from tests.node.support.recovery.lone_subscriber import (
     ASKING_TIME,
@@ -273,11 +273,11 @@ def test_a_stream_that_has_had_no_room_to_ask_tries_again_before_the_wait_ends()
     node = LoneSubscriber()
     refused = ration_requests(node, 0)
     node.receive(2)
-    node.run(MAX_WAIT - LAST_CALL - 1)
+    node.run(MAX_WAIT - RETRY_MARGIN - 1)
     ration_requests(node, MIN_REQUESTS)
     refused[-1]()
     assert not node.requests
-    assert_output_after(node, LAST_CALL + 1, ["timeout between 1.0 and 1.2", "1.2"])
+    assert_output_after(node, RETRY_MARGIN + 1, ["timeout between 1.0 and 1.2", "1.2"])
 
 
 def test_without_held_events_no_notice_comes_until_there_has_been_room_to_ask():

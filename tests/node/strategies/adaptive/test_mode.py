@@ -12,7 +12,6 @@ from roamcast.node.strategies.adaptive.conditions import REPORT_LEVEL, Condition
 from roamcast.node.strategies.adaptive.mode import (
     COSTLY_LOAD,
     EVIDENCE_GROWTH,
-    LARGE_EVENT_MEMORY,
     MAX_EVIDENCE,
     MAX_LEVEL,
     ON_TREE,
@@ -124,12 +123,15 @@ def test_fresh_load_makes_breaks_weigh_more_and_is_a_cause_at_a_heavy_sender(con
     assert node.changes() == changes
 
 
-def test_saturation_does_not_count_for_a_while_after_a_large_event():
+def test_saturation_does_not_count_while_large_events_outweigh_the_small_ones():
     node = Node()
     for _ in range(2):
-        node.selector.note_large_event()
-        node.beacons(LARGE_EVENT_MEMORY - 1, own=1.0)
+        for size in [500] * 100 + [20_000] + [500] * 30:
+            node.selector.count_event(size)
+        node.beacons(3 * MAX_EVIDENCE, own=1.0)
     assert not node.changes()
+    for _ in range(10):
+        node.selector.count_event(500)
     node.beacons(2 * MAX_EVIDENCE, own=1.0)
     assert node.changes() == [("load", None)]
 

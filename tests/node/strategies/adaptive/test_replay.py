@@ -55,6 +55,25 @@ def test_an_old_event_is_sent_again_only_to_a_host_of_another_partition(is_conne
     assert not network.missing()
 
 
+@pytest.mark.parametrize("delay", [-0.5, 0.0, 1.0])
+@pytest.mark.parametrize("absent", [0, 2])
+def test_old_events_reach_a_partition_that_returns_just_when_the_network_leaves_the_tree(absent, delay):
+    network = AdaptiveChain(3)
+    network.unlink(1, absent)
+    network.run(5)
+    for host in range(3):
+        network.publish(host)
+    network.run(2 * REPLAY_WINDOW)
+    if delay < 0:
+        network.link(1, absent)
+        network.run(-delay)
+    leave_tree(network.brokers[1])
+    network.run(max(delay, 0.0))
+    network.link(1, absent)
+    network.run(15)
+    assert not network.missing()
+
+
 def test_events_wait_for_room_to_speculate_and_then_reach_another_partition():
     network = AdaptiveChain(3)
     network.unlink(1, 2)

@@ -52,7 +52,7 @@ def log_request(subscriber, publisher, wanted=FILTERS, base=NO_FILTERS, **fields
 
 def log_reply(request, end, **fields):
     """Return a reply that confirms the request's filters, and has no events up to the log's end."""
-    header = (request.subscriber, request.publisher, request.request, request.filters)
+    header = (request.subscriber, request.publisher, request.request, request.filters_hash)
     return wire.LogReply(*header, (), end, True, end, SLOT, 1)._replace(**fields)
 
 
