@@ -20,8 +20,11 @@ from roamcast.node.types import NodeId
 # This rate of breaks per link and second is level 1. Links then last about 80 s, as among hosts at about 3 m/s with a
 # range of 150 m, where the tree ceases to keep up.
 BREAK_RATE_LIMIT: Final = 0.012
-# This share of lost beacons is level 1. From about there on, the tree takes twice the airtime.
+# This share of lost beacons on weak links is level 1. From about there on, the tree takes twice the airtime.
 LOSS_LIMIT: Final = 0.055
+# A loss has this weight unless its link is known to have a weak signal. Other links mostly lose beacons to collisions,
+# as while the tree forms, and still carry unicasts well.
+COLLISION_WEIGHT: Final = 0.5
 
 # A node on the tree reports its estimate only from this level on, so that a calm network sends no MODE.
 REPORT_LEVEL = 0.7
@@ -61,8 +64,12 @@ class ConditionEstimator:
         levels: The average to decide by, in which this node weighs no more than a neighbor.
     """
 
-    def __init__(self, env: Runtime, neighbors: Neighborhood, is_busy: Callable[[], bool]) -> None:
+    def __init__(
+        self, env: Runtime, neighbors: Neighborhood, is_busy: Callable[[], bool], is_weak: Callable[[NodeId], bool]
+    ) -> None:
+        """`is_weak` returns whether a neighbor's signal is known to be weak."""
         self._is_busy = is_busy
+        self._is_weak = is_weak
         self._env = env
         self._neighbors = neighbors
         self._busy_at = -math.inf  # s
@@ -103,11 +110,15 @@ class ConditionEstimator:
         sample = self._sample(elapsed)
         self.estimate = Conditions(*[mean + gain * (new - mean) for mean, new in zip(means, sample, strict=True)])
 
+    def _weighted_loss(self, neighbor: NodeId) -> float:
+        loss = 1 - 1 / math.sqrt(self._neighbors.etx(neighbor))
+        return loss if self._is_weak(neighbor) else COLLISION_WEIGHT * loss
+
     def _sample(self, elapsed: float) -> Conditions:
         links = self._neighbors.two_way
         break_rate = self._breaks / max(len(links) + self._breaks, MIN_DEGREE) / elapsed
         present = [neighbor for neighbor in self._neighbors.heard_within(MAX_SILENCE) if neighbor in links]
-        loss = sum([1 - 1 / math.sqrt(self._neighbors.etx(neighbor)) for neighbor in present]) / max(len(present), 1)
+        loss = sum([self._weighted_loss(neighbor) for neighbor in present]) / max(len(present), 1)
         if self._is_busy():
             self._busy_at = self._env.now()
         # Collisions hide the quality of the links, so the estimate of the losses stays as it is.

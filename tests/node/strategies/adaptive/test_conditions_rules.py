@@ -7,6 +7,7 @@ import pytest
 from roamcast.node.strategies.adaptive.conditions import (
     BREAK_MEMORY,
     BREAK_RATE_LIMIT,
+    COLLISION_WEIGHT,
     LOSS_LIMIT,
     MIN_DEGREE,
     REPORT_LEVEL,
@@ -27,7 +28,8 @@ class Node(LoneNode):
         self.two_way = dict.fromkeys(range(neighbors), 1.0)  # with their ETX
         self.silence = {}  # beacon intervals, by node
         self.is_busy = False
-        self.estimator = ConditionEstimator(self.env, self, lambda: self.is_busy)
+        self.strong = set()
+        self.estimator = ConditionEstimator(self.env, self, lambda: self.is_busy, lambda node: node not in self.strong)
         self.estimator.start()
 
     def etx(self, neighbor):
@@ -77,6 +79,13 @@ def test_the_loss_is_the_mean_over_the_neighbors_that_are_present(silence, loss)
     node.two_way = {1: 1 / 0.75**2, 2: 4.0}
     node.silence[2] = silence
     assert node.update().losses == pytest.approx(FIRST_GAIN * loss / LOSS_LIMIT)
+
+
+def test_the_losses_of_a_link_without_a_weak_signal_weigh_less():
+    node = Node()
+    node.two_way = {1: 4.0, 2: 4.0}
+    node.strong.add(2)
+    assert node.update().losses == pytest.approx(FIRST_GAIN * 0.5 * (1 + COLLISION_WEIGHT) / 2 / LOSS_LIMIT)
 
 
 def test_losses_are_ignored_for_eight_seconds_after_a_busy_moment():
