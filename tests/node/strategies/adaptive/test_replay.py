@@ -74,6 +74,19 @@ def test_old_events_reach_a_partition_that_returns_just_when_the_network_leaves_
     assert not network.missing()
 
 
+def test_an_old_event_reaches_a_host_that_was_cut_off_before_it_noticed():
+    network = AdaptiveChain(2)
+    network.run(2 * REPLAY_WINDOW)
+    network.unlink(0, 1)
+    network.publish(0)
+    network.run(REPLAY_WINDOW + 0.1)
+    for broker in network.brokers.values():
+        leave_tree(broker)
+    network.link(0, 1)
+    network.run(15)
+    assert not network.missing()
+
+
 def test_events_wait_for_room_to_speculate_and_then_reach_another_partition():
     network = AdaptiveChain(3)
     network.unlink(1, 2)
