@@ -83,6 +83,7 @@ class DurableParticipant:
         self._database = database
         self._clients = clients
         self._send = send
+        self._budget = budget
         self.log = PublicationLog(database, node.local.epoch, node.config.log_bytes)
         self._slots = SilenceTable(node.limiter)
         self._server = LogServer(node.local, database, self.log, self._slots, signatures)
@@ -245,8 +246,19 @@ class DurableParticipant:
             self._subscriber_heard_at = self._env.now()
             self._subscriber_heartbeat = heartbeat
             if previous is None or previous.epoch != heartbeat.epoch or not previous.has_subscribers:
-                self.trigger_heartbeat()
+                self._greet_subscriber(heartbeat)
         self._notify_streams(heartbeat)
+
+    def _greet_subscriber(self, heartbeat: wire.Heartbeat) -> None:
+        """Tell a subscriber that has just appeared of this log. A quiet channel has room for more than TRIGGERS."""
+        self.trigger_heartbeat()
+        is_waiting = self._heartbeat_at > self._env.now() + TRIGGER_DELAY
+        if is_waiting and self.log.has_published and self._budget.may_speculate():
+            # Every publisher greets the subscriber, and every neighbor repeats each greeting.
+            airtime = self._budget.load.broadcast_airtime(wire.encoded_size(heartbeat))
+            _, hosts = self._budget.load.senders()
+            self._budget.charge_speculative(airtime * hosts * len(self._heartbeats))
+            self._schedule_heartbeat(TRIGGER_DELAY)
 
     def _register(self, filters: FilterSet, subscriber: NodeId) -> None:
         # Only a request may evict the slot of another subscriber.

@@ -3,7 +3,7 @@
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.recovery.durable.participant import ABSENCE, HEARTBEAT_INTERVAL, LINGER, TRIGGER_DELAY
+from roamcast.node.recovery.durable.participant import ABSENCE, HEARTBEAT_INTERVAL, LINGER, TRIGGER_DELAY, TRIGGERS
 from tests.node.support.recovery.durable_world import READER, DurableWorld
 from tests.node.support.recovery.lone_subscriber import FILTER, PUBLISHER, cursor_at, heartbeat, log_request
 
@@ -123,3 +123,16 @@ def test_only_a_request_of_another_node_prolongs_the_stop(subscriber, lingers):
     node.durable.received(log_request(subscriber, 0))
     node.run(LINGER - 0.1)
     assert node.durable.is_needed() == lingers
+
+
+@pytest.mark.parametrize("is_quiet", [True, False])
+def test_beyond_its_triggers_a_publisher_greets_a_new_subscriber_only_on_a_quiet_channel(is_quiet):
+    node = Node()
+    node.publish()
+    if not is_quiet:
+        node.brokers[0].budget.charge_speculative(100.0)
+    appearances = 2 * int(TRIGGERS.burst)
+    for source in range(10, 10 + appearances):
+        node.durable.received(SUBSCRIBER_HEARTBEAT._replace(source=source))
+        node.run(2 * TRIGGER_DELAY)
+    assert len(node.take(wire.Heartbeat)) == (appearances if is_quiet else TRIGGERS.burst)

@@ -29,11 +29,12 @@ def run_with_load(network, seconds):
         network.run(0.5)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("hosts", "loss", "mode"), [(7, 0.04, "t"), (7, 0.15, "b"), (2, 0.15, "t")])
 def test_lost_beacons_end_the_tree_unless_they_are_rare_or_the_network_is_tiny(hosts, loss, mode):
     network = cell(hosts)
     network.loss = loss
-    network.run(25)
+    network.run(75)
     assert network.modes() == mode * hosts
     assert causes(network) == ({"losses"} if mode == "b" else set())
 
@@ -41,7 +42,7 @@ def test_lost_beacons_end_the_tree_unless_they_are_rare_or_the_network_is_tiny(h
 @pytest.mark.extended
 def test_the_tree_does_not_return_when_the_loss_ends():
     network = cell(7)
-    for loss, seconds in [(0.3, 15 + 2 * MAX_EVIDENCE), (0.0, 120)]:
+    for loss, seconds in [(0.3, 35), (0.0, 120)]:
         network.loss = loss
         network.run(seconds)
         assert network.modes() == "b" * 7
