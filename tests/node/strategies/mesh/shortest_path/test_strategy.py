@@ -10,6 +10,7 @@ from roamcast.node.link.airtime import transfer_cost
 from roamcast.node.link.unicast.relay import BLOCK_TIME
 from roamcast.node.routing import message_codec
 from roamcast.node.strategies.mesh.mpl.history import MAX_ENTRIES
+from roamcast.node.strategies.mesh.mpl.strategy import PRESENCE_TIME
 from roamcast.node.strategies.mesh.shortest_path import distances, strategy
 from roamcast.node.strategies.mesh.shortest_path.airtime import MIN_FLOOD_TARGETS
 from roamcast.node.strategies.mesh.shortest_path.strategy import SINGLE_FALLBACKS
@@ -295,6 +296,21 @@ def test_a_saturated_channel_causes_no_flood(absence):
     world.link(0, 1)
     world.run(10)
     assert world.delivered[1] == [0]
+
+
+def test_only_a_saturated_channel_spares_the_acknowledgement_of_a_neighbor_that_was_just_heard():
+    world = MeshWorld(2, (0, 1), subscribers={1: A})
+    world.publish(0)
+    assert len(world.sent(wire.RelayAck)) == 1
+    saturate(world.brokers[0].load)
+    world.publish(0)
+    assert (len(world.sent(wire.RelayAck)), world.delivered[1]) == (1, [0, 1])
+    world.unlink(0, 1)
+    world.run(PRESENCE_TIME + 0.1)
+    world.publish(0)
+    world.link(0, 1)
+    world.run(10)
+    assert world.delivered[1] == [0, 1, 2]
 
 
 def test_long_round_trips_alone_do_not_prevent_a_fallback_flood():
