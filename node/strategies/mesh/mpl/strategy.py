@@ -13,7 +13,6 @@ from collections.abc import Callable
 from typing import ClassVar, Final
 
 from roamcast.node import wire
-from roamcast.node.link.channel_load import SATURATION
 from roamcast.node.link.discovery.neighbors import MAX_NEIGHBORS
 from roamcast.node.routing.strategy import Context
 from roamcast.node.strategies.mesh.event import Event
@@ -38,9 +37,6 @@ GREETING_INTERVAL: Final = 4.0
 # The transfer of a large event counts as ended after this many seconds without a fragment. The relay's tries for one
 # fragment take about as long.
 FRAGMENT_GAP: Final = 0.2
-# A neighbor is probably still in range for this many seconds after its last datagram, just over an idle node's shortest
-# beacon interval.
-PRESENCE_TIME: Final = 1.2
 
 Deliver = Callable[[AnyEvent, float | None], None]
 
@@ -140,23 +136,19 @@ class Mpl(MeshForwarding):
         return self._event_envelope(event, Header(is_repair, (), is_fallback))
 
     def _unicast(
-        self, neighbor: NodeId, event: Event, header: Header, on_failure: Callable[[SendFailure], None] | None = None
+        self,
+        neighbor: NodeId,
+        event: Event,
+        header: Header,
+        on_failure: Callable[[SendFailure], None] | None = None,
+        needs_ack: bool = True,
     ) -> float:
         """Send an event to a neighbor, and return the airtime (s) that counts as recovery."""
         envelope = self._event_envelope(event, header)
-        retransmit = header.is_repair or self._needs_ack(neighbor)
-        if not envelope or not self._transport.unicast(neighbor, envelope, retransmit, on_failure):
+        if not envelope or not self._transport.unicast(neighbor, envelope, needs_ack, on_failure):
             return 0.0
         self._record_event_sent(event, neighbor)
         return self._budget.load.count_unicast(wire_size(event)) if header.is_repair else 0.0
-
-    def _needs_ack(self, neighbor: NodeId) -> bool:
-        """Return whether a fresh event to a neighbor is worth an acknowledgement, beside that of the radio.
-
-        On a saturated channel, acknowledgements and second attempts cost more events than they save.
-        """
-        is_present = self._env.now() - self._neighbors.heard_at(neighbor) <= PRESENCE_TIME
-        return not is_present or self._budget.load.neighborhood().fresh < SATURATION
 
     # ---- repair
     def neighbor_up(self, peer: Peer) -> None:

@@ -10,10 +10,9 @@ from roamcast.node.link.airtime import transfer_cost
 from roamcast.node.link.unicast.relay import BLOCK_TIME
 from roamcast.node.routing import message_codec
 from roamcast.node.strategies.mesh.mpl.history import MAX_ENTRIES
-from roamcast.node.strategies.mesh.mpl.strategy import PRESENCE_TIME
 from roamcast.node.strategies.mesh.shortest_path import distances, strategy
 from roamcast.node.strategies.mesh.shortest_path.airtime import MIN_FLOOD_TARGETS
-from roamcast.node.strategies.mesh.shortest_path.strategy import SINGLE_FALLBACKS
+from roamcast.node.strategies.mesh.shortest_path.strategy import PRESENCE_TIME, SINGLE_FALLBACKS
 from roamcast.node.types import Peer
 from tests.node.support import memory
 from tests.node.support.recovery.budget_nodes import Charges, saturate
