@@ -87,6 +87,19 @@ def test_an_old_event_reaches_a_host_that_was_cut_off_before_it_noticed():
     assert not network.missing()
 
 
+def test_a_restarted_relay_keeps_a_routed_event_until_it_has_left_the_tree_again():
+    network = AdaptiveChain(3)
+    network.unlink(0, 1)
+    network.publish(0)
+    [stored] = network.brokers[0].store
+    routed = wire.StrategyEvent(message_codec.encode(Header(False, (2,))), 0, wire.forwarded(untagged(stored.event)))
+    network.brokers[1].routed_message((0, 1), routed)
+    network.run(1)
+    leave_tree(network.brokers[1])
+    network.run(10)
+    assert network.delivered[2] == [0]
+
+
 def test_events_wait_for_room_to_speculate_and_then_reach_another_partition():
     network = AdaptiveChain(3)
     network.unlink(1, 2)
