@@ -9,19 +9,19 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from roamcast import diagnostics
+from roamcast.analysis.comparison import compare, groups
+from roamcast.analysis.comparison.confidence import estimate
+from roamcast.analysis.definitions.registry import BY_KEY, require_metric
 from roamcast.analysis.errors import AnalysisError, file_errors
 from roamcast.analysis.io import catalog, records
 from roamcast.analysis.io.catalog import RunSummary
 from roamcast.analysis.io.filesystem import AnyPath, PathLike
 from roamcast.analysis.io.schema import TABLES, column_name
 from roamcast.analysis.io.warehouse import Warehouse, is_warehouse, read_table
-from roamcast.analysis.metrics.registry import BY_KEY, require_metric
 from roamcast.analysis.report import flow_table, line_styles
 from roamcast.analysis.report.setup_labels import setup_labels
 from roamcast.analysis.report.text import Summary, format_estimate
 from roamcast.analysis.spark import versions
-from roamcast.analysis.stats import compare, groups
-from roamcast.analysis.stats.confidence import estimate
 from roamcast.diagnostics import Diagnostic
 from roamcast.util.stages import default_progress
 
@@ -32,8 +32,8 @@ if TYPE_CHECKING:
     from pyspark.sql import DataFrame, SparkSession
 
     from roamcast.analysis.report.comparison import ComparisonReport
+    from roamcast.analysis.report.points import Chart
     from roamcast.analysis.sql.views import Views
-    from roamcast.analysis.stats.points import Chart
 
 MAX_DEFAULT_REPORTS = 10  # a report costs more than its run's analysis
 OVERVIEW_METRICS = ("ratio", "ratio_all", "latency_median", "bytes_per_delivery")
@@ -92,7 +92,7 @@ def analyse(
             else:
                 sources[path] = catalog.read_warehouse(path)
     if directories:
-        from roamcast.analysis.spark.pipeline import analyse_runs
+        from roamcast.analysis.spark.scheduling import analyse_runs
 
         reports = len(directories) <= MAX_DEFAULT_REPORTS if reports is None else reports
         warehouse = None if out is None else Warehouse(out)
@@ -401,8 +401,8 @@ class Results:
         against: str | None = None,
     ) -> Chart:
         """Return the data of one panel; see `plot`. Its attribute `points` is a pandas DataFrame."""
-        from roamcast.analysis.sql.bins import AXIS_LABELS
-        from roamcast.analysis.stats import axes
+        from roamcast.analysis.metrics.bins import AXIS_LABELS
+        from roamcast.analysis.report import axes
 
         keys = groups.resolve_keys(self.runs, by)
         styles = line_styles.of_runs(self._loaded)

@@ -47,7 +47,7 @@ def add_selection(parser: argparse.ArgumentParser) -> None:
 def load(args: SelectionArguments, paths: Sequence[str]) -> Results:
     """Return the selected runs. Raises UserError or AnalysisError."""
     from roamcast import analysis
-    from roamcast.analysis.stats.groups import format_value
+    from roamcast.analysis.comparison.groups import format_value
     from roamcast.topologies.scenario.keys import parse_value
 
     wanted: dict[str, set[str]] = {}

@@ -15,9 +15,9 @@ from tests.support.command import here
 # The messages of these modules reach only users of the command.
 COMMAND_ONLY = (
     "analysis/captures/checks.py",
-    "analysis/captures/commands.py",
+    "analysis/spark/capture_commands.py",
     "analysis/captures/text.py",
-    "analysis/report/server.py",
+    "analysis/live/server.py",
     "cli/",
     "emulation/capture/sniffer.py",
     "emulation/field/collect.py",

@@ -3,7 +3,8 @@
 - Decoding, without Spark: `files` finds captures, and `scan` divides them among tasks; `pcap` and `pcapng` read
   packets; `headers`, `airtime` and `datagrams` decode them; `decode` builds the table `frames`,
   and `signal` the table `signals`.
-- Aggregation: `tables` defines DataFrames over `spark.pcap_source`, with `links` as the kernel per sender.
-  `spark.capture_jobs` runs them, and `store` keeps the frames as Parquet.
-- Results: `summary` holds the collected tables, `checks` derives warnings, and `text` formats both for `commands`.
+- Aggregation: `spark.capture_tables` defines DataFrames over `spark.pcap_source`, with `links` as the kernel per
+  sender. `spark.capture_jobs` runs them, and `store` keeps the frames as Parquet.
+- Results: `summary` holds the collected tables, `checks` derives warnings, and `text` formats both
+  for `spark.capture_commands`.
 """

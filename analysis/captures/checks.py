@@ -15,7 +15,7 @@ from roamcast.analysis.captures.headers import ENCRYPTED, LOOPBACK, MONITOR, REL
 from roamcast.analysis.captures.links import MAX_CLOCK_OFFSET, SEQUENCE_MODULUS
 from roamcast.analysis.captures.packet import DAMAGE
 from roamcast.analysis.captures.summary import CaptureSummary, Row
-from roamcast.analysis.quality.messages import enumerate_briefly
+from roamcast.analysis.definitions.messages import enumerate_briefly
 from roamcast.diagnostics import Diagnostic
 
 MIN_PAUSE = 30.0  # s without any frame, in which a sniffer may not have listened

@@ -31,12 +31,12 @@ from roamcast.analysis.captures.files import CaptureSet
 from roamcast.analysis.captures.headers import RELAYED
 from roamcast.analysis.captures.packet import DAMAGE
 from roamcast.analysis.captures.scan import CaptureSplit, read_split, split_captures
+from roamcast.analysis.definitions.facts import Fades, Signals
+from roamcast.analysis.definitions.messages import enumerate_briefly
 from roamcast.analysis.io.filesystem import AnyPath
 from roamcast.analysis.io.run import Run
 from roamcast.analysis.io.warehouse import RunTables, read_batches
-from roamcast.analysis.metrics.facts import Fades, Signals
 from roamcast.analysis.network.timeline import in_window
-from roamcast.analysis.quality.messages import enumerate_briefly
 from roamcast.diagnostics import Diagnostic
 
 _INT = pa.int64()

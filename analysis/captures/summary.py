@@ -37,7 +37,7 @@ class CaptureSummary:
     """The results for one capture set. Times are s since the start of the run or, without a run, since 1970."""
 
     captures: CaptureSet
-    aggregates: Mapping[str, pa.Table]  # by function of `captures.tables`
+    aggregates: Mapping[str, pa.Table]  # by function of `spark.capture_tables`
 
     @cached_property
     def tables(self) -> dict[str, pa.Table]:

@@ -11,7 +11,7 @@ import pyarrow as pa
 
 from roamcast.analysis.delivery.areas import Area, destination
 from roamcast.analysis.delivery.matching import Attributes
-from roamcast.analysis.tracing import medium
+from roamcast.analysis.network import medium
 
 # The record kinds that refer to an event. For speed, a record is a plain tuple of these fields.
 EVENT_FIELDS = {

@@ -13,19 +13,19 @@ from collections.abc import Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING
 
+from roamcast.analysis.definitions.reasons import NO_PATH_IN_LIFETIME, REASONS, withheld_by
 from roamcast.analysis.delivery.congestion import RADIO_REPORT_INTERVAL
 from roamcast.analysis.delivery.evidence import EventTrace, Evidence, LinkProgress
 from roamcast.analysis.delivery.mesh import FailedHop, MeshTrace
-from roamcast.analysis.delivery.reasons import NO_PATH_IN_LIFETIME, REASONS, withheld_by
-from roamcast.analysis.stabilization.routing import TableHop
+from roamcast.analysis.network.routing import TableHop
 from roamcast.node.schema import messages
 
 if TYPE_CHECKING:
     from roamcast.analysis.delivery.event import Client, PublishedEvent
     from roamcast.analysis.delivery.state import NetworkState
     from roamcast.analysis.network.forest import Hop
-    from roamcast.analysis.tracing.medium import TransmissionIndex
-    from roamcast.analysis.tracing.transmission import Transmission
+    from roamcast.analysis.network.medium import TransmissionIndex
+    from roamcast.analysis.network.transmission import Transmission
 
 Cause = tuple[str, str]  # the columns `reason` and `detail` of the outcomes
 

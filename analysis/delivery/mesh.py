@@ -10,7 +10,7 @@ from collections import defaultdict
 from collections.abc import Set
 from typing import TYPE_CHECKING
 
-from roamcast.analysis.delivery.reasons import withheld_by
+from roamcast.analysis.definitions.reasons import withheld_by
 
 if TYPE_CHECKING:
     from roamcast.analysis.delivery.event import PublishedEvent

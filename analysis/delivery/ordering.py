@@ -16,8 +16,8 @@ import numpy as np
 import pandas as pd
 import pyarrow as pa
 
+from roamcast.analysis.definitions.facts import Ordered
 from roamcast.analysis.delivery.safety import MAX_EXAMPLES, describe_delivery
-from roamcast.analysis.metrics.facts import Ordered
 
 KINDS = ("node_started", "published", "delivered")
 FIELDS = ("t", "node", "line", "client", "event", "recovered")

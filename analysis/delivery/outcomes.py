@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, NamedTuple
 import numpy as np
 import pyarrow as pa
 
+from roamcast.analysis.definitions.reasons import MAYBE_DELIVERED
 from roamcast.analysis.delivery.event import (
     Client,
     Event,
@@ -25,15 +26,14 @@ from roamcast.analysis.delivery.event import (
 from roamcast.analysis.delivery.expected import Subscribers
 from roamcast.analysis.delivery.loss_causes import LossClassifier
 from roamcast.analysis.delivery.misrouting import count_messages, interested_brokers
-from roamcast.analysis.delivery.reasons import MAYBE_DELIVERED
 from roamcast.analysis.delivery.safety import SafetyLog
 from roamcast.analysis.delivery.state import NetworkState
+from roamcast.analysis.delivery.unrecorded import SequenceCounts
 from roamcast.analysis.io.schema import arrow_schema
+from roamcast.analysis.network import medium
+from roamcast.analysis.network.medium import TransmissionIndex
 from roamcast.analysis.network.roaming import AssociationIndex
 from roamcast.analysis.network.timeline import in_window, round_time
-from roamcast.analysis.quality.unrecorded import SequenceCounts
-from roamcast.analysis.tracing import medium
-from roamcast.analysis.tracing.medium import TransmissionIndex
 from roamcast.util.garbage_collection import paused_gc
 
 if TYPE_CHECKING:

@@ -24,8 +24,8 @@ from roamcast.analysis.network.uptime import UnknownPeriods, records_complete
 if TYPE_CHECKING:
     from roamcast.analysis.io.ingest import RecordSummary
     from roamcast.analysis.io.run import MeasurementConfig, Run
-    from roamcast.analysis.quality.outsiders import Outsiders
-    from roamcast.analysis.stabilization.table_audit import MissingRoutes
+    from roamcast.analysis.network.outsiders import Outsiders
+    from roamcast.analysis.network.table_audit import MissingRoutes
     from roamcast.mobility import Movement, Trajectory
 
 

@@ -20,9 +20,9 @@ from typing import Any, NamedTuple
 import pyarrow as pa
 import pyarrow.parquet as pq
 
+from roamcast.analysis.definitions.registry import UNITS, with_counters
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io.filesystem import AnyPath
-from roamcast.analysis.metrics.registry import UNITS, with_counters
 from roamcast.util.atomic_write import write_atomic
 
 NAME = "runs.parquet"

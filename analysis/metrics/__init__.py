@@ -1,1 +1,1 @@
-"""The metrics of a run."""
+"""The measurements of one run. `definitions` names the metrics, and `comparison` compares them between runs."""

@@ -13,8 +13,8 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
+from roamcast.analysis.definitions.facts import AllPairs, Delivered, Flows, percentiles
 from roamcast.analysis.metrics import flows
-from roamcast.analysis.metrics.facts import AllPairs, Delivered, Flows, percentiles
 
 if TYPE_CHECKING:
     import pandas as pd

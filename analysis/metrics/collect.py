@@ -1,6 +1,7 @@
 """Collects the facts of a run, and computes its metrics.
 
-FACTS serves both the full analysis and streaming.py. ANALYSIS_FACTS need the stages that only the full analysis has.
+FACTS serves both the full analysis and pipeline/streaming.py. ANALYSIS_FACTS need the stages that only the full
+analysis has.
 """
 
 from __future__ import annotations
@@ -10,7 +11,8 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from roamcast.analysis.metrics import aggregate, energy, facts, overhead, recovery, registry
+from roamcast.analysis.definitions import facts, registry
+from roamcast.analysis.metrics import aggregate, energy, overhead, recovery
 from roamcast.analysis.network import modes, outages, roaming, tree, uptime
 from roamcast.analysis.network.timeline import within
 
@@ -19,9 +21,9 @@ if TYPE_CHECKING:
 
     from roamcast.analysis.delivery.safety import Violation
     from roamcast.analysis.io.run import MeasurementConfig
+    from roamcast.analysis.metrics.result import RunResult
     from roamcast.analysis.metrics.window import WindowSums
     from roamcast.analysis.network.intervals import Tables
-    from roamcast.analysis.result import RunResult
 
 
 class Measurements(NamedTuple):

@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from roamcast.analysis.metrics.facts import Energy, HostEnergy, Sent
+from roamcast.analysis.definitions.facts import Energy, HostEnergy, Sent
 from roamcast.analysis.network.intervals import Tables, iter_rows
 from roamcast.analysis.network.timeline import Window
 

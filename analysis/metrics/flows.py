@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from roamcast.analysis.metrics.facts import Flows
+from roamcast.analysis.definitions.facts import Flows
 
 if TYPE_CHECKING:
     import pandas as pd

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 
 import pandas as pd
 
-from roamcast.analysis.metrics.facts import Protocol
+from roamcast.analysis.definitions.facts import Protocol
 from roamcast.analysis.metrics.weights import WEIGHTS, Weight
 from roamcast.analysis.metrics.window import DATAGRAM_FIELDS, WindowSums
 from roamcast.analysis.network.intervals import iter_rows

@@ -6,7 +6,7 @@ from typing import Any
 
 import pandas as pd
 
-from roamcast.analysis.metrics.facts import Recovery
+from roamcast.analysis.definitions.facts import Recovery
 from roamcast.analysis.network.intervals import Tables
 from roamcast.analysis.network.timeline import Window, within
 

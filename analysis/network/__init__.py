@@ -1,1 +1,1 @@
-"""The network over time: uptime, contacts, reachability and the overlay tree."""
+"""The network over time: uptime, contacts, reachability, transmissions, the overlay tree and the routing tables."""

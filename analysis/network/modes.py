@@ -6,7 +6,7 @@ from collections import defaultdict
 
 import pandas as pd
 
-from roamcast.analysis.metrics.facts import Modes
+from roamcast.analysis.definitions.facts import Modes
 from roamcast.analysis.network.intervals import Tables, iter_rows
 from roamcast.analysis.network.timeline import within
 from roamcast.analysis.network.uptime import total_uptime

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 import numpy as np
 import pandas as pd
 
-from roamcast.analysis.metrics.facts import Outages
+from roamcast.analysis.definitions.facts import Outages
 from roamcast.analysis.network.intervals import iter_rows
 from roamcast.analysis.network.timeline import intersect, overlapping
 

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pandas as pd
 
-from roamcast.analysis.metrics.facts import Roaming
+from roamcast.analysis.definitions.facts import Roaming
 from roamcast.analysis.network.intervals import Tables, iter_rows
 from roamcast.analysis.network.timeline import Window, within
 from roamcast.node.schema.record_values import message_families

@@ -11,7 +11,7 @@ from typing import NamedTuple
 import numpy as np
 import pandas as pd
 
-from roamcast.analysis.metrics.facts import Exchanges, percentiles
+from roamcast.analysis.definitions.facts import Exchanges, percentiles
 from roamcast.analysis.network.intervals import Tables
 from roamcast.analysis.network.timeline import Window, in_window, within
 

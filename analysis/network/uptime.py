@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 import pandas as pd
 
-from roamcast.analysis.metrics.facts import Churn
+from roamcast.analysis.definitions.facts import Churn
 from roamcast.analysis.network.intervals import iter_rows, radio_intervals
 from roamcast.node.schema.record_values import MAX_BEACON_INTERVAL, MAX_UNSYNCED_TIME
 

@@ -9,14 +9,14 @@ import math
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from roamcast.analysis.delivery.reasons import WITHOUT_RADIO
+from roamcast.analysis.definitions.messages import enumerate_briefly, list_names
+from roamcast.analysis.definitions.reasons import WITHOUT_RADIO
+from roamcast.analysis.definitions.registry import SAFETY, UNSAFE
 from roamcast.analysis.quality.incidents import check_incidents, check_saturation
-from roamcast.analysis.quality.messages import enumerate_briefly, list_names
 from roamcast.analysis.quality.records import check_coverage, check_lines
 from roamcast.analysis.quality.run_files import check_files
 from roamcast.analysis.quality.tree_departure import check_tree_departure
 from roamcast.analysis.quality.unheard_hosts import COLUMNS, check_unheard_hosts
-from roamcast.analysis.report.text import SAFETY, UNSAFE
 from roamcast.analysis.stabilization.recovery_time import HEALED, LATENT, Episode
 from roamcast.diagnostics import Diagnostic
 
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     import pyarrow as pa
 
     from roamcast.analysis.delivery.ordering import Order
-    from roamcast.analysis.result import RunResult
+    from roamcast.analysis.metrics.result import RunResult
     from roamcast.topologies.scenario.scenario import Scenario
 
 MIN_RATIO_BIAS = 0.005  # excluded pairs are mentioned if they would change the delivery ratio by this much

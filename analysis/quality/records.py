@@ -6,15 +6,15 @@ import math
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
+from roamcast.analysis.definitions.messages import enumerate_briefly, list_counts, list_names
 from roamcast.analysis.network import uptime
-from roamcast.analysis.quality.messages import enumerate_briefly, list_counts, list_names
 from roamcast.diagnostics import Diagnostic
 from roamcast.node.schema.record_values import MAX_UNSYNCED_TIME
 
 if TYPE_CHECKING:
     from roamcast.analysis.io.ingest import RecordSummary
     from roamcast.analysis.io.run import Run
-    from roamcast.analysis.result import RunResult
+    from roamcast.analysis.metrics.result import RunResult
 
 END_TOLERANCE = 2.0  # s before the run's end in which records may stop without a warning
 MAX_UNREPORTED_SHARE = 0.03  # of all hosts' time, whose traffic records may be lost in crashes without a warning

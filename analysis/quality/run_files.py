@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
+from roamcast.analysis.definitions.messages import enumerate_briefly, list_names
 from roamcast.analysis.io import fingerprints
-from roamcast.analysis.quality.messages import enumerate_briefly, list_names
 from roamcast.diagnostics import Diagnostic
 
 if TYPE_CHECKING:

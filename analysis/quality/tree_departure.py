@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 
 import pandas as pd
 
-from roamcast.analysis.quality.messages import list_hosts
+from roamcast.analysis.definitions.messages import list_hosts
 from roamcast.diagnostics import Diagnostic
 from roamcast.node.schema.record_values import LEFT_TREE
 

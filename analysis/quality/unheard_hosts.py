@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping
 import pandas as pd
 import pyarrow as pa
 
-from roamcast.analysis.quality.messages import enumerate_briefly, list_hosts
+from roamcast.analysis.definitions.messages import enumerate_briefly, list_hosts
 from roamcast.diagnostics import Diagnostic
 
 COLUMNS = ["node", "published", "in_time", "bound"]  # of the outcomes

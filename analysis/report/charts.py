@@ -23,9 +23,9 @@ from matplotlib.backends.backend_svg import FigureCanvasSVG
 from matplotlib.figure import Figure
 from matplotlib.ticker import MaxNLocator, PercentFormatter
 
+from roamcast.analysis.comparison.confidence import estimate
 from roamcast.analysis.report.line_styles import BLACK, LineStyle
 from roamcast.analysis.report.text import format_seconds
-from roamcast.analysis.stats.confidence import estimate
 
 WIDTH = 5.4  # inches
 MAX_MESSAGE_TYPES = 12

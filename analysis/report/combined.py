@@ -10,17 +10,16 @@ from urllib.parse import quote
 
 import pandas as pd
 
-from roamcast.analysis.delivery.reasons import REASONS
+from roamcast.analysis.comparison.compare import Comparison
+from roamcast.analysis.comparison.groups import RunGroup
+from roamcast.analysis.definitions.reasons import REASONS
+from roamcast.analysis.definitions.registry import BY_KEY, SAFETY, with_counters
 from roamcast.analysis.errors import file_errors
-from roamcast.analysis.io import means
 from roamcast.analysis.io.catalog import RunSummary
 from roamcast.analysis.metrics import aggregate
-from roamcast.analysis.metrics.registry import BY_KEY, with_counters
-from roamcast.analysis.report import charts, comparison_table, line_styles
+from roamcast.analysis.report import charts, comparison_table, line_styles, means
 from roamcast.analysis.report.page import format_cell, render_page
-from roamcast.analysis.report.text import SAFETY, Summary, format_estimate
-from roamcast.analysis.stats.compare import Comparison
-from roamcast.analysis.stats.groups import RunGroup
+from roamcast.analysis.report.text import Summary, format_estimate
 from roamcast.diagnostics import Diagnostic
 
 LISTED = ("ratio", "bound", "ratio_to_bound", "latency_median", "latency_p95", "hops_mean", "bytes_per_delivery")

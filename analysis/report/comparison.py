@@ -13,13 +13,12 @@ from typing import Any
 
 import pandas as pd
 
-from roamcast.analysis.io import means
-from roamcast.analysis.metrics.registry import Metric
-from roamcast.analysis.report import comparison_table
+from roamcast.analysis.comparison.compare import Comparison, MetricDifference
+from roamcast.analysis.comparison.confidence import CONFIDENCE, estimate
+from roamcast.analysis.definitions.registry import Metric
+from roamcast.analysis.report import comparison_table, means
 from roamcast.analysis.report.line_styles import RunStyles
 from roamcast.analysis.report.text import notes_cell
-from roamcast.analysis.stats.compare import Comparison, MetricDifference
-from roamcast.analysis.stats.confidence import CONFIDENCE, estimate
 from roamcast.diagnostics import Diagnostic
 from roamcast.topologies.scenario.errors import one_line
 

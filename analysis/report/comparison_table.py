@@ -8,12 +8,12 @@ from collections.abc import Iterator, Sequence
 from itertools import zip_longest
 from typing import NamedTuple
 
-from roamcast.analysis.metrics.registry import FORMS, Metric
+from roamcast.analysis.comparison import compare
+from roamcast.analysis.comparison.compare import Comparison, MetricDifference
+from roamcast.analysis.comparison.confidence import estimate
+from roamcast.analysis.comparison.groups import HASH_KEYS, RunGroup
+from roamcast.analysis.definitions.registry import FORMS, Metric
 from roamcast.analysis.report.text import OBSERVED_BOUND, align, format_mean, has_observed_bound
-from roamcast.analysis.stats import compare
-from roamcast.analysis.stats.compare import Comparison, MetricDifference
-from roamcast.analysis.stats.confidence import estimate
-from roamcast.analysis.stats.groups import HASH_KEYS, RunGroup
 from roamcast.topologies.scenario.errors import one_line
 
 MAX_KEYS = 6  # The notes name this many of the keys in which settings differ.

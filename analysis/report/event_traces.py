@@ -13,19 +13,19 @@ from typing import TYPE_CHECKING, Any
 
 import pandas as pd
 
+from roamcast.analysis.definitions.reasons import REASONS, WITHOUT_RADIO
 from roamcast.analysis.delivery.areas import destination
-from roamcast.analysis.delivery.reasons import REASONS, WITHOUT_RADIO
 from roamcast.analysis.network import roaming
 from roamcast.analysis.network.forest import Forest
+from roamcast.analysis.network.transmission import FAILURES, RECEPTIONS, Transmission
+from roamcast.analysis.report.trace_text import Names, with_names
 from roamcast.analysis.tracing.sample import even_order, sample_losses, slowest_deliveries
-from roamcast.analysis.tracing.text import Names, with_names
 from roamcast.analysis.tracing.trace import Trace, read_records, read_traces
-from roamcast.analysis.tracing.transmission import FAILURES, RECEPTIONS, Transmission
 from roamcast.util.garbage_collection import paused_gc
 
 if TYPE_CHECKING:
     from roamcast.analysis.io.warehouse import RunTables
-    from roamcast.analysis.result import RunResult
+    from roamcast.analysis.metrics.result import RunResult
 
 MAX_LOSSES = 3_000
 MAX_SLOW = 30

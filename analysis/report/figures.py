@@ -1,4 +1,4 @@
-"""Figures for papers, drawn from the charts of stats/points.py.
+"""Figures for papers, drawn from the charts of points.py.
 
 A single panel is one column wide, and a row of panels spans a page. Lines differ in color, dashes and marker, so that a
 figure also works in black and white.
@@ -20,11 +20,11 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.ticker import AutoLocator, LogLocator
 
+from roamcast.analysis.definitions.registry import FORMS, find_metric
 from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.metrics.registry import FORMS, find_metric
 from roamcast.analysis.report.line_styles import LineStyle, distinguish
+from roamcast.analysis.report.points import Chart, format_x, is_ordered, value_label
 from roamcast.analysis.report.text import notes_cell
-from roamcast.analysis.stats.points import Chart, format_x, is_ordered, value_label
 from roamcast.util.atomic_write import check_destination, write_atomic
 
 COLUMN_WIDTH = 3.5  # inches

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from roamcast.analysis.metrics.registry import BY_KEY
+from roamcast.analysis.comparison.confidence import estimate
+from roamcast.analysis.definitions.registry import BY_KEY
 from roamcast.analysis.report.text import format_estimate
-from roamcast.analysis.stats.confidence import estimate
 
 MAX_FLOWS = 200  # Of more flows, the table has those with the lowest delivery ratio.
 _HEADINGS = {

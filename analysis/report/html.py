@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 import pandas as pd
 
+from roamcast.analysis.definitions.facts import Sent, share
+from roamcast.analysis.definitions.registry import METRICS, compute_metrics
 from roamcast.analysis.metrics import flows, overhead, recovery
 from roamcast.analysis.metrics.aggregate import delivery_facts
-from roamcast.analysis.metrics.facts import Sent, share
-from roamcast.analysis.metrics.registry import METRICS, compute_metrics
 from roamcast.analysis.network import access_points, roaming
 from roamcast.analysis.network.outages import REPAIRABLE, survival
 from roamcast.analysis.network.timeline import within
@@ -25,7 +25,7 @@ from roamcast.node.schema import record_values
 
 if TYPE_CHECKING:
     from roamcast.analysis.io.run import Run
-    from roamcast.analysis.result import RunResult
+    from roamcast.analysis.metrics.result import RunResult
 
 MAX_ROWS = 200  # The report lists this many gap notices, links, changes of access point, and hosts by energy.
 MAX_DETAILS = 10  # The report lists this many details of each loss cause.

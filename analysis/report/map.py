@@ -29,7 +29,7 @@ from roamcast.mobility.io.trace import MOVEMENTS
 
 if TYPE_CHECKING:
     from roamcast.analysis.io.run import Run
-    from roamcast.analysis.result import RunResult
+    from roamcast.analysis.metrics.result import RunResult
 
 MAX_INTERVALS = 300_000  # per layer
 MAX_WAYPOINTS = 1_000_000

@@ -10,17 +10,17 @@ import json
 from itertools import chain, zip_longest
 from typing import TYPE_CHECKING, Any
 
+from roamcast.analysis.report import sequence_text
 from roamcast.analysis.report.event_traces import TICK
-from roamcast.analysis.sequences import text
+from roamcast.analysis.report.trace_text import Names
 from roamcast.analysis.sequences.diagram import Diagram, build_diagrams
 from roamcast.analysis.sequences.notes import Note
 from roamcast.analysis.sequences.replacements import KINDS, History, Replacement, find_replacements
 from roamcast.analysis.tracing.sample import even_order
-from roamcast.analysis.tracing.text import Names
 from roamcast.util.garbage_collection import paused_gc
 
 if TYPE_CHECKING:
-    from roamcast.analysis.result import RunResult
+    from roamcast.analysis.metrics.result import RunResult
 
 MAX_MARKS = 300  # The timeline marks this many repairs, and as many handoffs.
 MAX_DIAGRAMS = 70  # At most this many of all marks have a diagram.
@@ -72,7 +72,7 @@ def _encode_mark(replacement: Replacement, names: Names) -> dict[str, Any]:
         "number": replacement.number,
         "t": round(replacement.start / TICK),
         "end": round(replacement.end / TICK),
-        "title": text.title(replacement, names),
+        "title": sequence_text.title(replacement, names),
         "old": (replacement.host, replacement.old_peer),
         "new": replacement.new_link,
     }
@@ -91,7 +91,7 @@ def _encode_diagram(diagram: Diagram, labels: dict[str, int], names: Names) -> d
         "hosts": diagram.hosts,
         "steps": steps,
         "omitted": len(diagram.steps) - len(steps),
-        "facts": text.facts(diagram),
-        "events": text.describe_events(diagram.pairs, names, MAX_EVENTS),
+        "facts": sequence_text.facts(diagram),
+        "events": sequence_text.describe_events(diagram.pairs, names, MAX_EVENTS),
     }
-    return encoded | ({"caption": text.NO_CAPTURES} if diagram.messages is None else {})
+    return encoded | ({"caption": sequence_text.NO_CAPTURES} if diagram.messages is None else {})

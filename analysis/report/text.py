@@ -7,19 +7,17 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from roamcast.analysis.comparison.confidence import Estimate, estimate
+from roamcast.analysis.definitions.registry import BUILTIN_METRICS, FORMS, METRICS, SAFETY, Metric, with_counters
 from roamcast.analysis.io.catalog import flatten
-from roamcast.analysis.metrics.registry import BUILTIN_METRICS, FORMS, METRICS, Metric, with_counters
 from roamcast.analysis.report.setup_labels import setup_labels
-from roamcast.analysis.stats.confidence import Estimate, estimate
 from roamcast.diagnostics import Diagnostic
 from roamcast.topologies.scenario.errors import one_line
 
 if TYPE_CHECKING:
     from roamcast.analysis.io.run import Run
-    from roamcast.analysis.result import RunResult
+    from roamcast.analysis.metrics.result import RunResult
 
-SAFETY = [metric.key for metric in METRICS if metric.section == "Correctness"]
-UNSAFE = "safety (nothing twice, unpublished, unsubscribed) is VIOLATED"
 # The rows of the brief table, where a run has them. Losses, violations and the metrics of plug-ins are added.
 HEADLINE = {
     *("expected", "delivered", "ratio", "bound", "ratio_to_bound", "gap_notices"),

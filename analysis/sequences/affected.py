@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 import pyarrow as pa
 
-from roamcast.analysis.delivery.reasons import NO_PATH_IN_LIFETIME
+from roamcast.analysis.definitions.reasons import NO_PATH_IN_LIFETIME
 from roamcast.analysis.sequences.replacements import History, Replacement
 from roamcast.analysis.tracing.sample import COLUMNS
 

@@ -1,1 +1,1 @@
-"""Spark sessions, the analysis plan and the pcap data source."""
+"""Spark sessions, the scheduling of the pipeline's stages as tasks, and the DataFrames over captures."""

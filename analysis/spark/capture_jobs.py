@@ -1,4 +1,4 @@
-"""Run the DataFrames of `captures.tables`. The number of jobs does not grow with the number of runs."""
+"""Run the DataFrames of `spark.capture_tables`. The number of jobs does not grow with the number of runs."""
 
 from __future__ import annotations
 
@@ -10,10 +10,11 @@ import pyarrow.compute as pc
 from pyspark import StorageLevel, TaskContext
 from pyspark.sql import DataFrame, SparkSession
 
-from roamcast.analysis.captures import store, tables
+from roamcast.analysis.captures import store
 from roamcast.analysis.captures.files import CaptureSet
 from roamcast.analysis.captures.summary import CaptureSummary, relevant_disagreements, select_run
 from roamcast.analysis.io.schema import arrow_schema
+from roamcast.analysis.spark import capture_tables
 from roamcast.analysis.spark.parquet import read_parquet
 from roamcast.analysis.spark.sizing import MAX_INTERPRETED
 from roamcast.util.stages import PROGRESS, stage
@@ -44,23 +45,23 @@ def summarize(spark: SparkSession, sets: Sequence[CaptureSet], max_events: int |
                 StorageLevel.DISK_ONLY
             )  # the file cache makes this about as fast, and the heap stays small
 
-        frames = persist(tables.read_for_summary(spark, sets))
-        transmissions = persist(tables.transmissions(frames))
-        receptions = persist(tables.receptions(frames))
-        events = tables.events(transmissions, receptions)
+        frames = persist(capture_tables.read_for_summary(spark, sets))
+        transmissions = persist(capture_tables.transmissions(frames))
+        receptions = persist(capture_tables.receptions(frames))
+        events = capture_tables.events(transmissions, receptions)
         if max_events is not None:
             rank = "row_number() OVER (PARTITION BY run_id ORDER BY first NULLS LAST, event) AS rank"
             events = events.selectExpr("*", rank).where(f"rank <= {max_events}").drop("rank")
-        profile = _collect("profile", tables.profile(frames))
+        profile = _collect("profile", capture_tables.profile(frames))
         queries = {
-            "links": tables.links(
-                frames, any(link in tables.WIRELESS for link in profile["link"].unique().to_pylist())
+            "links": capture_tables.links(
+                frames, any(link in capture_tables.WIRELESS for link in profile["link"].unique().to_pylist())
             ),
-            "airtime": tables.airtime(transmissions),
+            "airtime": capture_tables.airtime(transmissions),
             "events": events,
             # Usually empty, and then not worth a scan.
-            "rates": tables.rates(frames if pc.sum(profile["reports"]).as_py() else frames.limit(0)),
-            "malformed": tables.malformed(frames.limit(0) if pc.all(profile["valid"]).as_py() else frames),
+            "rates": capture_tables.rates(frames if pc.sum(profile["reports"]).as_py() else frames.limit(0)),
+            "malformed": capture_tables.malformed(frames.limit(0) if pc.all(profile["valid"]).as_py() else frames),
         }
         results = {"profile": profile} | {name: _collect(name, query) for name, query in queries.items()}
         differences = _compare(spark, sets, transmissions, receptions)
@@ -83,14 +84,14 @@ def store_frames(spark: SparkSession, sets: Sequence[CaptureSet]) -> None:
         store.write_partition(batches, targets, task.partitionId())
         yield from ()
 
-    _collect("stored frames", tables.read_frames(spark, sets).mapInArrow(write, "unused int"))
+    _collect("stored frames", capture_tables.read_frames(spark, sets).mapInArrow(write, "unused int"))
 
 
 def check_stored(spark: SparkSession, sets: Sequence[CaptureSet]) -> tuple[pa.Table, dict[str, pa.Table]]:
     """Return `tables.counts` of the output of `store_frames`, and the disagreements by run id."""
-    frames = tables.annotate(tables.read_stored(spark, sets))
-    counts = _collect("counts", tables.counts(frames))
-    return counts, _compare(spark, sets, tables.transmissions(frames), tables.receptions(frames))
+    frames = capture_tables.annotate(capture_tables.read_stored(spark, sets))
+    counts = _collect("counts", capture_tables.counts(frames))
+    return counts, _compare(spark, sets, capture_tables.transmissions(frames), capture_tables.receptions(frames))
 
 
 def _compare(
@@ -110,7 +111,7 @@ def _compare(
         read_parquet(spark, own, kind, pa.schema(map(arrow_schema(kind).field, columns)), through_arrow=True)
         for kind, columns in _RECORDS.items()
     )
-    rows = _collect("disagreements", tables.disagreements(transmissions, receptions, *records))
+    rows = _collect("disagreements", capture_tables.disagreements(transmissions, receptions, *records))
     return {captures.run_id: relevant_disagreements(select_run(rows, captures), captures) for captures in sets}
 
 

@@ -66,9 +66,9 @@ def analyse_large_run(
         return {"digest": _save(tables, parse_splits(partitions[part], tables, part, uptime.max_report_gap(run)))}
 
     def build_network(_: int) -> dict[str, Any]:
-        from roamcast.analysis import stages
         from roamcast.analysis.io.ingest import merge_partitions
         from roamcast.analysis.network import uptime
+        from roamcast.analysis.pipeline import stages
 
         summaries = [_load(tables, row.digest) for row in parsed]
         ingest = merge_partitions(partitions, summaries, tables, uptime.max_report_gap(run))
@@ -89,7 +89,7 @@ def analyse_large_run(
         staged, written = _write_signals(spark, captures, network.digest, tables) if captures else ([], [])
 
     def evaluate(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
-        from roamcast.analysis import stages
+        from roamcast.analysis.pipeline import stages
 
         task = TaskContext.get()
         assert task is not None
@@ -98,7 +98,7 @@ def analyse_large_run(
         yield pa.record_batch({"digest": [_save(tables, result)]})
 
     def commit(_: int) -> dict[str, Any]:
-        from roamcast.analysis import driver, stages
+        from roamcast.analysis.pipeline import driver, stages
 
         history = _load(tables, network.digest)
         signals = signal.summarize(history.run, captures, staged, written)

@@ -90,16 +90,16 @@ class Views:
         if name == "runs":
             return from_arrow(self.spark, catalog.runs_table(self._runs))
         if name == "bins":
-            from roamcast.analysis.sql.bins import bins_table
+            from roamcast.analysis.metrics.bins import bins_table
 
             edges = [edge for run in self._runs for edge in run.keys["run.window"]]
             return from_arrow(self.spark, bins_table(min(edges), max(edges)))
         if name in CAPTURE_VIEWS:
-            from roamcast.analysis.captures import tables
+            from roamcast.analysis.spark import capture_tables
 
             if not (folders := {run.run_id: str(run.path.resolve()) for run in self._runs if run.path}):
                 raise AnalysisError(f'{name}: these runs have no captures; repeat the sweep with `keep="captures"`')
-            return tables.view(self.spark, name, folders)
+            return capture_tables.view(self.spark, name, folders)
         if name in TABLES or name in records.schemas():
             return read_parquet(self.spark, catalog.partitions(self._runs, name), name, arrow_schema(name))
         raise AnalysisError(f"{name}: no such table; give a kind of record, or one of {', '.join(NAMES)}")

@@ -12,15 +12,15 @@ from typing import NamedTuple
 
 import pandas as pd
 
+from roamcast.analysis.definitions.facts import Healing
+from roamcast.analysis.definitions.messages import enumerate_briefly
 from roamcast.analysis.delivery.loss_causes import PROPAGATION_TIME
 from roamcast.analysis.io.ingest import RecordSummary
 from roamcast.analysis.io.run import Run
-from roamcast.analysis.metrics.facts import Healing
 from roamcast.analysis.network.intervals import Intervals
-from roamcast.analysis.quality.messages import enumerate_briefly
+from roamcast.analysis.network.routing import Routing
+from roamcast.analysis.network.table_audit import MissingRoutes, TableError, find_errors
 from roamcast.analysis.stabilization import probes
-from roamcast.analysis.stabilization.routing import Routing
-from roamcast.analysis.stabilization.table_audit import MissingRoutes, TableError, find_errors
 from roamcast.node.schema import config, stabilization
 from roamcast.node.schema.record_values import TABLE_POLL
 from roamcast.topologies.scenario.validation.stabilization import why_unmeasurable

@@ -19,7 +19,7 @@ from roamcast.analysis.captures.headers import decode_headers
 from roamcast.analysis.captures.pcap import FileSplit, read_packets
 from roamcast.analysis.io.filesystem import AnyPath
 from roamcast.analysis.io.run import Run
-from roamcast.analysis.tracing.transmission import Transmission, radio_transmission
+from roamcast.analysis.network.transmission import Transmission, radio_transmission
 
 MEDIUM_LOG = "medium.jsonl"
 TIME_TOLERANCE = 1e-5  # s between a frame's timestamps in its sender's capture and in the medium's log

@@ -10,7 +10,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from roamcast.analysis.tracing.transmission import Transmission
+from roamcast.analysis.network.transmission import Transmission
 
 Records = Mapping[str, Sequence[tuple[Any, ...]]]  # of one event by kind, as tuples of that kind's fields
 FIELDS = {

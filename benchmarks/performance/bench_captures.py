@@ -19,7 +19,7 @@ from pathlib import Path
 from benchmarks import measured
 from benchmarks.performance import long_run
 from benchmarks.processes import Usage, measure
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 
 PAGE = measured.ROOT / "docs" / "results" / "performance.md"
 COMMAND = "benchmarks/performance/bench_captures.py --write"

@@ -13,7 +13,7 @@ from pathlib import Path
 from statistics import mean
 
 from benchmarks import measured
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from tests.support import runs
 
 PAGE = measured.ROOT / "docs/concepts/baselines.md"

@@ -12,8 +12,8 @@ import time
 from pathlib import Path
 
 from benchmarks import measured
+from roamcast.analysis.comparison.confidence import estimate
 from roamcast.analysis.report.text import format_estimate
-from roamcast.analysis.stats.confidence import estimate
 from roamcast.emulation.experiments.studies.backends import run_and_analyse
 
 ROOT = Path(__file__).resolve().parents[2]

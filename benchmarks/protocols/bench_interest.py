@@ -15,8 +15,8 @@ from pathlib import Path
 
 from benchmarks import measured
 from roamcast import topologies
-from roamcast.analysis.metrics.streaming import MetricsCollector
-from roamcast.analysis.stats import confidence
+from roamcast.analysis.comparison import confidence
+from roamcast.analysis.pipeline.streaming import MetricsCollector
 from roamcast.emulation.observe import observe
 
 ROOT = Path(__file__).resolve().parents[2]

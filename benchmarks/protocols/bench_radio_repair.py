@@ -14,7 +14,7 @@ import numpy as np
 
 from benchmarks import measured
 from roamcast import topologies
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.emulation import runner
 from tests.system import repairs
 

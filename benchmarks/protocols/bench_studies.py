@@ -20,7 +20,7 @@ import roamcast
 from benchmarks import measured
 from benchmarks.processes import measure
 from roamcast.analysis import Results
-from roamcast.analysis.metrics.registry import BY_KEY
+from roamcast.analysis.definitions.registry import BY_KEY
 from roamcast.analysis.report.text import format_estimate
 from tests.support import pages
 from tests.support.command import ROOT

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 from benchmarks.which_protocol.design import LABELS, METRICS
-from roamcast.analysis.metrics.registry import BY_KEY
+from roamcast.analysis.definitions.registry import BY_KEY
 from roamcast.analysis.report.text import format_value
 
 MIN_DELIVERY_GAP = 0.005  # Smaller differences of the delivery ratio are ties.

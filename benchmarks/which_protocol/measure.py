@@ -13,7 +13,7 @@ from typing import NamedTuple
 import roamcast
 from benchmarks import measured
 from benchmarks.which_protocol.design import CONDITIONS, PROTOCOLS, SCENARIOS, SYSTEMS
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.cli.errors import INVALID
 from roamcast.util.atomic_write import write_atomic
 

@@ -14,11 +14,11 @@ from benchmarks import measured
 from benchmarks.which_protocol.design import AXES, CONDITIONS, LABELS, METRICS, PROTOCOLS, SCENARIOS, SYSTEMS
 from benchmarks.which_protocol.losses import Means, where_we_lose
 from benchmarks.which_protocol.measure import Sample
-from roamcast.analysis.metrics.registry import BY_KEY
+from roamcast.analysis.comparison.confidence import Estimate, estimate
+from roamcast.analysis.definitions.registry import BY_KEY
 from roamcast.analysis.report.figures import STYLE
 from roamcast.analysis.report.line_styles import protocol_style
 from roamcast.analysis.report.text import SAFETY, format_estimate, format_value
-from roamcast.analysis.stats.confidence import Estimate, estimate
 
 STYLE_NAMES = {"tree": "timed", "flooding": "counter_flood", "roamcast": "adaptive"}
 FIGURES = "figures/which-protocol"

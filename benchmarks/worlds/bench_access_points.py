@@ -15,9 +15,9 @@ from pathlib import Path
 from statistics import mean
 
 from benchmarks import measured
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.metrics.result import RunResult
 from roamcast.analysis.network import access_points
-from roamcast.analysis.result import RunResult
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.emulation.worlds.mininet.traffic import FCS_BYTES, PHY
 from tests.support.access_points import BEACON_INTERVAL, BROKERS, CLIENTS
 from tests.support.guest import ROOT, roamcast

@@ -12,7 +12,7 @@ import tempfile
 from pathlib import Path
 
 from benchmarks import measured
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from tests.support.guest import ROOT, roamcast
 
 COMMAND = "benchmarks/worlds/bench_mininet.py --write"

@@ -69,7 +69,7 @@ def add_full(parser: argparse.ArgumentParser) -> None:
 
 def run(args: Arguments) -> int:
     from roamcast import analysis
-    from roamcast.analysis.io import means
+    from roamcast.analysis.report import means
 
     if args.out is not None:
         if not args.out.suffix:
@@ -124,7 +124,7 @@ def _print_warnings(warnings: Sequence[object], full: bool) -> None:
 
 
 def _export(results: Results, path: Path) -> None:
-    from roamcast.analysis.io import means
+    from roamcast.analysis.report import means
 
     settings = results.settings()
     if path.suffix != ".html":

@@ -55,7 +55,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
-    from roamcast.analysis.io import means
+    from roamcast.analysis.report import means
     from roamcast.analysis.report.comparison import FORMATS
 
     if args.out is not None:

@@ -37,8 +37,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: Arguments) -> int:
     from roamcast import analysis
     from roamcast.analysis.errors import file_errors
+    from roamcast.analysis.report import trace_text
     from roamcast.analysis.sequences.replacements import KINDS
-    from roamcast.analysis.tracing import lookup, text
+    from roamcast.analysis.tracing import lookup
 
     runs = analysis.analyse(args.run, reports=False, notify=info).runs
     tables = lookup.tables_of(runs)
@@ -55,7 +56,7 @@ def run(args: Arguments) -> int:
             _print_diagram(_history(runs), args.subject)
         else:
             trace = lookup.find_trace(runs, args.subject)
-            print_lines(text.format_trace(trace, lookup.outcomes_of(tables, args.subject), _names(runs)))
+            print_lines(trace_text.format_trace(trace, lookup.outcomes_of(tables, args.subject), _names(runs)))
     return 0
 
 
@@ -74,13 +75,14 @@ def _history(runs: Sequence[RunSummary]) -> History:
 
 
 def _print_overview(runs: Sequence[RunSummary], path: str) -> None:
+    from roamcast.analysis.report import trace_text
     from roamcast.analysis.sequences.replacements import KINDS
-    from roamcast.analysis.tracing import sample, text
+    from roamcast.analysis.tracing import sample
 
     history = _history(runs)
     lost, lost_count = sample.sample_losses(history.tables, MAX_LOSSES)
     slow = sample.slowest_deliveries(history.tables, MAX_SLOW)
-    print_lines(text.format_candidates(lost, lost_count, slow, _names(runs)))
+    print_lines(trace_text.format_candidates(lost, lost_count, slow, _names(runs)))
     listed = {kind: first for kind in KINDS if (first := _print_replacements(history, kind, MAX_REPLACEMENTS))}
     if lost or slow:
         hint(f"Add an event's id for its transmissions: roamcast explain {path} {[*lost, *slow][0]['event']}")
@@ -90,7 +92,7 @@ def _print_overview(runs: Sequence[RunSummary], path: str) -> None:
 
 def _print_replacements(history: History, kind: str, limit: int | None = None) -> str | None:
     """List the repairs or handoffs, or the `limit` that affected most deliveries. Return the first id, if any."""
-    from roamcast.analysis.sequences import text
+    from roamcast.analysis.report import sequence_text
     from roamcast.analysis.sequences.affected import affected_pairs
     from roamcast.analysis.sequences.replacements import find_replacements
 
@@ -101,14 +103,14 @@ def _print_replacements(history: History, kind: str, limit: int | None = None) -
     if limit is not None and len(rows) > limit:
         rows = sorted(rows, key=lambda row: -len(row[1]))[:limit]
         part = f", of which the {limit} with the most deliveries delayed or lost"
-    print_lines([f"{kind.capitalize()}s ({len(found):,}{part}):", *text.format_list(rows, history.run.hosts)])
+    print_lines([f"{kind.capitalize()}s ({len(found):,}{part}):", *sequence_text.format_list(rows, history.run.hosts)])
     return rows[0][0].id
 
 
 def _print_diagram(history: History, subject: str) -> None:
-    from roamcast.analysis.sequences import text
+    from roamcast.analysis.report import sequence_text
     from roamcast.analysis.sequences.diagram import build_diagrams
     from roamcast.analysis.sequences.replacements import find_replacement
 
     [diagram] = build_diagrams(history, [find_replacement(history, subject)])
-    print_lines(text.format_diagram(diagram, history.run.hosts))
+    print_lines(sequence_text.format_diagram(diagram, history.run.hosts))

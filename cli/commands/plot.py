@@ -12,7 +12,7 @@ from roamcast.cli.console import warn
 from roamcast.cli.results import SelectionArguments, add_selection, load
 
 if TYPE_CHECKING:
-    from roamcast.analysis.stats.points import Chart
+    from roamcast.analysis.report.points import Chart
 
 HELP = "plot metrics against a scenario key, churn, time, speed or distance, with 95 % intervals"
 OVER = ("time", "speed", "distance", "change")

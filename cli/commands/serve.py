@@ -60,7 +60,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: Arguments) -> int:
     if args.notebook is not None:
         _open_notebook(args.notebook if args.port == PORT else [f"--port={args.port}", *args.notebook])
-    from roamcast.analysis.report.server import HOST, ReportServer, find_runs
+    from roamcast.analysis.live.server import HOST, ReportServer, find_runs
 
     with ExitStack() as resources:
         is_fleet = args.folder.suffix == ".toml" and not args.folder.is_dir()

@@ -120,7 +120,7 @@ def _describe_size(study: Study) -> str:
 
 
 def _print_outcome(study: Study, outcome: Outcome, out: Path) -> int:
-    from roamcast.analysis.report.text import SAFETY
+    from roamcast.analysis.definitions.registry import SAFETY
     from roamcast.emulation.experiments.studies.study import ineffective_keys
 
     failed = [row for row in outcome.table.rows if row.failed]

@@ -21,8 +21,8 @@ from pydantic import BaseModel
 
 from roamcast import diagnostics, mobility
 from roamcast.analysis.captures import decode as frames
+from roamcast.analysis.definitions import registry
 from roamcast.analysis.io import schema as columns
-from roamcast.analysis.metrics import registry
 from roamcast.analysis.sql import VIEWS
 from roamcast.cli import arguments, main
 from roamcast.emulation.middleware import mqtt, zenoh

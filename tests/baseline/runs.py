@@ -8,7 +8,7 @@ from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
 from roamcast import topologies
-from roamcast.analysis.metrics.streaming import MetricsCollector
+from roamcast.analysis.pipeline.streaming import MetricsCollector
 from roamcast.emulation.observe import observe
 
 SCENARIOS = {path.stem: path for path in sorted(Path(__file__).with_name("scenarios").glob("*.toml"))}

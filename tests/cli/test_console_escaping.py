@@ -9,7 +9,7 @@ import pytest
 from scapy.all import wrpcap
 
 from roamcast import topologies
-from roamcast.analysis.metrics.registry import METRICS
+from roamcast.analysis.definitions.registry import METRICS
 from roamcast.analysis.report.text import Summary
 from roamcast.cli.console import escape, raw, safe_stdout
 from roamcast.diagnostics import Diagnostic

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.cli import sql_prompt
 from tests.analysis.support.ingest import tiny_run
 from tests.support.command import ENVIRONMENT

@@ -25,7 +25,7 @@ def test_the_examples_work_in_a_copy_of_the_checkout(tmp_path):
     blocks = pages.files("development/extending.md")
     assert set(ADDED) < {name for name, _ in blocks}
     for name, text in blocks:
-        if name == "analysis/metrics/registry.py":
+        if name == "analysis/definitions/registry.py":
             _insert_metric(tmp_path / name, text)
             continue
         with (tmp_path / name).open("a", encoding="utf-8") as file:

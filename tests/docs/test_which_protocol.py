@@ -4,7 +4,7 @@ import pytest
 
 import roamcast
 from benchmarks.which_protocol import design, losses, measure, page
-from roamcast.analysis.metrics.registry import BY_KEY
+from roamcast.analysis.definitions.registry import BY_KEY
 
 
 def samples(ratios, airtime):

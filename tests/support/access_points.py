@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io.run import read
 from roamcast.analysis.network import access_points
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.diagnostics import warnings
 from tests.support import runs
 

@@ -10,7 +10,7 @@ import pytest
 
 from roamcast import topologies
 from roamcast.analysis.io import study_table
-from roamcast.analysis.report import server
+from roamcast.analysis.live import server
 from roamcast.cli.main import main
 from roamcast.emulation import runner
 from roamcast.emulation.experiments.studies import store

@@ -9,7 +9,7 @@ from contextlib import ExitStack
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.emulation import runner
 from roamcast.emulation.field import desk
 from roamcast.emulation.field.clocks import alignment

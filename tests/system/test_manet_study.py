@@ -3,8 +3,8 @@
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.driver import analyse_run
-from roamcast.analysis.metrics.streaming import MetricsCollector
+from roamcast.analysis.pipeline.driver import analyse_run
+from roamcast.analysis.pipeline.streaming import MetricsCollector
 from roamcast.analysis.report import html
 from roamcast.analysis.report.text import Summary
 from roamcast.emulation import runner

@@ -14,8 +14,8 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io.run import read
+from roamcast.analysis.pipeline.driver import analyse_run
 from tests.support import access_points, pages, runs
 from tests.support.guest import require_mininet
 from tests.support.machines import vagrant, virtual_machine

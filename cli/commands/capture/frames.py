@@ -39,9 +39,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
-    from roamcast.analysis.captures import commands
+    from roamcast.analysis.spark import capture_commands
 
     session = spark_options.lazy_session(args, "Reading frames (Spark) ...")
-    for line in commands.frames(args.paths, session, args.out, load_secrets(args.keys)):
+    for line in capture_commands.frames(args.paths, session, args.out, load_secrets(args.keys)):
         print_report(line)
     return 0

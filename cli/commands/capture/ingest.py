@@ -34,9 +34,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
-    from roamcast.analysis.captures import commands
+    from roamcast.analysis.spark import capture_commands
 
     session = spark_options.lazy_session(args, "Ingesting (Spark) ...")
-    for line in commands.ingest(args.runs, session, load_secrets(args.keys)):
+    for line in capture_commands.ingest(args.runs, session, load_secrets(args.keys)):
         print_report(line)
     return 0

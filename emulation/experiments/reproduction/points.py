@@ -9,7 +9,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from roamcast.analysis.stats.confidence import estimate
+from roamcast.analysis.comparison.confidence import estimate
 
 Sample = NDArray[np.float64]  # one value per seed, NaN if missing; arithmetic on samples pairs the runs of a seed
 

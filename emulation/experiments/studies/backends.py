@@ -22,8 +22,8 @@ from types import FrameType
 from typing import Any, NamedTuple
 
 from roamcast import topologies
-from roamcast.analysis.io.means import without_nan
-from roamcast.analysis.metrics.streaming import MetricsCollector
+from roamcast.analysis.pipeline.streaming import MetricsCollector
+from roamcast.analysis.report.means import without_nan
 from roamcast.diagnostics import Diagnostic
 from roamcast.emulation import rundir, runner
 from roamcast.emulation.experiments.studies import inputs
@@ -151,9 +151,9 @@ def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
     derived tables by their path in a warehouse, so that the worker needs no shared disk. `cpu` is the time in s that
     the run took without its analysis. If the world fails, `failed` has the reason, and `logs` the text of each log.
     """
-    from roamcast.analysis.driver import analyse_run
     from roamcast.analysis.io.study_table import RUN_DIRECTORIES, WAREHOUSE
     from roamcast.analysis.io.warehouse import Warehouse
+    from roamcast.analysis.pipeline.driver import analyse_run
 
     root = params.get(INPUT_ROOT, "")
     scenario = topologies.build(

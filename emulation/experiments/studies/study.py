@@ -21,11 +21,11 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import tomli_w
 
 from roamcast.analysis.api import MAX_DEFAULT_REPORTS, Results
+from roamcast.analysis.comparison.confidence import estimate
+from roamcast.analysis.definitions.registry import BY_KEY, find_metric
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io import catalog, compaction, filesystem, study_table
 from roamcast.analysis.io.warehouse import COMMITS, Warehouse
-from roamcast.analysis.metrics.registry import BY_KEY, find_metric
-from roamcast.analysis.stats.confidence import estimate
 from roamcast.emulation import runner
 from roamcast.emulation.experiments.studies import backends, engine, store
 from roamcast.emulation.experiments.studies.engine import Params, Progress, Result

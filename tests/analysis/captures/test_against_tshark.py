@@ -11,7 +11,7 @@ import pytest
 
 import roamcast
 from roamcast.analysis.captures.files import CaptureSet
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.spark.capture_jobs import summarize
 from roamcast.emulation import addresses
 from roamcast.emulation.capture import dissect

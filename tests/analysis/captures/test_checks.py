@@ -1,4 +1,4 @@
-"""Warnings about captures, from hand-written aggregates. test_tables.py checks them on the aggregates of Spark."""
+"""Warnings about captures, from hand-written aggregates. spark/test_capture_tables.py checks them on Spark's."""
 
 from __future__ import annotations
 

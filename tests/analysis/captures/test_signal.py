@@ -10,8 +10,8 @@ import pytest
 
 from roamcast import mobility
 from roamcast.analysis.captures import decode
-from roamcast.analysis.metrics.facts import Signals
-from roamcast.analysis.metrics.registry import _level
+from roamcast.analysis.definitions.facts import Signals
+from roamcast.analysis.definitions.registry import _level
 from tests.analysis.support import captures as build
 from tests.analysis.support.captures import (
     field_run,

@@ -8,8 +8,8 @@ import math
 import pandas as pd
 import pytest
 
-from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io.run import MeasurementConfig
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report.html import render
 from roamcast.emulation.field.collect import collect
 from roamcast.node.config import NodeConfig

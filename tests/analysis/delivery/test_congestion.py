@@ -8,7 +8,7 @@ import pandas as pd
 import pytest
 
 from roamcast.analysis.delivery.congestion import find_congestion
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from tests.analysis.support.rundirs import Log
 
 # The fate of the event, the evidence, and the expected cause. Each case has its own pair of hosts and its own time.

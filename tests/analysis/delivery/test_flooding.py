@@ -6,7 +6,7 @@ import math
 
 import pytest
 
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report.html import render
 from roamcast.analysis.report.text import Summary
 from tests.analysis.support.rundirs import Log

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pandas as pd
 import pytest
 
-from roamcast.analysis.delivery.reasons import REASONS
+from roamcast.analysis.definitions.reasons import REASONS
 from tests.analysis.support.injected_runs import TIMES, is_identified, run_injection
 from tests.analysis.support.injections import INJECTIONS, Injection
 

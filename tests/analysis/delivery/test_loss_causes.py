@@ -9,7 +9,7 @@ import pandas as pd
 import pytest
 
 from roamcast.analysis.delivery.loss_causes import DROPS
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from tests.analysis.support.rundirs import Log
 
 ROOT = Path(__file__).resolve().parents[3]

@@ -5,8 +5,8 @@ import pytest
 from roamcast.analysis.delivery.event import PublishedEvent
 from roamcast.analysis.delivery.evidence import LinkProgress, Rejections
 from roamcast.analysis.delivery.loss_causes import LossClassifier
-from roamcast.analysis.stabilization.routing import TableHop
-from roamcast.analysis.stabilization.table_audit import MissingRoutes, TableError
+from roamcast.analysis.network.routing import TableHop
+from roamcast.analysis.network.table_audit import MissingRoutes, TableError
 from tests.analysis.support.chain import END, EVENT, A, B, associations, chain, congestion, delivery, forest, radio
 
 ON_A = {"forwarded": [(10, 0, None, [A])]}

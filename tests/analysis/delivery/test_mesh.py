@@ -5,7 +5,7 @@ from collections import Counter
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report.event_traces import trace_events
 from roamcast.emulation import runner
 from tests.analysis.support.simulated import hidden_terminals, simulate

@@ -7,8 +7,8 @@ import pytest
 from roamcast import topologies
 from roamcast.analysis.delivery.event import Event, PublishedEvent
 from roamcast.analysis.delivery.misrouting import count_messages, interested_brokers
-from roamcast.analysis.driver import analyse_run
-from roamcast.analysis.metrics.streaming import MetricsCollector
+from roamcast.analysis.pipeline.driver import analyse_run
+from roamcast.analysis.pipeline.streaming import MetricsCollector
 from roamcast.emulation import runner
 from roamcast.emulation.observe import observe
 from tests.analysis.support.chain import associations, chain, delivery

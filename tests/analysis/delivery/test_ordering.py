@@ -12,7 +12,7 @@ import pytest
 from roamcast import topologies
 from roamcast.analysis.delivery import ordering
 from roamcast.analysis.delivery.ordering import Step, check
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.quality.checks import check_order
 from roamcast.analysis.report import html
 from roamcast.analysis.report.text import Summary

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pandas as pd
 import pytest
 
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from tests.analysis.support.rundirs import Log
 
 ALL = [("kind", "=", ["a"])]

@@ -5,8 +5,8 @@ import pytest
 
 from roamcast.analysis.delivery.outcomes import EventTotals, evaluate_grouped
 from roamcast.analysis.delivery.safety import RecordedPublications
-from roamcast.analysis.stabilization.routing import TableHop
-from roamcast.analysis.stabilization.table_audit import MissingRoutes, TableError
+from roamcast.analysis.network.routing import TableHop
+from roamcast.analysis.network.table_audit import MissingRoutes, TableError
 from roamcast.mobility import Trajectory
 from tests.analysis.support.chain import END, EVENT, A, B, associations, chain, delivery, positions, radio
 

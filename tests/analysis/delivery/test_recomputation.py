@@ -9,7 +9,7 @@ import pandas as pd
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.emulation import runner
 
 GRACE = 2.0

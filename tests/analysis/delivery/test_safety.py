@@ -6,7 +6,7 @@ import pytest
 
 from roamcast.analysis.delivery.event import Event
 from roamcast.analysis.delivery.safety import RecordedPublications
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from tests.analysis.support.field_runs import WANTED, field, write
 from tests.analysis.support.rundirs import Log
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.emulation import runner
 from roamcast.emulation.experiments.studies.backends import measure_scenario
 

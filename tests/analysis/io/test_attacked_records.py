@@ -8,8 +8,8 @@ import sys
 import numpy as np
 import pytest
 
-from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import records, run
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report import html
 from roamcast.emulation.field import logs
 from roamcast.node import schema

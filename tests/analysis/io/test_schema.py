@@ -7,9 +7,9 @@ import pytest
 
 from roamcast.analysis.captures import signal
 from roamcast.analysis.delivery.outcomes import OUTCOMES
-from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import records
 from roamcast.analysis.io.schema import TABLES, arrow_schema, record_fields
+from roamcast.analysis.pipeline.driver import analyse_run
 from tests.analysis.support import reference
 
 

@@ -12,8 +12,8 @@ from selenium.webdriver.common.by import By
 from selenium.webdriver.support.wait import WebDriverWait
 
 from roamcast.analysis.live.fleet import DeviceReport, FleetView
+from roamcast.analysis.live.server import ReportServer
 from roamcast.analysis.live.snapshot import LiveMap
-from roamcast.analysis.report.server import ReportServer
 from tests.analysis.support.browser import chromium
 from tests.analysis.support.devices import device
 from tests.support import netns

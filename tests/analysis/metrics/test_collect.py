@@ -8,9 +8,9 @@ from collections import defaultdict
 import pandas as pd
 import pytest
 
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.definitions.registry import BY_KEY, FAMILIES
 from roamcast.analysis.metrics import aggregate
-from roamcast.analysis.metrics.registry import BY_KEY, FAMILIES
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report.text import Summary
 from roamcast.node.schema.record_values import message_families
 from tests.analysis.support.intervals import earliest

@@ -2,9 +2,9 @@
 
 import pytest
 
+from roamcast.analysis.definitions.facts import Sent
+from roamcast.analysis.definitions.registry import compute_metrics
 from roamcast.analysis.metrics.energy import energy_facts
-from roamcast.analysis.metrics.facts import Sent
-from roamcast.analysis.metrics.registry import compute_metrics
 from roamcast.topologies.scenario.schema.radio import UnitDiskRadio
 from tests.support.medium.air import Air, line
 

@@ -3,8 +3,8 @@
 import pyarrow as pa
 import pytest
 
-from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.metrics.flows import by_flow, flow_facts
+from roamcast.analysis.pipeline.driver import analyse_run
 from tests.analysis.support.rundirs import Log
 
 

@@ -8,8 +8,8 @@ import pandas as pd
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.metrics import overhead
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report.html import render
 from roamcast.analysis.report.text import Summary
 from roamcast.emulation import runner

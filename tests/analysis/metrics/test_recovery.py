@@ -7,8 +7,9 @@ import math
 import pandas as pd
 import pytest
 
-from roamcast.analysis.driver import analyse_run
-from roamcast.analysis.metrics import recovery, registry
+from roamcast.analysis.definitions import registry
+from roamcast.analysis.metrics import recovery
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report.html import render
 from roamcast.analysis.report.text import Summary
 from tests.analysis.support.rundirs import Log

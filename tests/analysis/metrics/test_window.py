@@ -4,8 +4,8 @@ import pyarrow as pa
 import pytest
 
 from roamcast import topologies
+from roamcast.analysis.definitions.registry import METRICS
 from roamcast.analysis.io.records import table_schema
-from roamcast.analysis.metrics.registry import METRICS
 from roamcast.analysis.metrics.window import WindowSums
 from roamcast.emulation.experiments.studies.backends import measure_scenario
 

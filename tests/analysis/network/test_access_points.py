@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.network.access_points import Change, changes
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report.html import render
 from tests.analysis.support.rundirs import Log
 

@@ -7,7 +7,7 @@ import tomllib
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.cli.main import main
 from roamcast.emulation import runner
 from roamcast.topologies.scenario.inputs.churn import is_down

@@ -2,7 +2,7 @@
 
 import pandas as pd
 
-from roamcast.analysis.metrics.facts import Modes
+from roamcast.analysis.definitions.facts import Modes
 from roamcast.analysis.network import modes, outages, tree
 
 UPTIME = pd.DataFrame([(0, 0.0, 10.0), (1, 0.0, 4.0), (1, 5.0, 10.0)], columns=["node", "up", "down"])

@@ -8,8 +8,8 @@ import numpy as np
 import pytest
 
 from roamcast import mobility
-from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.network import roaming
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report.html import render
 from roamcast.analysis.report.text import Summary
 from tests.analysis.support.rundirs import Log

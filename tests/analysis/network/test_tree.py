@@ -10,8 +10,8 @@ import pandas as pd
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.network.tree import sample_shape
+from roamcast.analysis.pipeline.driver import analyse_run
 from tests.analysis.support.rundirs import Log
 from tests.support.command import here
 

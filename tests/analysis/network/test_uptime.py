@@ -7,8 +7,8 @@ import json
 import pandas as pd
 import pytest
 
-from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.network.uptime import UnknownPeriods
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.node import schema
 from roamcast.node.schema.record_values import MAX_UNSYNCED_TIME
 from tests.analysis.support.field_runs import WANTED, field, power_cut, publish, write

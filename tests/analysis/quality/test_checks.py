@@ -6,8 +6,8 @@ import pytest
 
 from roamcast import topologies
 from roamcast.analysis.delivery.ordering import Step, check
-from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as runs
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.quality.checks import check_order
 from roamcast.analysis.quality.run_files import check_clocks
 from roamcast.emulation import runner

@@ -8,7 +8,7 @@ from html import unescape
 import pandas as pd
 import pytest
 
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.quality.incidents import check_saturation
 from roamcast.analysis.report import html
 from roamcast.analysis.report.text import Summary

@@ -7,8 +7,8 @@ from html import unescape
 import pandas as pd
 import pytest
 
-from roamcast.analysis.driver import analyse_run
-from roamcast.analysis.metrics.streaming import MetricsCollector
+from roamcast.analysis.pipeline.driver import analyse_run
+from roamcast.analysis.pipeline.streaming import MetricsCollector
 from roamcast.analysis.quality.tree_departure import check_tree_departure
 from roamcast.analysis.report import html
 from roamcast.analysis.report.text import Summary

@@ -13,7 +13,7 @@ from selenium.webdriver.common.action_chains import ActionChains
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.sequences.diagram import Arrow, build_diagrams
 from roamcast.analysis.sequences.replacements import History, find_replacements
 from roamcast.analysis.tracing.trace import read_trace

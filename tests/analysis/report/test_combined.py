@@ -13,7 +13,7 @@ import pandas as pd
 import pytest
 
 from roamcast.analysis import load
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report import combined, comparison_table
 from roamcast.analysis.report.text import format_estimate
 from roamcast.cli.main import main

@@ -9,10 +9,10 @@ from operator import itemgetter
 import numpy as np
 import pytest
 
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.network.transmission import FAILURES, RECEPTIONS
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report import event_traces
 from roamcast.analysis.report.event_traces import TICK, trace_events
-from roamcast.analysis.tracing.transmission import FAILURES, RECEPTIONS
 from tests.analysis.support.rundirs import network
 from tests.analysis.support.simulated import lossy_flood, simulate
 

@@ -11,7 +11,7 @@ from scipy import stats
 
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.report import figures
-from roamcast.analysis.stats.points import summarize
+from roamcast.analysis.report.points import summarize
 
 RUNS = pd.DataFrame(
     {"reconcile": name, "pace": pace, "seed": seed, "ratio": 0.5 + 0.02 * math.sin(7 * seed + pace * len(name))}

@@ -7,7 +7,7 @@ import re
 
 import pytest
 
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report import html
 from tests.analysis.support.rundirs import Log, network
 

@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report import sequence_diagrams
 from roamcast.analysis.report.event_traces import TICK
 from tests.analysis.support.simulated import link_break

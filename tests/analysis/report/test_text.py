@@ -6,7 +6,7 @@ import math
 
 import pytest
 
-from roamcast.analysis.metrics.registry import METRICS
+from roamcast.analysis.definitions.registry import METRICS
 from roamcast.analysis.quality.run_files import check_fidelity
 from roamcast.analysis.report.text import Summary, format_estimate, format_seconds
 from roamcast.emulation.realtime import virtual

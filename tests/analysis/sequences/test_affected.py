@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from roamcast.analysis.delivery.reasons import NO_PATH_IN_LIFETIME
+from roamcast.analysis.definitions.reasons import NO_PATH_IN_LIFETIME
 from roamcast.analysis.sequences.affected import affected_pairs
 from tests.analysis.support.histories import DEADLINE, END, HANDOFF, NEW_LINK, OLD_LINK, REPAIR, make_history, rows
 

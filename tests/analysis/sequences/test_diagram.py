@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 import pytest
 
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.sequences.diagram import Arrow, Diagram, build_diagrams
 from roamcast.analysis.sequences.notes import Note
 from roamcast.analysis.sequences.replacements import KINDS, History, find_replacements

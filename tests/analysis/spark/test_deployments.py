@@ -8,9 +8,9 @@ import sys
 
 import pytest
 
-from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io.filesystem import as_path
 from roamcast.analysis.io.warehouse import Warehouse
+from roamcast.analysis.pipeline.driver import analyse_run
 from tests.analysis.support import servers
 from tests.support.command import ENVIRONMENT, here, roamcast
 from tests.support.inputs.study import BASE, write_study
@@ -22,10 +22,10 @@ COUNT = "SELECT count(*) AS pairs FROM outcomes JOIN runs USING (run_id)"
 # Analyses the run twice: in one task, and with the plan for large runs.
 PROGRAM = f"""
 from roamcast.analysis import analyse
-from roamcast.analysis.spark import pipeline
+from roamcast.analysis.spark import scheduling
 
 analyse("run", out="small", reports=False, **options)
-pipeline.MAX_SMALL_RUN = 0
+scheduling.MAX_SMALL_RUN = 0
 results = analyse("run", out="large", reports=False, **options)
 assert results.sql("{COUNT}").first().pairs == len(results.to_pandas("outcomes"))
 assert results.sql("SELECT * FROM loss_causes").collect()

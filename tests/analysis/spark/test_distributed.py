@@ -7,10 +7,10 @@ import sys
 
 import pytest
 
-from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io.run import read
 from roamcast.analysis.io.schema import TABLES
 from roamcast.analysis.io.warehouse import RunTables
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.spark.distributed import analyse_large_run
 from tests.analysis.support import captures as build
 from tests.analysis.support import reference
@@ -78,7 +78,8 @@ tables = crashing(Warehouse(sys.argv[2]).partition("churn"), after="outcomes", e
 spark = get_session(master="local-cluster[1,1,1024]")
 analyse_large_run(spark, read(sys.argv[1]), tables, bucket_records=600)
 spark.stop()
-assert not {"roamcast.analysis.io.ingest", "roamcast.analysis.stages"} & sys.modules.keys(), "the driver ran a stage"
+stages = {"roamcast.analysis.io.ingest", "roamcast.analysis.pipeline.stages"}
+assert not stages & sys.modules.keys(), "the driver ran a stage"
 """
 
 

@@ -53,7 +53,7 @@ def replay(hosts, duration, seed, files):
 MODELS = {"replay": replay}
 """,
     "plugins/metrics.py": """
-from roamcast.analysis.metrics.registry import Metric, Sent, of
+from roamcast.analysis.definitions.registry import Metric, Sent, of
 
 METRICS = [Metric("doubled", "Mine", "doubled", "count", "", of(Sent, lambda facts: 2 * facts.bytes), "bytes times 2")]
 """,

@@ -18,7 +18,7 @@ GIB = 2**30
 SIZES = (0, sizing.MAX_INTERPRETED + 1, sizing.MIN_OPTIMIZED)
 PROGRAM = """
 import sys
-from roamcast.analysis.captures import commands
+from roamcast.analysis.spark import capture_commands
 from roamcast.analysis.spark.session import get_session
 
 print(*commands.frames(sys.argv[2:], lambda _: get_session(cores=1, input_bytes=int(sys.argv[1]))), sep="\\n")

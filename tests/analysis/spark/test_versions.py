@@ -20,7 +20,7 @@ from tests.support.inputs.study import write_study
 # Commands on the embedded Spark, and then a large run in the analyst's own session. All share one JVM.
 PROGRAM = """
 from roamcast.analysis import analyse, load
-from roamcast.analysis.spark import pipeline
+from roamcast.analysis.spark import scheduling
 from roamcast.analysis.sql import VIEWS
 from roamcast.cli.main import main
 
@@ -31,7 +31,7 @@ captures = main(["sql", "run", "SELECT sum(bytes) FROM airtime"])
 
 spark = load("run").spark.newSession()
 spark.range(3).createTempView("runs")
-pipeline.MAX_SMALL_RUN = 0
+scheduling.MAX_SMALL_RUN = 0
 results = analyse("churn", out="large", reports=False, spark=spark)
 assert all(results.table(view).columns for view in VIEWS)
 assert results.table("delivery_ratio").first().ratio == results.runs[0].metrics["ratio"]

@@ -5,7 +5,7 @@ import pytest
 
 from roamcast import topologies
 from roamcast.analysis import load
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.emulation import runner
 from tests.analysis.support import reference
 from tests.analysis.support.rundirs import Log

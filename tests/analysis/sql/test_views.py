@@ -9,8 +9,8 @@ from scipy import stats
 
 from roamcast import mobility
 from roamcast.analysis import AnalysisError, load
-from roamcast.analysis.driver import analyse_run
-from roamcast.analysis.sql.bins import bins_table
+from roamcast.analysis.metrics.bins import bins_table
+from roamcast.analysis.pipeline.driver import analyse_run
 from tests.analysis.support.rundirs import Log
 from tests.support.command import here
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pandas as pd
 
 from roamcast import topologies
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.emulation import runner
 from roamcast.node.link.auth.signatures import Signatures
 from roamcast.node.link.auth.signing import SigningKeys

@@ -2,9 +2,9 @@
 
 from itertools import count
 
+from roamcast.analysis.definitions.registry import METRICS
 from roamcast.analysis.io import study_table
 from roamcast.analysis.io.catalog import RunSummary
-from roamcast.analysis.metrics.registry import METRICS
 
 _IDS = count()
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.tracing.trace import read_trace
 from tests.support import runs
 from tests.support.netns import CHAIN, NETNS_MARKS

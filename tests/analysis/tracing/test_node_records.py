@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.tracing.trace import read_traces
 from tests.analysis.support.rundirs import Log
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 import roamcast
-from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io.compaction import compact
 from roamcast.analysis.io.warehouse import Warehouse
+from roamcast.analysis.pipeline.driver import analyse_run
 from tests.analysis.support.simulated import hidden_terminals, simulate
 
 pytestmark = pytest.mark.extended

@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.cli.commands import explain
 from tests.analysis.support.histories import make_history, rows
 from tests.analysis.support.simulated import hidden_terminals, link_break, simulate

@@ -7,8 +7,8 @@ from itertools import permutations
 
 import pytest
 
-from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io.run import read
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.cli.main import main
 from roamcast.emulation.field import desk
 from roamcast.emulation.field.clocks.alignment import DATAGRAMS, Clock, Observations

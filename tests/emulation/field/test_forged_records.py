@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as runs
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.emulation.field.collect import collect
 from tests.support.inputs.field_logs import WALK, delivery, node_records, notes, record, with_records, write
 

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as runs
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.emulation.field.collect import collect
 from roamcast.node.config import NodeConfig
 from roamcast.node.schema.config import shared_settings

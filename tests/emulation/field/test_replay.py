@@ -6,7 +6,7 @@ import pytest
 
 from roamcast import topologies
 from roamcast.analysis import load
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.emulation import runner
 from roamcast.emulation.field.collect import collect
 from roamcast.emulation.workload.plan import all_events

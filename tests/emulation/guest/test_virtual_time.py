@@ -14,8 +14,8 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as runs
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.cli.main import main
 from roamcast.emulation.guest import GuestError, machine
 from roamcast.emulation.guest.relay import Mailbox

@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from tests.support import guest, runs
 from tests.support.netns import LIMITS, NETNS_MARKS
 from tests.support.real_time import safety

@@ -14,8 +14,8 @@ import pytest
 import tomli_w
 
 from roamcast import mobility, topologies
-from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as analysed
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.emulation import addresses
 from roamcast.emulation.radio.medium import propagation_of
 from tests.analysis.support.captures import decode_file

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from tests.support.guest import roamcast
 from tests.support.netns import LIMITS, NETNS_MARKS
 from tests.support.runs import ROOT

@@ -7,7 +7,7 @@ from collections import Counter
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report.html import render
 from roamcast.emulation.experiments.studies.backends import measure_scenario
 from roamcast.node import schema

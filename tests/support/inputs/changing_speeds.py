@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from roamcast import topologies
-from roamcast.analysis.metrics.streaming import MetricsCollector
+from roamcast.analysis.pipeline.streaming import MetricsCollector
 from roamcast.emulation.experiments.studies.backends import tables_of
 from roamcast.emulation.observe import observe
 

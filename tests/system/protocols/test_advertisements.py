@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as analysed
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.emulation import runner
 from roamcast.emulation.workload.validation import WorkloadError
 from tests.support import runs

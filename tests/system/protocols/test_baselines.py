@@ -5,7 +5,7 @@ from collections import Counter
 
 import pytest
 
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.node.schema.record_values import unknown_values
 from tests.support import runs
 from tests.support.command import ENVIRONMENT, here, roamcast

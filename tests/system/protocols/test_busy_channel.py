@@ -7,7 +7,7 @@ from statistics import fmean
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.metrics.streaming import MetricsCollector
+from roamcast.analysis.pipeline.streaming import MetricsCollector
 from roamcast.emulation.observe import observe
 from roamcast.node.config import NodeConfig
 from tests.support.guest import ROOT, roamcast

@@ -7,7 +7,7 @@ import time
 import pytest
 
 from roamcast import Client, topologies
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.emulation import runner
 from roamcast.emulation.experiments.studies.backends import measure_scenario
 from roamcast.emulation.observe import observe

@@ -7,14 +7,15 @@ import math
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run
+from roamcast.analysis.network import table_audit
+from roamcast.analysis.network.routing import Routing, TableHop
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.quality.checks import check_corruptions
 from roamcast.analysis.report import html
 from roamcast.analysis.report.text import Summary
-from roamcast.analysis.stabilization import recovery_time, table_audit
+from roamcast.analysis.stabilization import recovery_time
 from roamcast.analysis.stabilization.recovery_time import HARMLESS, HEALED, INCONCLUSIVE, LATE, NEVER
-from roamcast.analysis.stabilization.routing import Routing, TableHop
 from roamcast.emulation import records, runner
 from roamcast.node.host.recording import journal_replay
 from roamcast.node.host.recording.record_kinds import is_host_record

@@ -6,7 +6,7 @@ from collections import defaultdict
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.metrics.streaming import MetricsCollector
+from roamcast.analysis.pipeline.streaming import MetricsCollector
 from roamcast.emulation.observe import observe
 from roamcast.node.filters.location.locator import Locator
 from tests.support.inputs.scenarios import chain, codes, flow

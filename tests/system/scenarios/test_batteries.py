@@ -2,7 +2,7 @@
 
 import pytest
 
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report import html
 from roamcast.emulation.experiments.studies.backends import measure_scenario
 from tests.support import runs

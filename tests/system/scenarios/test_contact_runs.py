@@ -10,9 +10,9 @@ import pytest
 from pyarrow import csv
 
 from roamcast import mobility, topologies
-from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as analysed
 from roamcast.analysis.io.provenance import provenance
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report import html
 from roamcast.emulation import runner
 from roamcast.emulation.experiments.studies import backends

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io.run import read
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.diagnostics import warnings
 from tests.support.command import ROOT, here
 from tests.support.inputs.scenarios import SCENARIOS

@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from roamcast import mobility, topologies
-from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as analysed
-from roamcast.analysis.metrics.streaming import MetricsCollector
+from roamcast.analysis.pipeline.driver import analyse_run
+from roamcast.analysis.pipeline.streaming import MetricsCollector
 from roamcast.analysis.report.map import playback_data
 from roamcast.analysis.report.run_details import headline
 from roamcast.emulation import runner

@@ -9,7 +9,7 @@ import sys
 import pytest
 
 from roamcast.analysis import AnalysisError, load
-from roamcast.analysis.metrics import registry
+from roamcast.analysis.definitions import registry
 from roamcast.emulation.experiments.studies import study
 from tests.support import command
 from tests.support.inputs.study import write_study
@@ -106,7 +106,7 @@ def test_a_process_with_an_outdated_plugin_refuses_to_sweep(tmp_path, monkeypatc
 
 def test_an_exception_in_a_metric_names_its_line(tmp_path, monkeypatch):
     (tmp_path / "mine.py").write_text(
-        "from roamcast.analysis.metrics.registry import Metric, Sent, of\n"
+        "from roamcast.analysis.definitions.registry import Metric, Sent, of\n"
         "METRICS = [Metric('mine', 'Mine', 'mine', 'count', '', of(Sent, lambda facts: 1 / 0), 'fails')]\n"
     )
     monkeypatch.setenv("ROAMCAST_METRIC_PLUGINS", str(tmp_path / "mine.py"))

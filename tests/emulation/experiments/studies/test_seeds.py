@@ -6,7 +6,7 @@ import pytest
 
 from roamcast import topologies
 from roamcast.analysis import load
-from roamcast.analysis.report.server import find_runs
+from roamcast.analysis.live.server import find_runs
 from roamcast.emulation import runner
 from tests.support.command import here
 from tests.support.inputs.study import BASE

@@ -10,8 +10,8 @@ import pytest
 
 from roamcast import topologies
 from roamcast.analysis import AnalysisError, analyse
+from roamcast.analysis.definitions.registry import METRICS
 from roamcast.analysis.io import study_table
-from roamcast.analysis.metrics.registry import METRICS
 from roamcast.cli.commands import sweep as sweep_command
 from roamcast.emulation import runner
 from roamcast.emulation.experiments.studies import backends, store, study

@@ -11,7 +11,7 @@ import numpy as np
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.emulation import addresses, runner
 from roamcast.emulation.capture import pcap
 from roamcast.emulation.radio.medium import Medium

@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io.run import read
-from roamcast.analysis.result import RunResult
+from roamcast.analysis.metrics.result import RunResult
+from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.emulation.worlds.mininet import driver
 from tests.support import access_points, runs
 from tests.support.guest import CLI, TIMEOUT, environment, require_mininet

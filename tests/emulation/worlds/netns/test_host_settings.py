@@ -2,7 +2,7 @@
 
 import pytest
 
-from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.pipeline.driver import analyse_run
 from tests.support import runs
 from tests.support.netns import LIMITS, NETNS_MARKS
 

@@ -1,0 +1,205 @@
+"""Test whether groups of runs differ in their metrics.
+
+Groups with the same seeds get a paired t-test, in which movement and workload cancel out. Other groups get Welch's
+test. Holm's correction covers all metrics of all comparisons that are made together.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from typing import NamedTuple
+
+from roamcast.analysis.comparison.confidence import CONFIDENCE, Difference, Estimate, difference, estimate, holm
+from roamcast.analysis.comparison.groups import (
+    HASH_KEYS,
+    RunGroup,
+    Runs,
+    factors,
+    format_value,
+    group_runs,
+    partition,
+    varying_keys,
+)
+from roamcast.analysis.definitions.registry import BUILTIN_METRICS, Metric, require_metric, with_counters
+from roamcast.analysis.errors import AnalysisError
+from roamcast.diagnostics import Diagnostic
+
+ALPHA = 1 - CONFIDENCE
+DIFFERS = "differs"
+INCONCLUSIVE = "inconclusive"
+SIMILAR = "similar"
+EQUAL = "equal"
+CONSTANT = "constant"
+UNTESTED = "-"
+RELATIVE_MARGIN = 0.05  # Two means are similar if their difference is confidently below this share of the baseline.
+SHARE_MARGIN = 0.01  # The margin for a metric that is itself a share is one percentage point.
+# Each further test weakens the others, through Holm's correction.
+MAIN_METRICS = (
+    "ratio",
+    "bound",
+    "latency_mean",
+    "latency_p95",
+    "airtime_per_delivery",
+    "routing_load",
+    "bytes_per_delivery",
+)
+Pair = tuple[RunGroup, RunGroup]
+
+
+class MetricDifference(NamedTuple):
+    """One metric in two groups. The difference is right minus left."""
+
+    metric: Metric
+    left: Estimate
+    right: Estimate
+    difference: Difference
+    runs: int  # pairs, or the size of the smaller sample
+    p_holm: float = math.nan
+
+    @property
+    def verdict(self) -> str:
+        if self.difference.is_constant:
+            return EQUAL if self.difference.mean == 0 else CONSTANT
+        if math.isnan(self.p_holm):
+            return UNTESTED
+        if self.p_holm <= ALPHA:
+            return DIFFERS
+        margin = SHARE_MARGIN if self.metric.form == "share" else RELATIVE_MARGIN * abs(self.left.mean)
+        return SIMILAR if -margin <= self.difference.low and self.difference.high <= margin else INCONCLUSIVE
+
+
+@dataclass(frozen=True)
+class Comparison:
+    """The differences between a baseline, `left`, and another group."""
+
+    left: RunGroup
+    right: RunGroup
+    paired: bool
+    rows: list[MetricDifference]
+    test_count: int = 0  # of the whole family, for Holm's correction
+
+    @property
+    def test(self) -> str | None:
+        """The name of the test, or None if a group has only one seed."""
+        if min(len(self.left.seeds), len(self.right.seeds)) < 2:
+            return None
+        return "paired t" if self.paired else "Welch t"
+
+    @property
+    def settings(self) -> dict[str, tuple[object, object]]:
+        """The left and right values of each key that differs. None stands for an absent key."""
+        left, right = self.left.runs[0], self.right.runs[0]
+        return {key: (left.value(key), right.value(key)) for key in varying_keys([left, right])}
+
+
+def _default_keys(runs: Runs) -> list[str]:
+    """Return the key to compare at each point of a study's grid: the world, or else the label, or none."""
+    others = factors(runs, ["run.world"])
+    if others and all(len(partition(point, ["run.world"])) > 1 for point in partition(runs, others)):
+        return ["run.world"]
+    if all(run.has_label for run in runs) and len(partition(runs, ["label"])) > 1 and factors(runs, ["label"]):
+        return ["label"]
+    return []
+
+
+def pair_by(runs: Runs, by: Sequence[str] = ()) -> tuple[list[Pair], list[Diagnostic]]:
+    """Pair each setting with the first one that differs from it only in `by`, or without `by` with the very first.
+
+    Also returns warnings about settings without a partner, and about confounding keys. Raises AnalysisError.
+    """
+    by = by or _default_keys(runs)
+    keys = by or factors(runs)
+    if not keys:
+        if len(runs) == 2:
+            return [pair_sides(runs[:1], runs[1:])], []
+        raise AnalysisError(
+            "these runs have only one setting; add runs of another, or give the second side with `other=`"
+        )
+    pairs = []
+    unpaired = []
+    labels = {
+        run.run_id: group.label for group in group_runs(runs, [*keys, *factors(runs, keys)]) for run in group.runs
+    }
+    for stratum in group_runs(runs, factors(runs, keys)):
+        first, *others = (
+            RunGroup(labels[group.runs[0].run_id], group.runs) for group in group_runs(stratum.runs, keys)
+        )
+        pairs += [(first, other) for other in others]
+        unpaired += [] if others else [first.label]
+    names = ", ".join(keys)
+    if not pairs:
+        raise AnalysisError(
+            f"{names}: no two settings differ in this alone; the runs differ in {', '.join(factors(runs)) or 'seeds'}"
+        )
+    warnings = [Diagnostic("excluded-runs", names, f"no partner for {'; '.join(unpaired)}")] if unpaired else []
+    if by and not {"setting", "label"} & set(by):
+        related = (*HASH_KEYS, *(key.partition(".")[0] for key in by))
+        differing = {key for left, right in pairs for key in varying_keys([left.runs[0], right.runs[0]])}
+        if confounders := sorted(key for key in differing if not key.startswith(related)):
+            warnings.append(Diagnostic("mixed-runs", names, f"the groups also differ in {', '.join(confounders[:6])}"))
+    return pairs, warnings
+
+
+def pair_sides(left: Runs, right: Runs) -> Pair:
+    """Pair two given sets of runs, which may have the same setting. Raises AnalysisError unless each has just one."""
+    for side in (left, right):
+        for key in factors(side):
+            values = " and ".join(dict.fromkeys(format_value(run.value(key)) for run in side))
+            raise AnalysisError(f"{key}: found {values} on one side, whose runs may differ only in their seed")
+    labels = [group.label for group in group_runs([*left, *right], factors([*left, *right]))]
+    left_label, right_label = labels if len(labels) == 2 else ("left", "right")
+    return RunGroup(left_label, left), RunGroup(right_label, right)
+
+
+def compare(pairs: Sequence[Pair], keys: Sequence[str] = ()) -> list[Comparison]:
+    """Test the metrics `keys` in every pair of groups: by default the main ones, or "all". Raises AnalysisError."""
+    metrics = _select_metrics(RunGroup("", [run for pair in pairs for group in pair for run in group.runs]), keys)
+    comparisons = []
+    for left, right in pairs:
+        shared = set(left.seeds) & set(right.seeds)
+        # The settings of a study have the same seeds, except for failed runs.
+        paired = shared == {*left.seeds, *right.seeds} or (bool(left.runs[0].setting) and len(shared) > 1)
+        comparisons.append(Comparison(left, right, paired, list(_differences(left, right, paired, metrics))))
+    p_values = holm([row.difference.p for comparison in comparisons for row in comparison.rows])
+    test_count = sum(not math.isnan(p) for p in p_values)
+    adjusted = iter(p_values)
+    return [
+        replace(
+            comparison, rows=[row._replace(p_holm=next(adjusted)) for row in comparison.rows], test_count=test_count
+        )
+        for comparison in comparisons
+    ]
+
+
+def _select_metrics(group: RunGroup, keys: Sequence[str]) -> list[Metric]:
+    named = [require_metric(key) for key in keys if key != "all"]
+    for metric in named:
+        if not group.values(metric.key):
+            raise AnalysisError(f"{metric.key}: no run has a value for it; choose another one")
+    compared = [
+        metric
+        for metric in with_counters(key for run in group.runs for key in run.metrics)
+        if metric.compared and (metric.shown in ("always", "known") or any(group.values(metric.key).values()))
+    ]
+    if keys:
+        return list({metric.key: metric for metric in (compared if "all" in keys else []) + named}.values())
+    main = set(MAIN_METRICS)
+    if any(group.values("host_churn").values()):
+        main.add("ratio_all")
+    return [metric for metric in compared if metric.key in main or metric not in BUILTIN_METRICS]
+
+
+def _differences(
+    left: RunGroup, right: RunGroup, paired: bool, metrics: Sequence[Metric]
+) -> Iterator[MetricDifference]:
+    for metric in metrics:
+        a, b = left.values(metric.key), right.values(metric.key)
+        shared = a.keys() & b.keys()
+        if not a and not b:
+            continue
+        if paired and shared:  # the means must cover the same seeds as their difference
+            a, b = ({seed: sample[seed] for seed in sorted(shared)} for sample in (a, b))
+        runs = len(shared) if paired else min(len(a), len(b))
+        yield MetricDifference(metric, estimate(a.values()), estimate(b.values()), difference(a, b, paired), runs)

@@ -1,0 +1,590 @@
+"""Every metric, in one table: its name, unit and meaning, which direction is better, and how it is computed.
+
+`roamcast analyse`, `compare` and `run --measure`, the report, the files of `--out` and the table of
+docs/reference/metrics.md all use it. To add a metric, add a row here (docs/development/extending.md).
+"""
+
+from __future__ import annotations
+
+import difflib
+import math
+from collections.abc import Callable, Collection, Iterable
+from dataclasses import dataclass, replace
+from typing import Any, Literal, NamedTuple, TypeVar
+
+import numpy as np
+
+from roamcast.analysis.definitions.facts import (
+    Airtime,
+    AllPairs,
+    Churn,
+    Cost,
+    Counters,
+    Delivered,
+    Energy,
+    Exchanges,
+    Excluded,
+    Fades,
+    Families,
+    Flows,
+    Gaps,
+    Healing,
+    HostEnergy,
+    LatencyParts,
+    Lost,
+    Modes,
+    Ordered,
+    Outages,
+    Protocol,
+    Recovery,
+    Repairs,
+    Roaming,
+    Safety,
+    Sent,
+    Shape,
+    Signals,
+    Tree,
+    percentile,
+    share,
+)
+from roamcast.analysis.definitions.reasons import REASONS
+from roamcast.analysis.errors import AnalysisError
+from roamcast.mobility import plugins
+from roamcast.node.schema import messages
+
+F = TypeVar("F")
+Better = Literal["higher", "lower", ""]  # "": neither
+# When the printed table shows a metric. "known": unless it is NaN; "some": if it is positive.
+Shown = Literal["always", "known", "some", "never"]
+HIGHER: Better = "higher"
+LOWER: Better = "lower"
+NEITHER: Better = ""
+COUNTER_PREFIX = "counter_"  # of the keys of a strategy's own counters, which are known only from a run's records
+
+
+class NumberFormat(NamedTuple):
+    """A number format: scaled by `factor`, with `unit` and `digits` decimals (`mean_digits` decimals for a mean)."""
+
+    factor: float
+    unit: str
+    digits: int
+    mean_digits: int
+
+
+FORMS = {
+    "count": NumberFormat(1, "", 0, 1),
+    "number": NumberFormat(1, "", 2, 2),
+    "share": NumberFormat(100, " %", 1, 1),
+    "bytes": NumberFormat(1, " B", 0, 0),
+    "rate": NumberFormat(1, " B/s", 0, 0),
+    "bitrate": NumberFormat(1e-3, " kbit/s", 2, 2),
+    "frequency": NumberFormat(1, " /min", 2, 2),
+    "energy": NumberFormat(1, " J", 3, 3),
+    "power": NumberFormat(1, " dBm", 0, 1),
+    "gain": NumberFormat(1, " dB", 1, 1),
+    "seconds": NumberFormat(1, " s", 2, 2),  # printed in ms if small
+}
+
+
+class Formula(NamedTuple):
+    """How a metric is computed, and from which group of facts."""
+
+    facts: type
+    function: Callable[[Any], float]
+
+
+def of(facts: type[F], function: Callable[[F], float]) -> Formula:
+    """Return the formula that applies `function` to the group of type `facts`."""
+    return Formula(facts, function)
+
+
+@dataclass(frozen=True)
+class Metric:
+    """One named number of a run. `key` is its column in the table `runs`."""
+
+    key: str
+    section: str
+    label: str
+    form: str  # a key of FORMS
+    better: Better
+    formula: Formula
+    description: str  # a clause, without a final period
+    shown: Shown = "always"
+    compared: bool = False  # whether `roamcast compare` shows it
+    by_seed: bool = False  # whether the table of several runs shows it per seed
+    plain: bool = False  # whether the printed table omits the description
+
+    @property
+    def name(self) -> str:
+        """The name to show when the metric appears without its section."""
+        if self.section == "Latency" and self.form == "seconds" and self.formula.facts is not Flows:
+            return f"{self.label} latency"
+        return f"lost, {self.label}" if self.section == "Lost" else self.label.rstrip(".")
+
+
+FAMILIES = (*dict.fromkeys(message.family for message in messages().values()), "other")
+
+
+def _loss_metric(reason: str, description: str) -> Metric:
+    return Metric(
+        f"lost_{reason}",
+        "Lost",
+        reason.replace("_", " "),
+        "count",
+        LOWER,
+        of(Lost, lambda f: f.reasons.get(reason, 0)),
+        description,
+        shown="some",
+        compared=True,
+        plain=True,
+    )
+
+
+def _family_metric(family: str, quantity: str, form: str, function: Callable[[Sent], float]) -> Metric:
+    return Metric(
+        f"{quantity}_{family}",
+        "Overhead",
+        f"{quantity}, {family}",
+        form,
+        LOWER,
+        of(Families, lambda f: function(f.sent[family])),
+        f"{quantity} per delivery for the {family} family",
+        shown="never",
+        compared=True,
+    )
+
+
+def _messages_per_delivery(sent: Sent) -> float:
+    return share(sent.messages, sent.deliveries)
+
+
+def _bytes_per_delivery(sent: Sent) -> float:
+    return share(sent.bytes, sent.deliveries)
+
+
+def _level(signals: Signals, percent: int) -> float:
+    """Return a percentile (dBm), interpolated between the two nearest frames as by `np.percentile`."""
+    counts = np.array(list(signals.frames.values()))
+    last = np.cumsum(counts) - 1  # the rank of each level's last frame
+    ranks = np.column_stack([last - counts + 1, last]).ravel()
+    return float(np.interp(last[-1] * percent / 100, ranks, np.repeat(list(signals.frames), 2)))
+
+
+METRICS: list[Metric] = [
+    Metric("expected", "Delivery", "expected", "count", NEITHER, of(Delivered, lambda f: f.expected),
+           "event-subscriber pairs whose hosts stayed up", compared=True),
+    Metric("delivered", "Delivery", "delivered in time", "count", HIGHER,
+           of(Delivered, lambda f: f.delivered), "expected pairs whose client received the event by the deadline",
+           plain=True),
+    Metric("ratio", "Delivery", "packet delivery ratio", "share", HIGHER,
+           of(Delivered, lambda f: share(f.delivered, f.expected)),
+           "share of expected pairs delivered in time", compared=True, by_seed=True, plain=True),
+    Metric("bound", "Delivery", "physical bound", "share", NEITHER,
+           of(Delivered, lambda f: share(f.reachable, f.expected)), "a path over space and time existed",
+           compared=True, by_seed=True),
+    Metric("ratio_to_bound", "Delivery", "ratio to the bound", "share", HIGHER,
+           of(Delivered, lambda f: share(f.delivered, f.reachable)),
+           "pairs delivered in time, divided by the pairs within the physical bound", compared=True, by_seed=True,
+           plain=True),
+    Metric("expected_all", "Delivery", "expected, all", "count", NEITHER, of(AllPairs, lambda f: f.pairs),
+           "event-subscriber pairs, including those whose host was down"),
+    Metric("ratio_all", "Delivery", "ratio, all subscribers", "share", HIGHER,
+           of(AllPairs, lambda f: share(f.delivered, f.pairs)), "includes subscribers whose host was down",
+           compared=True),
+    Metric("ratio_all_to_bound", "Delivery", "to the bound, all", "share", HIGHER,
+           of(AllPairs, lambda f: share(f.delivered, f.reachable)),
+           "the ratio to the bound, including subscribers whose host was down", shown="known"),
+    Metric("gap_notices", "Delivery", "gap notices", "count", LOWER, of(Gaps, lambda f: f.notices),
+           "spans that durable subscribers may lack, in the whole run", shown="some"),
+    Metric("goodput", "Delivery", "goodput", "bitrate", HIGHER, of(Flows, lambda f: share(8 * f.payload, f.seconds)),
+           "payload delivered in time to all remote subscribers, per second of the window", compared=True, plain=True),
+    Metric("beyond_bound", "Delivery", "beyond the bound", "count", LOWER, of(Delivered, lambda f: f.beyond),
+           "deliveries that no recorded radio link explains", shown="some"),
+    Metric("recovered_in_time", "Delivery", "recovered or backfilled", "count", NEITHER,
+           of(Delivered, lambda f: f.recovered),
+           "included in those delivered in time", shown="some"),
+    Metric("local_ratio", "Delivery", "local, delivered", "share", HIGHER,
+           of(Excluded, lambda f: share(f.local_delivered, f.local_expected)),
+           "clients at the publisher's own host, not counted above"),
+    Metric("node_down", "Delivery", "not counted: host down", "count", NEITHER,
+           of(Excluded, lambda f: f.node_down), "pairs whose subscriber's host was down"),
+    Metric("unrecorded", "Delivery", "not counted: no record", "count", NEITHER,
+           of(Excluded, lambda f: f.unrecorded), "publications known only by their sequence numbers", shown="some"),
+
+    Metric("host_churn", "Churn", "host churn", "frequency", NEITHER,
+           of(Churn, lambda f: share(60 * f.departures, f.uptime)), "times a host goes down, per minute of uptime"),
+    Metric("link_churn", "Churn", "link churn", "frequency", NEITHER,
+           of(Churn, lambda f: share(60 * 2 * f.link_breaks, f.uptime)),
+           "radio links a host loses, per minute of uptime", shown="known"),
+    Metric("availability", "Churn", "availability", "share", NEITHER,
+           of(Churn, lambda f: share(f.uptime, f.host_seconds)),
+           "share of the time that hosts were up, while present in the movement"),
+
+    Metric("latency_mean", "Latency", "mean end-to-end delay", "seconds", LOWER, of(Flows, lambda f: f.delay),
+           "mean time from publication to delivery, for deliveries in time", compared=True, plain=True),
+    Metric("latency_median", "Latency", "median", "seconds", LOWER,
+           of(Delivered, lambda f: percentile(f.latency, 50)),
+           "time from publication to delivery, for deliveries in time", compared=True, by_seed=True,
+           plain=True),
+    Metric("latency_p95", "Latency", "95th percentile", "seconds", LOWER,
+           of(Delivered, lambda f: percentile(f.latency, 95)), "the same time, at this percentile", compared=True,
+           plain=True),
+    Metric("latency_p99", "Latency", "99th percentile", "seconds", LOWER,
+           of(Delivered, lambda f: percentile(f.latency, 99)), "the same time, at this percentile", compared=True,
+           plain=True),
+    Metric("jitter", "Latency", "jitter", "seconds", LOWER, of(Flows, lambda f: f.jitter),
+           "mean change in delay between consecutive deliveries from one host to one client", compared=True,
+           plain=True),
+    Metric("latency_withheld", "Latency", "withheld", "count", LOWER, of(Delivered, lambda f: f.withheld),
+           "deliveries in time whose clock error has no bound; excluded from the latencies above",
+           shown="some"),
+    Metric("hops_mean", "Latency", "hops, mean", "number", LOWER,
+           of(Delivered, lambda f: share(f.hops, f.delivered)), "tree links crossed per delivery in time",
+           compared=True, plain=True),
+    Metric("path_stretch", "Latency", "path stretch", "number", LOWER, of(Flows, lambda f: f.stretch),
+           "hops taken, divided by those of the shortest radio path", shown="known", compared=True),
+
+    *(_loss_metric(reason, description) for reason, description in REASONS.items()),
+
+    Metric("twice", "Correctness", "delivered twice", "count", LOWER, of(Safety, lambda f: f.twice),
+           "deliveries of an event that the client already had", plain=True),
+    Metric("unpublished", "Correctness", "not published", "count", LOWER,
+           of(Safety, lambda f: f.unpublished), "deliveries of an event that was not published before",
+           plain=True),
+    Metric("unsubscribed", "Correctness", "not subscribed", "count", LOWER,
+           of(Safety, lambda f: f.unsubscribed),
+           "deliveries to a client that had not subscribed to the event", plain=True),
+
+    Metric("order_checked", "Order", "deliveries checked", "count", NEITHER, of(Ordered, lambda f: f.checked),
+           "against node.order, in the whole run", shown="known"),
+    Metric("misordered", "Order", "out of order", "count", LOWER, of(Ordered, lambda f: f.misordered),
+           "deliveries after an event that should have followed them", shown="known", compared=True),
+    Metric("misordered_recovered", "Order", "out of order after a loss", "count", LOWER,
+           of(Ordered, lambda f: f.recovered), "those of them that backfill or recovery brought late", shown="some"),
+
+    Metric("airtime_per_delivery", "Overhead", "airtime per delivery", "seconds", LOWER,
+           of(Airtime, lambda f: share(f.total, f.deliveries)), "all frames, with retries and ACK frames",
+           shown="known", compared=True),
+    # Das, Perkins and Royer, "Performance comparison of two on-demand routing protocols for ad hoc networks", 2000.
+    Metric("routing_load", "Overhead", "normalized routing load", "number", LOWER,
+           of(Sent, lambda f: share(f.control, f.deliveries)), "packets without an event, per delivery",
+           compared=True),
+    Metric("messages_per_delivery", "Overhead", "messages per delivery", "number", LOWER,
+           of(Sent, _messages_per_delivery),
+           "messages sent per delivery to a host other than the publisher's", compared=True,
+           plain=True),
+    Metric("bytes_per_delivery", "Overhead", "bytes per delivery", "bytes", LOWER,
+           of(Sent, _bytes_per_delivery),
+           "bytes sent per delivery to a host other than the publisher's", compared=True,
+           plain=True),
+    *(_family_metric(family, "messages", "number", _messages_per_delivery) for family in FAMILIES),
+    *(_family_metric(family, "bytes", "bytes", _bytes_per_delivery) for family in FAMILIES),
+    Metric("normalized_cost", "Overhead", "normalized cost", "number", LOWER,
+           of(Cost, lambda f: f.normalized), "table II: subscriptions, reconciliation, misrouted events",
+           shown="known"),
+    Metric("cost_per_loss", "Overhead", "normalized cost per lost link", "number", LOWER,
+           of(Cost, lambda f: share(f.normalized, f.lost_links)), "the cost divided by tree links lost",
+           shown="known"),
+    Metric("misrouted_share", "Overhead", "events misrouted", "share", LOWER,
+           of(Cost, lambda f: share(f.misrouted, f.event_messages)),
+           "event messages over tree links that led to no delivery", shown="known"),
+    Metric("bytes_per_host_second", "Overhead", "bytes sent per host", "rate", LOWER,
+           of(Sent, lambda f: share(f.bytes, f.host_seconds)), "bytes sent per host per second of uptime",
+           plain=True),
+    Metric("duplicates", "Overhead", "duplicates on arrival", "count", LOWER,
+           of(Cost, lambda f: f.duplicates), "events that arrived again and were discarded"),
+    Metric("airtime_share", "Overhead", "airtime", "share", LOWER, of(Airtime, lambda f: share(f.total, f.seconds)),
+           "of all hosts per second, with retries and ACK frames; can exceed 100 %", compared=True),
+    Metric("first_attempt_airtime_share", "Overhead", "airtime, first attempts", "share", LOWER,
+           of(Airtime, lambda f: share(f.first_attempts, f.seconds)),
+           "the same without retries and ACK frames, as in Ethernet captures", shown="known"),
+    Metric("busy_share", "Overhead", "radio busy", "share", LOWER, of(Airtime, lambda f: share(f.busy, f.on)),
+           "share of the time in which a radio sent or sensed a frame", shown="known", compared=True),
+
+    Metric("energy", "Energy", "radio energy", "energy", LOWER, of(Energy, lambda f: f.total),
+           "of all hosts: transmitting, receiving and idle", shown="known", compared=True),
+    Metric("energy_above_idle", "Energy", "energy above idle", "energy", LOWER, of(Energy, lambda f: f.above_idle),
+           "the part that traffic causes", shown="known", compared=True),
+    Metric("energy_per_delivery", "Energy", "energy per delivery", "energy", LOWER,
+           of(Energy, lambda f: share(f.total, f.deliveries)),
+           "radio energy per delivery to a host other than the publisher's", shown="known", plain=True),
+    Metric("energy_max", "Energy", "highest energy of a host", "energy", LOWER, of(HostEnergy, lambda f: f.highest),
+           "the table `energy` has each host", shown="known", plain=True),
+    Metric("batteries_empty", "Energy", "empty batteries", "count", LOWER,
+           of(HostEnergy, lambda f: f.empty_batteries),
+           "hosts whose battery ran out, in the whole run", shown="known", compared=True),
+    Metric("network_lifetime", "Energy", "network lifetime", "seconds", HIGHER,
+           of(HostEnergy, lambda f: f.first_empty_at),
+           "until the first battery ran out; undefined if none did", shown="known", compared=True),
+
+    Metric("signal_median", "Radio", "signal, median", "power", HIGHER, of(Signals, lambda f: _level(f, 50)),
+           "strength of received frames, if captures record it", shown="known"),
+    Metric("signal_weak", "Radio", "signal, weakest 5 %", "power", HIGHER,
+           of(Signals, lambda f: _level(f, 5)), "5th percentile of the signal strength", shown="known", plain=True),
+    Metric("fade_mean", "Radio", "fade, mean", "gain", NEITHER, of(Fades, lambda f: f.mean),
+           "signal of received frames minus the model's mean for the distance", shown="known"),
+    Metric("fade_deviation", "Radio", "fade, deviation", "gain", NEITHER, of(Fades, lambda f: f.deviation),
+           "standard deviation of the fades", shown="known", plain=True),
+
+    Metric("roam_attachments", "Roaming", "attachments", "count", NEITHER,
+           of(Roaming, lambda f: len(f.attachments)), "times a roaming client attached to a broker",
+           shown="known"),
+    Metric("roam_moves", "Roaming", "handoffs", "count", NEITHER, of(Roaming, lambda f: len(f.moves)),
+           "a client moved from one broker to another", shown="known"),
+    Metric("roam_away", "Roaming", "without a broker, median", "seconds", LOWER,
+           of(Roaming, lambda f: float(f.attachments["detached_seconds"].dropna().median())),
+           "time detached before each attachment except the first", shown="known"),
+    Metric("roam_let_in", "Roaming", "let in, median", "seconds", LOWER,
+           of(Roaming, lambda f: float(f.moves["admission_delay"].dropna().median())),
+           "time from a move until the former brokers have handed over", shown="known"),
+    Metric("roam_waited", "Roaming", "waited in vain", "count", LOWER,
+           of(Roaming, lambda f: int(f.attachments["timed_out"].sum())),
+           "a former broker did not hand over within handoff_wait", shown="known"),
+    Metric("roam_first", "Roaming", "first event, median", "seconds", LOWER,
+           of(Roaming, lambda f: float(f.moves["first"].dropna().median())),
+           "time from attachment to the first event, of the moves that had one", shown="known"),
+    Metric("roam_first_p95", "Roaming", "first event, 95th perc.", "seconds", LOWER,
+           of(Roaming, lambda f: float(f.moves["first"].quantile(0.95))),
+           "95th percentile of the time to the first event", shown="known", plain=True),
+    Metric("roam_fetched", "Roaming", "events fetched", "number", NEITHER,
+           of(Roaming, lambda f: float(f.moves["fetched"].mean())), "from former brokers, per move",
+           shown="known"),
+    Metric("roam_duplicates", "Roaming", "duplicates suppressed", "number", LOWER,
+           of(Roaming, lambda f: float(f.moves["duplicates"].mean())), "per move", shown="known"),
+    Metric("roam_control", "Roaming", "control messages", "number", LOWER,
+           of(Roaming, lambda f: share(f.control, len(f.attachments))),
+           "per attachment, all brokers together", shown="known"),
+    Metric("roam_dropped", "Roaming", "events given up", "count", LOWER, of(Roaming, lambda f: f.dropped),
+           "dropped from full or expired broker and client buffers", shown="known"),
+
+    Metric("heal_tables", "Healing", "tables right again", "seconds", LOWER, of(Healing, lambda f: f.tables),
+           "longest time from a corruption until every table was right", shown="known", compared=True),
+    Metric("heal_deliveries", "Healing", "deliveries right again", "seconds", LOWER,
+           of(Healing, lambda f: f.deliveries), "longest time from a corruption to a delivery that it spoiled",
+           shown="known", compared=True),
+    Metric("heal_bound", "Healing", "stabilization bound", "seconds", NEITHER, of(Healing, lambda f: f.bound),
+           "the time within which the strategy promises to heal", shown="known"),
+    Metric("heal_healed", "Healing", "corruptions healed", "count", HIGHER, of(Healing, lambda f: f.healed),
+           "within the bound, if there is one", shown="known", compared=True),
+    Metric("heal_late", "Healing", "bound exceeded", "count", LOWER, of(Healing, lambda f: f.late),
+           "corruptions that took longer to heal than the bound", shown="some", compared=True),
+    Metric("heal_never", "Healing", "never healed", "count", LOWER, of(Healing, lambda f: f.never),
+           "corruptions that left a table wrong until the run ended", shown="some", compared=True),
+    Metric("heal_unjudged", "Healing", "cannot be judged", "count", NEITHER, of(Healing, lambda f: f.inconclusive),
+           "corruptions without a verdict; a note says why", shown="some", compared=True),
+
+    Metric("recovered_events", "Recovery", "events recovered", "count", NEITHER,
+           of(Recovery, lambda f: len(f.events)), "from another host's cache",
+           shown="known"),
+    Metric("recovered_from_source", "Recovery", "from the publisher itself", "share", NEITHER,
+           of(Recovery, lambda f: float((f.events["received_from"] == f.events["source"]).mean())),
+           "share of recovered events that came from the publisher's cache", shown="known", plain=True),
+    Metric("recovered_rounds", "Recovery", "gossip rounds, mean", "number", LOWER,
+           of(Recovery, lambda f: float(f.events["rounds"].mean())), "rounds needed to recover an event",
+           shown="known", plain=True),
+    Metric("recovered_median", "Recovery", "noticed to recovered, median", "seconds", LOWER,
+           of(Recovery, lambda f: float(f.events["seconds"].median())),
+           "time from noticing a missing event to receiving it", shown="known", plain=True),
+    Metric("recovered_p95", "Recovery", "95th percentile", "seconds", LOWER,
+           of(Recovery, lambda f: float(f.events["seconds"].quantile(0.95))), "the same time, at this percentile",
+           shown="known", plain=True),
+    Metric("recovery_share", "Recovery", "share of all bytes", "share", LOWER,
+           of(Recovery, lambda f: share(f.spent, f.bytes) if f.spent else 0.0),
+           "backfill with its copies, gossip, requests and answers", shown="known"),
+
+    Metric("broadcast_share", "Forwarding", "without the tree", "share", NEITHER,
+           of(Modes, lambda f: share(f.broadcast, f.uptime)),
+           "share of the hosts' time; otherwise they used the tree", shown="known"),
+    Metric("suspensions", "Forwarding", "tree departures", "count", NEITHER, of(Modes, lambda f: f.suspensions),
+           "hosts that left the tree during the measured window", shown="some"),
+
+    Metric("repairs", "Tree", "repairs", "count", NEITHER, of(Repairs, lambda f: f.joined),
+           "a host lost its parent, and joined a tree again", shown="known", compared=True),
+    Metric("seeking_median", "Tree", "seeking, median", "seconds", LOWER,
+           of(Tree, lambda f: percentile(f.seeking, 50)), "time from noticing the loss to joining", shown="known",
+           compared=True),
+    Metric("seeking_p95", "Tree", "seeking, 95th percentile", "seconds", LOWER,
+           of(Tree, lambda f: percentile(f.seeking, 95)), "the same time, at this percentile", shown="known",
+           compared=True, plain=True),
+    Metric("outage_count", "Tree", "radio losses of tree links", "count", NEITHER,
+           of(Outages, lambda f: f.counted), "losses where another radio path still connected the ends",
+           shown="known", compared=True),
+    Metric("outage_noticed", "Tree", "noticed, median", "seconds", LOWER, of(Outages, lambda f: f.noticed),
+           "time from the radio loss until an end closed the link", shown="known", compared=True),
+    Metric("outage_median", "Tree", "one tree again, median", "seconds", LOWER, of(Outages, lambda f: f.median),
+           "time from the radio loss until the ends share a tree", shown="known", compared=True),
+    Metric("outage_p95", "Tree", "one tree again, 95th perc.", "seconds", LOWER, of(Outages, lambda f: f.p95),
+           "95th percentile of the time until the ends share a tree", shown="known", compared=True, plain=True),
+    Metric("outage_worst", "Tree", "one tree again, worst", "seconds", LOWER, of(Outages, lambda f: f.worst),
+           "including waits that were cut short", shown="known"),
+    Metric("outage_prompt", "Tree", "one tree again within 2 s", "share", HIGHER,
+           of(Outages, lambda f: f.prompt), "share of tree link radio losses repaired within 2 s", shown="known",
+           compared=True, plain=True),
+    Metric("outage_cut_short", "Tree", "waits cut short", "count", NEITHER, of(Outages, lambda f: f.censored),
+           "the ends lost their last radio path, or the run ended", shown="some"),
+    Metric("outage_disconnected", "Tree", "losses that parted the ends", "count", NEITHER,
+           of(Outages, lambda f: f.no_path), "no other radio path existed; excluded from the waits", shown="some"),
+    Metric("outage_returned", "Tree", "losses that went by", "count", NEITHER,
+           of(Outages, lambda f: f.returned), "radio contact returned before an end closed the link", shown="some"),
+    Metric("merges", "Tree", "merges", "count", NEITHER, of(Tree, lambda f: f.merges),
+           "times two trees merged into one", shown="known", compared=True, plain=True),
+    Metric("elections", "Tree", "elections", "count", NEITHER, of(Tree, lambda f: f.elections),
+           "leader elections", shown="known", compared=True, plain=True),
+    Metric("links_gained", "Tree", "links opened", "count", NEITHER, of(Tree, lambda f: f.gained),
+           "tree links opened, counting each incarnation", shown="known", compared=True, plain=True),
+    Metric("tree_share", "Tree", "connected pairs in one tree", "share", HIGHER,
+           of(Shape, lambda f: share(f.tree_pairs.sum(), f.radio_pairs.sum())),
+           "share of the host pairs connected by radio, without broadcasting hosts", shown="known", compared=True),
+    Metric("whole_share", "Tree", "one tree per partition", "share", HIGHER,
+           of(Shape, lambda f: share((f.tree_pairs == f.radio_pairs).sum(), len(f.radio_pairs))),
+           "share of the time", shown="known"),
+
+    Metric("exchanges", "Exchanges", "links exchanged", "count", NEITHER, of(Exchanges, lambda f: f.done),
+           "tree links replaced on purpose, while they still worked", shown="known", compared=True),
+    Metric("exchange_time", "Exchanges", "duration, mean", "seconds", LOWER,
+           of(Exchanges, lambda f: share(f.seconds, f.done)), "from LOCK to UNLOCK at the initiator", shown="known"),
+    Metric("exchanges_refused", "Exchanges", "attempts refused", "count", LOWER, of(Exchanges, lambda f: f.refused),
+           "the cycle was locked already, or had changed", shown="some"),
+    Metric("exchanges_fell_back", "Exchanges", "fell back", "count", LOWER, of(Exchanges, lambda f: f.fell_back),
+           "a link or a broker of the cycle failed during the exchange", shown="known", compared=True),
+    Metric("exchanges_unfinished", "Exchanges", "unfinished", "count", LOWER, of(Exchanges, lambda f: f.unfinished),
+           "the initiator went down during the exchange, or the run ended", shown="some"),
+    Metric("exchange_queued", "Exchanges", "events held back", "count", LOWER, of(Exchanges, lambda f: f.queued),
+           "events that waited at the new link", shown="some"),
+    Metric("exchange_queue_time", "Exchanges", "time held back, mean", "seconds", LOWER,
+           of(Exchanges, lambda f: share(f.queued_seconds, f.queued)), "their wait", shown="known", plain=True),
+
+    Metric("links_abandoned", "Protocol", "lost links not replaced", "count", NEITHER,
+           of(Protocol, lambda f: f.links_abandoned), "times a node stopped looking for a replacement", shown="some"),
+    Metric("tables_repaired", "Protocol", "tables repaired", "count", NEITHER,
+           of(Protocol, lambda f: f.tables_repaired), "times a digest revealed a wrong subscription table",
+           shown="some"),
+    Metric("ordering_abandoned", "Protocol", "ordering given up", "count", LOWER,
+           of(Protocol, lambda f: f.ordering_abandoned),
+           "times a broker released events early during a link exchange", shown="some"),
+    Metric("message_fragments", "Protocol", "message fragments", "count", NEITHER, of(Protocol, lambda f: f.fragments),
+           "parts of large events and other messages", shown="some"),
+
+    Metric("local_expected", "Totals", "local expected", "count", NEITHER,
+           of(Excluded, lambda f: f.local_expected), "event-subscriber pairs at the publisher's own host",
+           shown="never"),
+    Metric("deliveries", "Totals", "deliveries", "count", NEITHER, of(Sent, lambda f: f.deliveries),
+           "arrivals within the window at other hosts than the publisher's; the divisor of all costs", shown="never"),
+    Metric("messages", "Totals", "messages", "count", LOWER, of(Sent, lambda f: f.messages),
+           "sent by all nodes", shown="never"),
+    Metric("bytes", "Totals", "bytes", "count", LOWER, of(Sent, lambda f: f.bytes), "sent by all nodes",
+           shown="never"),
+    Metric("links_lost", "Totals", "tree links lost", "count", NEITHER, of(Cost, lambda f: f.lost_links),
+           "tree links that broke", shown="never"),
+]  # fmt: skip
+BUILTIN_METRICS = tuple(METRICS)  # without plugins
+_STREAMING_SECTION = "Only with `roamcast run --measure --json`"
+
+
+# Only pipeline/streaming.py has the facts for these, so they are not columns of the tables.
+STREAMING_METRICS = (
+    Metric("latency_unavoidable_p95", _STREAMING_SECTION, "unavoidable latency", "seconds", NEITHER,
+           of(LatencyParts, lambda f: float(f.unavoidable.quantile(0.95))),
+           "95th percentile of the time from publication to the physical bound"),
+    Metric("latency_added_p95", _STREAMING_SECTION, "added latency", "seconds", LOWER,
+           of(LatencyParts, lambda f: float(f.added.quantile(0.95))),
+           "95th percentile of the time from the physical bound to delivery"),
+)  # fmt: skip
+
+
+def _plugin_metrics() -> list[Metric]:
+    """Return the metrics of plugins (docs/how-to/simulate/plugins.md). Raises PluginError."""
+    metrics: list[Metric] = []
+    for plugin in plugins.discover(plugins.METRICS):
+        for metric in plugin.value if isinstance(plugin.value, list | tuple) else [plugin.value]:
+            if not isinstance(metric, Metric):
+                raise plugins.PluginError(
+                    f"{plugin.source}: found {type(metric).__name__} among its metrics; expected Metric"
+                )
+            if metric.form not in FORMS or metric.key in (known.key for known in (*BUILTIN_METRICS, *metrics)):
+                raise plugins.PluginError(
+                    f"{plugin.source}: {metric.key}: found an unknown form, or a key that is taken; use one of the "
+                    f"forms {', '.join(FORMS)} and another key"
+                )
+            if (group := metric.formula.facts) not in (groups := {known.formula.facts for known in BUILTIN_METRICS}):
+                raise plugins.PluginError(
+                    f"{plugin.source}: {metric.key}: found {getattr(group, '__name__', group)}, which is not a group "
+                    f"of facts; give `of` one of {', '.join(sorted(known.__name__ for known in groups))}"
+                )
+            description = f"{metric.description} (from {plugin.source}, sha256 {plugin.sha256[:12]})"
+            metrics.append(replace(metric, description=description, formula=_locating_errors(metric, plugin)))
+    return metrics
+
+
+def _locating_errors(metric: Metric, plugin: plugins.Plugin) -> Formula:
+    """Return a plugin's formula, changed to raise AnalysisError with the file and line of any exception."""
+
+    def compute(facts: object) -> float:
+        try:
+            return metric.formula.function(facts)
+        except Exception as error:  # a plugin may raise anything
+            raise AnalysisError(
+                f"the metric {metric.key} failed: {plugins.describe_error(error, [plugin.file])}"
+            ) from error
+
+    return Formula(metric.formula.facts, compute)
+
+
+METRICS += _plugin_metrics()
+BY_KEY = {metric.key: metric for metric in METRICS}
+UNITS = {
+    "count": "",
+    "number": "",
+    "share": "0 to 1",
+    "seconds": "s",
+    "bytes": "B",
+    "rate": "B/s",
+    "bitrate": "bit/s",
+    "frequency": "1/min",
+    "energy": "J",
+    "power": "dBm",
+    "gain": "dB",
+}
+
+
+def find_metric(key: str) -> Metric | None:
+    """Return the metric with this key, which may be a strategy's counter, or None."""
+    if key in BY_KEY or not key.startswith(COUNTER_PREFIX):
+        return BY_KEY.get(key)
+    name = key.removeprefix(COUNTER_PREFIX)
+    formula = of(Counters, lambda f: f.totals[name])
+    description = "counted by the strategy, on all hosts"
+    return Metric(
+        key, "Counters", name.replace("_", " "), "number", NEITHER, formula, description, compared=True, plain=True
+    )
+
+
+def require_metric(key: str) -> Metric:
+    """Return the metric with this key. Raises AnalysisError."""
+    if (metric := find_metric(key)) is None:
+        examples = difflib.get_close_matches(key, BY_KEY) or ["ratio", "latency_median", "bytes_per_delivery"]
+        raise AnalysisError(f"{key}: unknown metric; give one such as {' or '.join(examples)}")
+    return metric
+
+
+def with_counters(keys: Iterable[str]) -> list[Metric]:
+    """Return METRICS, followed by the strategies' counters among `keys`."""
+    return [*METRICS, *filter(None, map(find_metric, sorted(set(keys) - BY_KEY.keys())))]
+
+
+def compute_metrics(*facts: object, unknown: Collection[type] = ()) -> dict[str, float]:
+    """Return the metrics of these groups of facts by key, in the order of METRICS. Those of `unknown` types are NaN."""
+    groups = {type(group): group for group in facts}
+    values = {}
+    counters = [COUNTER_PREFIX + name for group in facts if isinstance(group, Counters) for name in group.totals]
+    for metric in (*with_counters(counters), *STREAMING_METRICS):
+        group_type, function = metric.formula
+        if group_type in groups:
+            values[metric.key] = function(groups[group_type])
+        elif group_type in unknown:
+            values[metric.key] = math.nan
+    return values
+
+
+SAFETY = [metric.key for metric in METRICS if metric.section == "Correctness"]
+UNSAFE = "safety (nothing twice, unpublished, unsubscribed) is VIOLATED"

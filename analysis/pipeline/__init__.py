@@ -1,0 +1,1 @@
+"""The stages of a run's analysis, from its files or from records in memory."""

@@ -1,0 +1,147 @@
+"""Analyse one run in the current process, and commit the result to a warehouse."""
+
+from __future__ import annotations
+
+import json
+import math
+from collections import defaultdict
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+import pyarrow as pa
+
+from roamcast.analysis.captures.signal import write_signals
+from roamcast.analysis.delivery.event import EVENT_FIELDS
+from roamcast.analysis.errors import file_errors
+from roamcast.analysis.io import ingest, splits, warehouse
+from roamcast.analysis.io.filesystem import PathLike, write_atomic
+from roamcast.analysis.io.provenance import provenance
+from roamcast.analysis.io.run import Run, read
+from roamcast.analysis.io.schema import arrow_schema, column_name
+from roamcast.analysis.io.warehouse import RunTables
+from roamcast.analysis.metrics.result import RunResult
+from roamcast.analysis.network import uptime
+from roamcast.analysis.pipeline import stages
+from roamcast.analysis.report.text import Summary
+
+
+def analyse_run(
+    run: Run | PathLike,
+    tables: RunTables | None = None,
+    *,
+    setting: str = "",
+    keep_records: bool = True,
+    report: bool = False,
+) -> RunResult:
+    """Analyse a run without Spark, and replace its `tables` (default: those in the run directory).
+
+    `setting` labels the run within a study. Raises AnalysisError, and then leaves the run uncommitted.
+    """
+    run = run if isinstance(run, Run) else read(run)
+    with file_errors(run.path):
+        tables = tables or warehouse.run_tables(run)
+        inputs = warehouse.begin_analysis(run, tables)
+        partitions = splits.partition_files(run.logs)
+        max_gap = uptime.max_report_gap(run)
+        summaries = [ingest.parse_splits(files, tables, part, max_gap) for part, files in enumerate(partitions)]
+        network = stages.build_network(run, ingest.merge_partitions(partitions, summaries, tables, max_gap), tables)
+
+        bucket_count = stages.count_buckets(network.ingest)
+        event_files = [(kind, path) for kind in EVENT_FIELDS for path in tables.files(kind)]
+        buckets = defaultdict(list)
+        for kind, path in event_files:
+            for bucket, records in stages.bucket_records(kind, path, bucket_count):
+                buckets[bucket].append((kind, records))
+        evaluated = [stages.evaluate_bucket(network, bucket, buckets.pop(bucket), tables) for bucket in sorted(buckets)]
+
+        signals = write_signals(network.run, network.movement, tables)
+        result = stages.build_result(network, evaluated, signals, tables)
+        commit_result(result, inputs, setting=setting, keep_records=keep_records, report=report)
+    return result
+
+
+def commit_result(
+    result: RunResult, inputs: str, *, setting: str = "", keep_records: bool = True, report: bool = False
+) -> None:
+    """Write the remaining tables and files, and then the commit marker. `inputs` comes from `begin_analysis`."""
+    run = result.run
+    tables = result.tables
+    summary = _summary(result)
+    tables.write("outages", result.outages)
+    tables.write("messages", result.sent)
+    if result.moves is not None:
+        tables.write("moves", result.moves)
+    if result.order is not None:
+        tables.write("misordered", result.order.violations)
+    tables.write("warnings", pa.Table.from_pylist(summary["diagnostics"], arrow_schema("warnings")))
+    tables.write("runs", _runs_row(run, setting, summary))
+    if report:
+        from roamcast.analysis.report import html  # slow to import
+
+        write_atomic(tables.report_path(run), html.render(result))
+    if tables.owns(run):
+        write_atomic(run.path / warehouse.SUMMARY_FILE, json.dumps(summary, indent=1) + "\n")
+    if not keep_records:
+        tables.drop_records()
+    tables.commit(
+        path=str(run.path.resolve()),
+        inputs=inputs,
+        setting=setting,
+        scenario=run.scenario,
+        provenance=provenance(run),
+        version=run.manifest.get("roamcast"),
+        commit=run.manifest.get("commit"),
+        summary=summary,
+    )
+
+
+def _summary(result: RunResult) -> dict[str, Any]:
+    """Return the content of summary.json."""
+    run = result.run
+    summary = Summary.of_run(result)
+    return {
+        "rules": warehouse.SCHEMA_VERSION,
+        "title": summary.title,
+        "scenario": run.name,
+        "world": run.world,
+        "seed": run.seed,
+        "window": run.window,
+        "grace": run.grace,
+        "deadline": run.deadline,
+        "ended": run.ended,
+        "correct": summary.correct,
+        "numbers": {key: None if math.isnan(value) else value for key, value in result.numbers.items()},
+        "invalid_because": run.invalid_because,
+        "notes": summary.notes,
+        "infos": summary.infos,
+        "diagnostics": [diagnostic.to_dict() for diagnostic in result.diagnostics],
+    }
+
+
+def _runs_row(run: Run, setting: str, summary: Mapping[str, Any]) -> pa.Table:
+    fixed = {
+        "path": [str(run.path.resolve())],
+        "name": [run.name],
+        "world": [run.world],
+        "setting": [setting],
+        "seed": [run.seed],
+        "hosts": [len(run.hosts)],
+        "correct": [summary["correct"]],
+        "valid": [not run.invalid_because],
+    }
+    metrics = {key: pa.array([value], pa.float64()) for key, value in summary["numbers"].items()}
+    window = {"run_window": [list(run.window)]}  # shorter than the scenario's if the run was cut short
+    return pa.table(fixed | dict(_scenario_columns(run.scenario)) | window | metrics)
+
+
+def _scenario_columns(table: Mapping[str, Any], prefix: str = "") -> Iterator[tuple[str, pa.Array]]:
+    for key, value in table.items():
+        name = column_name(prefix + key)
+        if isinstance(value, dict):
+            yield from _scenario_columns(value, f"{name}.")
+        elif isinstance(value, str | int | float):
+            yield name, pa.array([value])
+        elif isinstance(value, list) and all(type(item) in (int, float) for item in value):
+            yield name, pa.array([list(map(float, value))], pa.list_(pa.float64()))
+        else:
+            yield name, pa.array([json.dumps(value, default=str)])

@@ -1,0 +1,202 @@
+"""The stages of one run's analysis, after its records have been parsed (io/ingest.py).
+
+1. `build_network` derives the intervals of hosts, links and subscriptions.
+2. `bucket_records` assigns the records that name an event to buckets, by a hash of the event. On Spark, a shuffle does.
+3. `evaluate_bucket` finds the outcomes of one bucket's events.
+4. `build_result` combines the buckets and the signals (captures/signal.py), and adds the per-run measurements.
+
+The stages connect the kernels to the warehouse. driver.py calls them in one process, and spark/distributed.py in tasks.
+"""
+
+from __future__ import annotations
+
+import math
+import zlib
+from collections.abc import Iterable, Iterator, Sequence
+from typing import NamedTuple
+
+import numpy as np
+import pandas as pd
+import pyarrow as pa
+
+from roamcast import mobility
+from roamcast.analysis.captures.signal import SignalResult
+from roamcast.analysis.delivery import ordering, unrecorded
+from roamcast.analysis.delivery.event import EVENT_FIELDS, event_columns
+from roamcast.analysis.delivery.outcomes import EventTotals, evaluate_events
+from roamcast.analysis.delivery.state import NetworkState, build_state
+from roamcast.analysis.io.filesystem import AnyPath, local_copy
+from roamcast.analysis.io.ingest import RecordSummary
+from roamcast.analysis.io.run import Run, with_end
+from roamcast.analysis.io.warehouse import RunTables, read_batches
+from roamcast.analysis.metrics import aggregate, energy, overhead, recovery
+from roamcast.analysis.metrics.collect import run_metrics
+from roamcast.analysis.metrics.result import RunResult
+from roamcast.analysis.metrics.window import SUMMED_KINDS, WindowSums
+from roamcast.analysis.network import modes, outages, roaming, tree, uptime
+from roamcast.analysis.network.intervals import Intervals, build_intervals
+from roamcast.analysis.network.outsiders import Outsiders, outsiders
+from roamcast.analysis.quality.checks import check_run
+from roamcast.analysis.stabilization import recovery_time
+
+BUCKET_RECORDS = 200_000  # evaluated together, as Python objects
+
+
+class Network(NamedTuple):
+    """The history of a run's hosts, links and subscriptions. It must fit into the memory of one task."""
+
+    run: Run  # with its end and window known
+    ingest: RecordSummary
+    intervals: Intervals
+    truncated: pd.DataFrame  # incarnations without a recorded end
+    end: float  # s; the later of the run's end and its last record
+    host_count: int  # the highest id + 1
+    non_brokers: set[int]  # roaming clients, and hosts without a node
+    attachments: pd.DataFrame | None  # of roaming clients
+    outsiders: Outsiders
+    audit: recovery_time.Audit
+    movement: mobility.Movement | None
+    state: NetworkState
+
+
+class BucketResult(NamedTuple):
+    """The aggregates of one bucket of events."""
+
+    totals: EventTotals
+    counts: dict[str, pa.Table]
+
+
+def build_network(run: Run, ingest: RecordSummary, tables: RunTables) -> Network:
+    """Derive the network's history, and write the tables of intervals."""
+    run = with_end(run, ingest.last)
+    records = ingest.tables
+    end = max(run.ended, ingest.last)
+    if run.links_unknown:  # the recorded links failed the world's check
+        records = records | {kind: records[kind].head(0) for kind in ("radio_up", "radio_down")}
+    truncated = uptime.truncated_incarnations(run, ingest)
+    spans = build_intervals(records, end, truncated)
+    tables.write("uptime", spans.uptime)
+    tables.write("radio_links", spans.radio_links)
+    tables.write("contacts", spans.contacts)
+    tables.write("tree_links", spans.tree_links)
+
+    last_radio = int(spans.radio_links[["tail", "head"]].to_numpy().max(initial=-1))
+    host_count = 1 + max([*run.hosts, *ingest.nodes, last_radio])
+    devices = {*records["device_attached"]["node"], *records["session_opened"]["device"]}
+    attachments = roaming.attachments(records, spans.uptime, end) if run.roaming or devices else None
+    outside = outsiders(run, ingest.nodes, spans.tree_ends["far"].tolist(), devices)
+    non_brokers = {*run.roaming, *devices, *outside.bystanders}
+    audit = recovery_time.audit_tables(run, ingest, spans)
+    movement = _read_movement(run)
+    state = build_state(
+        run, ingest, spans, truncated, host_count, attachments, end, outside, audit.missing_routes, movement
+    )
+    return Network(
+        run, ingest, spans, truncated, end, host_count, non_brokers, attachments, outside, audit, movement, state
+    )
+
+
+def count_buckets(ingest: RecordSummary, bucket_records: int = BUCKET_RECORDS) -> int:
+    """Return the number of buckets for the records that name an event."""
+    return max(1, math.ceil(sum(ingest.counts.get(kind, 0) for kind in EVENT_FIELDS) / bucket_records))
+
+
+def bucket_records(kind: str, path: AnyPath, buckets: int) -> Iterator[tuple[int, pa.Table]]:
+    """Yield the records of a file in batches, each with the number of its bucket."""
+    for batch in read_batches(path):
+        records = event_columns(batch, kind)
+        events = records["event"].combine_chunks().dictionary_encode()
+        # Python's own hash differs between processes.
+        hashes = np.array([zlib.crc32(event.encode()) for event in events.dictionary.to_pylist()], np.int64)
+        assigned = hashes[events.indices.to_numpy()] % buckets
+        for bucket in np.unique(assigned).tolist():
+            yield bucket, records.filter(assigned == bucket)
+
+
+def evaluate_bucket(
+    network: Network, bucket: int, records: Iterable[tuple[str, pa.Table]], tables: RunTables
+) -> BucketResult:
+    """Evaluate a bucket's events from all their records, given with their kinds. Write a file of `outcomes`."""
+    results = evaluate_events(network.state, records)
+    tables.write("outcomes", results.outcomes, part=bucket)
+    return BucketResult(results.totals, aggregate.partial_counts(results.outcomes, network.run.window))
+
+
+def build_result(
+    network: Network, buckets: Sequence[BucketResult], signals: SignalResult, tables: RunTables
+) -> RunResult:
+    """Combine the results of all buckets, and measure the tree, the overhead and the order of deliveries."""
+    run = network.run
+    ingest = network.ingest
+    spans = network.intervals
+    records = network.ingest.tables
+    buckets = buckets or [evaluate_bucket(network, 0, [], tables)]
+    totals = EventTotals.merge([bucket.totals for bucket in buckets])
+    sums = _sum_window(run, ingest, tables)
+    broker_uptime = spans.uptime[~spans.uptime["node"].isin(network.non_brokers)]
+    broker_contacts = spans.contacts[~spans.contacts[["i", "j"]].isin(network.non_brokers).any(axis=1)]
+    episodes = recovery_time.evaluate_faults(run, records["corrupted"], network.audit, list(totals.error_times))
+    order = moves = None
+    if run.order is not None:
+        history = {kind: tables.read(kind, ordering.FIELDS) for kind in ordering.KINDS}
+        order = ordering.check(run.order, ordering.steps(history))
+    if network.attachments is not None:
+        moves = roaming.moves(network.movement, records, network.attachments, totals.attachments)
+    host_energy = energy.by_host(run.scenario.get("radio", {}), records, run.window)
+    tables.write("energy", host_energy)
+    suspended = modes.suspensions(records, spans.uptime)
+    tree_outages = outages.find_outages(spans.tree_links, broker_contacts, broker_uptime, network.end)
+    result = RunResult(
+        run=run,
+        tables=tables,
+        ingest=ingest,
+        breakdown=aggregate.merge_counts([bucket.counts for bucket in buckets], run.window, run.grace),
+        violations=totals.safety.violations(),
+        order=order,
+        sums=sums,
+        energy=host_energy,
+        sent=overhead.by_type(sums, totals.counts["misrouted"]),
+        repairs=tree.repairs(records, run.window),
+        seeking_times=tree.seeking_times(records, run.window),
+        outages=outages.censor_at_suspensions(tree_outages, suspended),
+        links=tree.link_changes(records, run.window),
+        shape=tree.sample_shape(
+            broker_uptime, broker_contacts, spans.tree_links, run.ended, network.host_count, suspended
+        ),
+        uptime=spans.uptime,
+        contacts=spans.contacts,
+        tree_links=spans.tree_links,
+        tree_ends=spans.tree_ends,
+        tree_states=records["tree_state"].sort_values(["node", "t", "line"])[["t", "node", "leader", "repairing"]],
+        moves=moves,
+        recoveries=recovery.recoveries(records, run.window),
+        signals=signals,
+        unrecorded=unrecorded.unrecorded(totals.sequences, network.state.publications.last),
+        totals=totals.counts,
+        truncated=network.truncated,
+        episodes=episodes,
+        healing=recovery_time.healing_facts(episodes, network.audit),
+        outsiders=network.outsiders,
+        numbers={},
+        diagnostics=[],
+    )
+    result.numbers = run_metrics(result)
+    result.diagnostics = check_run(result)
+    return result
+
+
+def _sum_window(run: Run, ingest: RecordSummary, tables: RunTables) -> WindowSums:
+    """Read the summed records back, because the window of a killed run is unknown until all records are parsed."""
+    sums = WindowSums(run.window, run.scenario.get("node", {}).get("traffic_interval", 1.0))
+    for kind in filter(ingest.counts.get, SUMMED_KINDS):
+        for batch in tables.batches(kind):
+            sums.add(kind, batch)
+    return sums
+
+
+def _read_movement(run: Run) -> mobility.Movement | None:
+    try:
+        with local_copy(run.path / "trace.movements.gz") as path:
+            return mobility.read(path, "bonnmotion")
+    except (OSError, mobility.TraceError):
+        return None

@@ -1,0 +1,135 @@
+"""Choose the x axis and the lines of a figure from the keys in which runs differ."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from dataclasses import replace
+
+import pandas as pd
+
+from roamcast.analysis.comparison.groups import Runs, factors, group_runs, partition, resolve_keys
+from roamcast.analysis.definitions.registry import BY_KEY, find_metric
+from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.metrics.bins import AXIS_LABELS
+from roamcast.analysis.report.line_styles import LineStyle, RunStyles, shared_style
+from roamcast.analysis.report.points import Chart, summarize
+from roamcast.topologies import Scenario
+from roamcast.topologies.scenario.errors import describe_key
+
+# The usual names of keys whose last part is too terse for an axis.
+_AXIS_NAMES = {
+    "mobility.pause": "pause time",
+    "mobility.maxpause": "maximum pause time",
+    "mobility.maxspeed": "maximum speed",
+    "hosts.count": "hosts",
+    "workload.subscriptions": "filters per subscriber",
+}
+
+
+def chart_runs(
+    runs: Runs, metric: str, x: str | None, by: Sequence[str], against: str | None, styles: RunStyles
+) -> Chart:
+    """Return a metric against `x`, which is a scenario key or a measured metric. Raises AnalysisError."""
+    frame = pd.DataFrame([run.metrics for run in runs]).assign(seed=[run.seed for run in runs])
+    position = x if x and find_metric(x) else None
+    xlabel = None
+    keys = _x_keys(runs, x, by)
+    name = keys[0] if len(keys) == 1 else "setting"
+    if position is None and (axis := _numeric_axis(runs, name)):
+        frame[name], xlabel = axis
+    else:
+        frame[name] = [label or runs[0].name for label in _labels(runs, keys)]
+    lines = by or _line_keys(runs, keys)
+    frame["line"] = _labels(runs, lines)
+    chart = summarize(
+        frame, metric, x=name, by="line" if lines else (), against=against, position=position, xlabel=xlabel
+    )
+    return replace(
+        chart,
+        averaged=factors(runs, [*keys, *lines]),
+        styles=_styles(runs, keys, styles) | _styles(runs, lines, styles),
+    )
+
+
+def chart_bins(
+    runs: Runs, bins: pd.DataFrame, metric: str, over: str, by: Sequence[str], against: str | None, styles: RunStyles
+) -> Chart:
+    """Return a metric against the dimension `over`, from its rows of the view `delivery_bins`. Raises AnalysisError."""
+    if metric not in (metrics := [name for name in bins if name in BY_KEY and (name != "goodput" or over == "time")]):
+        raise AnalysisError(f"{metric}: not available over {over}; give one of {', '.join(metrics)}")
+    if bins["low"].isna().all():
+        raise AnalysisError(f"{over}: no expected delivery of these runs has a value for it; choose another dimension")
+    lines = by or _line_keys(runs, ())
+    frame = pd.DataFrame([(run.run_id, run.seed) for run in runs], columns=["run_id", "seed"])
+    frame = frame.assign(line=_labels(runs, lines)).merge(bins)
+    frame[over] = pd.Categorical(frame["bin"], bins.sort_values("low")["bin"].unique(), ordered=True)
+    chart = summarize(frame, metric, x=over, by="line" if lines else (), against=against, xlabel=AXIS_LABELS[over])
+    return replace(chart, averaged=factors(runs, lines), styles=_styles(runs, lines, styles))
+
+
+def _x_keys(runs: Runs, x: str | None, by: Sequence[str]) -> list[str]:
+    """Return the keys whose values make the points of a line."""
+    if x is not None and not find_metric(x):
+        return resolve_keys(runs, x)
+    candidates = factors(runs, by)
+    if all(run.has_label for run in runs):  # the grid makes the axis, even if the settings differ in numbers too
+        candidates = factors(runs, [*by, "label"]) or candidates
+    if x is not None:  # the key that controls the measured value, as churn.uptime controls host_churn
+        return sorted(candidates, key=lambda key: -_effect(runs, key, x))[:1]
+    numeric = [key for key in candidates if _numeric_axis(runs, key)]
+    return sorted(numeric, key=lambda key: -len(partition(runs, [key])))[:1] or candidates
+
+
+def _line_keys(runs: Runs, x_keys: Sequence[str]) -> list[str]:
+    """Return the keys that distinguish the settings at one value of x, beginning with a study's labels."""
+    if all(run.has_label for run in runs) and len(partition(runs, [*x_keys, "label"])) > len(partition(runs, x_keys)):
+        return ["label", *factors(runs, [*x_keys, "label"])]
+    return factors(runs, x_keys)
+
+
+def _styles(runs: Runs, keys: Sequence[str], styles: RunStyles) -> dict[str, LineStyle | None]:
+    return {group.label: shared_style(group.runs, styles) for group in group_runs(runs, keys)}
+
+
+def _effect(runs: Runs, key: str, metric: str) -> float:
+    means = pd.Series([run.metrics.get(metric, math.nan) for run in runs]).groupby(_labels(runs, [key])).mean()
+    return float(means.max() - means.min())
+
+
+def _numeric_axis(runs: Runs, key: str) -> tuple[list[float], str] | None:
+    """Return each run's position and the axis label, or None unless the key's values map to distinct numbers.
+
+    A range is drawn at the end that varies, or at its middle if both do.
+    """
+    pairs = [value if isinstance(value := run.value(key), list) else [value, value] for run in runs]
+    if not all(len(pair) == 2 and set(map(type, pair)) <= {int, float} for pair in pairs):
+        return None
+    lows = [low for low, _ in pairs]
+    highs = [high for _, high in pairs]
+    name = _AXIS_NAMES.get(key) or key.rpartition(".")[2].replace("_", " ")
+    unit = describe_key(key, Scenario)[0]
+    is_area = name == "area"  # a width and a height
+    if lows == highs:
+        positions = lows
+        name = "side of the area" if is_area else name
+    elif len(set(lows)) == 1:
+        positions = highs
+        name = "height of the area" if is_area else f"maximum {name}"
+    elif len(set(highs)) == 1:
+        positions = lows
+        name = "width of the area" if is_area else f"minimum {name}"
+    elif is_area:
+        positions = [width * height / 1e6 for width, height in pairs]
+        unit = "km²"
+    else:
+        positions = [(low + high) / 2 for low, high in pairs]
+        name = f"{name}, middle of the range"
+    if len(set(positions)) < len(set(map(tuple, pairs))):
+        return None
+    return positions, f"{name} ({unit})" if unit else name
+
+
+def _labels(runs: Runs, keys: Sequence[str]) -> list[str]:
+    labels = {run.run_id: group.label for group in group_runs(runs, keys) for run in group.runs}
+    return [labels[run.run_id] for run in runs]

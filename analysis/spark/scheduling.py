@@ -1,0 +1,160 @@
+"""Schedule the analysis of many runs as Spark tasks.
+
+All small runs share one `mapInArrow` job, with a task per run. Each large run is divided among tasks (distributed.py).
+The kernels are imported only inside tasks, which keeps the driver small and quick to start.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple
+
+import pyarrow as pa
+
+from roamcast.analysis.captures.files import CaptureSet
+from roamcast.analysis.errors import AnalysisError, file_errors
+from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path
+from roamcast.analysis.io.run import Run, read
+from roamcast.analysis.io.warehouse import RunTables, Warehouse, run_id, run_tables
+from roamcast.mobility import plugins
+from roamcast.util import sudo
+from roamcast.util.stages import PROGRESS, stage
+
+if TYPE_CHECKING:
+    from pyspark.sql import SparkSession
+
+# These are bytes of records, and of captures with signals. Between the two sizes, a run is divided only if it would
+# leave processors idle.
+MIN_LARGE_RUN = 64 << 20
+MAX_SMALL_RUN = 256 << 20
+
+
+class RunStatus(NamedTuple):
+    """The outcome of `analyse_runs` for one run. A failed run has only `path` and `error`."""
+
+    path: AnyPath
+    state: Literal["analysed", "unchanged", "failed"]
+    error: str = ""  # one line that names the run
+    tables: RunTables | None = None
+    summary: dict[str, Any] = {}  # the content of summary.json
+    report: AnyPath | None = None
+
+
+def analyse_runs(
+    spark: SparkSession | Callable[[], SparkSession],
+    runs: Sequence[Run | PathLike],
+    warehouse: Warehouse | None = None,
+    *,
+    reports: bool = False,
+    progress: Callable[[str], None] = PROGRESS.info,
+) -> list[RunStatus]:
+    """Analyse the runs that are new or changed. Return a status for each run, in order.
+
+    Tables go to `warehouse`, or into each run directory. If `spark` is a function, it is called only if there is work.
+    A damaged run does not affect the others. Raises AnalysisError if Spark itself fails; finished runs stay committed.
+    """
+    targets: list[tuple[Run, RunTables] | RunStatus] = []
+    pending: dict[RunTables, Run] = {}
+    sizes: dict[RunTables, int] = {}
+    for source in runs:
+        path = source.path if isinstance(source, Run) else as_path(source)
+        try:
+            with file_errors(path):
+                run = source if isinstance(source, Run) else read(path)
+                tables = warehouse.partition(run_id(run)) if warehouse else run_tables(run)
+                if not tables.is_current(run) or (reports and not tables.report_path(run).is_file()):
+                    sizes[tables] = sum(log.stat().st_size for log in run.logs) + CaptureSet.with_signals(run).size
+                    pending[tables] = run
+                    sudo.declare_output(run.path if tables.owns(run) else tables.root)
+            targets.append((run, tables))
+        except AnalysisError as error:
+            targets.append(RunStatus(path, "failed", _describe(path, error)))
+
+    errors: dict[RunTables, str] = {}
+    if pending:
+        with stage("start Spark"):
+            session = spark() if callable(spark) else spark
+        paths = {tables: run.path.resolve() for tables, run in pending.items()}
+        if warehouse:
+            _remove_superseded(warehouse, paths, {target[1] for target in targets if not isinstance(target, RunStatus)})
+        if len(runs) > 1:
+            progress(f"{len(pending)} of {len(runs)} runs need analysis")
+        errors = _run_jobs(session, paths, sizes, reports, progress)
+
+    def status(run: Run, tables: RunTables) -> RunStatus:
+        if tables in errors or (marker := tables.marker()) is None:
+            missing = f"{run.path}: its tables did not appear in {tables.root}; share that folder with the workers"
+            return RunStatus(run.path, "failed", errors.get(tables, missing))
+        report = path if (path := tables.report_path(run)).is_file() else None
+        return RunStatus(
+            run.path, "analysed" if tables in pending else "unchanged", "", tables, marker["summary"], report
+        )
+
+    return [target if isinstance(target, RunStatus) else status(*target) for target in targets]
+
+
+def _remove_superseded(warehouse: Warehouse, paths: dict[RunTables, AnyPath], keep: set[RunTables]) -> None:
+    """Remove earlier contents of the same run directories, which have other ids and would count as further runs."""
+    directories = set(map(str, paths.values()))
+    with file_errors(warehouse.root):
+        for tables in set(warehouse.partitions()) - keep:
+            if (tables.marker() or {}).get("path") in directories:
+                tables.clear()
+
+
+def _run_jobs(
+    spark: SparkSession,
+    paths: dict[RunTables, AnyPath],
+    sizes: dict[RunTables, int],
+    reports: bool,
+    progress: Callable[[str], None],
+) -> dict[RunTables, str]:
+    """Analyse the runs in `paths`, and return the error of each that failed."""
+    from roamcast.analysis.spark.distributed import analyse_large_run
+    from roamcast.analysis.spark.session import parallelism, running_jobs
+
+    with running_jobs(spark), stage("analyse small runs"):
+        limit = min(max(sum(sizes.values()) / parallelism(spark), MIN_LARGE_RUN), MAX_SMALL_RUN)
+        small = [(path, tables) for tables, path in paths.items() if sizes[tables] <= limit]
+        errors = _analyse_small_runs(spark, small, reports) if small else {}
+    for tables, path in paths.items():
+        if sizes[tables] > limit:
+            try:
+                with file_errors(path), running_jobs(spark):
+                    analyse_large_run(spark, read(path), tables, report=reports, progress=progress)
+            except AnalysisError as error:
+                errors[tables] = _describe(path, error)
+    return errors
+
+
+def _analyse_small_runs(
+    spark: SparkSession, runs: Sequence[tuple[AnyPath, RunTables]], reports: bool
+) -> dict[RunTables, str]:
+    from roamcast.analysis.spark.shipping import ship
+
+    def analyse_one(index: int, root: str) -> str | None:
+        from roamcast.analysis.pipeline.driver import analyse_run
+
+        path, tables = runs[index]
+        try:
+            if not path.is_dir():
+                raise AnalysisError("a Spark worker cannot find it; share the folder with the workers, or use S3")
+            analyse_run(path, tables, report=reports)
+        except Exception as error:  # a failed task would abort the other runs
+            return _describe(path, error)
+        return None
+
+    shipped = ship(spark, analyse_one, [plugins.METRICS])
+
+    def analyse(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
+        for index in (index for batch in batches for index in batch["id"].to_pylist()):
+            if error := shipped(index):
+                yield pa.record_batch({"id": [index], "error": [error]})
+
+    failures = spark.range(0, len(runs), numPartitions=len(runs)).mapInArrow(analyse, "id long, error string")
+    return {runs[index][1]: error for index, error in failures.collect()}
+
+
+def _describe(path: AnyPath, error: Exception) -> str:
+    message = str(error) if isinstance(error, AnalysisError) else f"the analysis failed with {error!r}"
+    return message if message.startswith(str(path)) else f"{path}: {message}"

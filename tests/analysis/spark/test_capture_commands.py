@@ -1,0 +1,184 @@
+"""`roamcast capture frames`, `roamcast capture ingest` and the SQL views, on simulated runs."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from pathlib import Path
+
+import pandas as pd
+import pyarrow as pa
+import pytest
+
+from roamcast import topologies
+from roamcast.analysis.captures import checks, store
+from roamcast.analysis.captures.pcap import FILE_HEADER
+from roamcast.analysis.io.warehouse import Warehouse
+from roamcast.analysis.spark import capture_commands, capture_tables
+from roamcast.emulation import runner
+from tests.analysis.support import captures as build
+from tests.analysis.support.rundirs import Log
+from tests.support.command import here
+
+CHAIN = Path(topologies.__file__).with_name("chain-5.toml")
+RUNS = {
+    "plain": {},
+    "keyed": {"node.secret": "emulated"},
+    "dsss": {"radio.standard": "802.11b"},
+    "limited": {"run.capture_limit": 3000},
+    "damaged": {},
+}
+SNIFFED = build.pcap([build.radiotap(1, build.hello(1, 1))], 127)
+
+
+@pytest.fixture(scope="module")
+def folder(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("captures")
+    for name, overrides in RUNS.items():
+        runner.run(topologies.load(CHAIN, {"run.duration": 30, "run.window": [5, 15], **overrides}), folder / name)
+    os.truncate(folder / "damaged/captures/4.pcap", FILE_HEADER + 5)
+    (folder / "1.pcap").write_bytes(SNIFFED)
+    return folder
+
+
+@pytest.fixture(scope="module")
+def ingested(spark, folder):
+    result = here("capture", "ingest", "plain", "damaged", cwd=folder)
+    assert result.returncode == 0, result.stderr
+    return result
+
+
+@pytest.fixture(scope="module")
+def output(ingested, folder):
+    """Run `frames` once on stored frames, captures of runs and a file. Return a reader of its tables."""
+    result = here("capture", "frames", *RUNS, "1.pcap", "--out", "out", cwd=folder)
+    assert result.returncode == 0, result.stderr
+    assert result.stdout.endswith("All rows: out\n")
+    assert result.stdout.count(" of Roamcast, ") == len(RUNS) + 1
+    assert result.stdout.count("Frames against records: not compared") == 1  # the run with the size limit
+    return lambda run, table: pd.read_parquet(next(folder.glob(f"out/{run}*/{table}.parquet")))
+
+
+@pytest.mark.expensive
+@pytest.mark.parametrize("run", ["plain", "keyed", "dsss"])
+def test_frames_agree_with_the_records_of_a_chain(folder, output, run):
+    def records(kind):
+        return Warehouse(folder / run / "tables").read(kind).to_pandas()
+
+    assert output(run, "disagreements").empty
+    assert output(run, "malformed").empty
+    hearing = output(run, "hearing")
+    assert len(hearing) == 8
+    assert (abs(hearing.receiver.astype(int) - hearing.sender) == 1).all()
+    assert (hearing.beacons > 20).all()
+    if run != "dsss":  # at 1 Mbit/s, some beacons of hidden terminals collide
+        assert (hearing.beacons_missed == 0).all()
+    assert output(run, "hidden")[["a", "b"]].to_numpy().tolist() == [[0, 2], [1, 3], [2, 4]]
+    sent = pd.DataFrame(list(records("traffic").sent.explode().dropna())).groupby("type")[["messages", "bytes"]].sum()
+    airtime = output(run, "airtime").set_index("type")
+    medium = records("radio_traffic").sum(numeric_only=True)
+    assert airtime[["messages", "bytes"]].to_dict() == sent.to_dict()
+    assert airtime.first_attempt_airtime.sum() == pytest.approx(medium.airtime - medium.retry_airtime, rel=0.001)
+    assert airtime.airtime.isna().all()  # Ethernet captures lack the retries
+    events = output(run, "events")
+    assert set(events.event) == set(records("delivered").event)
+    assert set(map(tuple, events.reached)) == {(1, 2, 3, 4)}
+
+
+@pytest.mark.expensive
+def test_missing_frames_are_reported(ingested, output):
+    assert set(output("damaged", "disagreements").node) == {4}
+    for warning in ("datagrams sent (nodes 4)", "events delivered from other hosts (nodes 4)", "malformed, in 4.pcap"):
+        assert ingested.stderr.count(warning) == 1
+
+
+@pytest.mark.parametrize(("frames", "warnings"), [(9, 1), (11, 0)])
+def test_frames_sent_after_the_last_traffic_record_give_no_warning(frames, warnings):
+    table = pa.Table.from_pylist([{"node": 1, "what": "datagrams sent", "records": 10, "frames": frames}])
+    assert len(list(checks.check_disagreements(table))) == warnings
+
+
+@pytest.mark.expensive
+def test_a_numbered_file_outside_a_run_is_treated_as_a_sniffer_capture(output):
+    assert output("captures", "hearing").receiver.tolist() == ["capture 1"]
+
+
+def test_rotated_files_are_one_capture_and_a_damaged_one_refuses_nothing(tmp_path):
+    for name, content in {"walk.pcap": SNIFFED, "walk.pcap1": b""}.items():
+        (tmp_path / name).write_bytes(content)
+    [captures] = capture_commands.find_capture_sets(sorted(tmp_path.iterdir()))
+    assert [capture.name for capture in captures.captures] == ["walk", "walk"]
+
+
+def test_spark_is_sized_for_the_captures_and_the_records(tmp_path):
+    class Started(Exception):
+        pass
+
+    def get_session(size: int):
+        raise Started(size)
+
+    run = build.field_run(tmp_path, {"1.pcap": SNIFFED})
+    with pytest.raises(Started) as started:
+        next(capture_commands.frames([run.path], get_session))
+    assert started.value.args == (len(SNIFFED) + sum(log.stat().st_size for log in run.path.rglob("*.jsonl")),)
+
+
+@pytest.mark.expensive
+def test_frames_are_stored_until_a_capture_changes(ingested, folder, tmp_path):
+    run = shutil.copytree(folder / "damaged", tmp_path / "damaged")
+    status, *warnings = capture_commands.ingest([run], lambda size: pytest.fail("needs no Spark"))
+    assert "nothing has changed" in status
+    assert warnings
+    assert set(warnings) <= set(ingested.stderr.splitlines())
+    (run / "captures/4.pcap").write_bytes(SNIFFED)
+    assert store.read_marker(*capture_commands.find_capture_sets([run])) is None
+
+
+@pytest.mark.expensive
+def test_the_airtime_view_equals_the_full_analysis(spark, folder, output):
+    ids = {
+        captures.run.path.name: captures.run_id
+        for captures in capture_commands.find_capture_sets([folder / run for run in RUNS])
+    }
+    view = capture_tables.view(spark, "airtime", {ids[run]: folder / run for run in RUNS}).toPandas()
+    for run in RUNS:
+        actual = view[view.run_id == ids[run]].drop(columns="run_id").set_index("type")
+        pd.testing.assert_frame_equal(actual, output(run, "airtime").set_index("type"), check_like=True)
+
+
+@pytest.mark.expensive
+def test_the_number_of_jobs_does_not_grow_with_the_runs(spark, folder):
+    context = spark.sparkContext
+    jobs = []
+    for count in (2, 40):
+        context.setJobGroup(f"airtime of {count}", "")
+        view = capture_tables.view(spark, "airtime", {str(index): folder / "limited" for index in range(count)})
+        assert len({row.run_id for row in view.collect()}) == count
+        jobs.append(len(context.statusTracker().getJobIdsForGroup(f"airtime of {count}")))
+    assert jobs[0] == jobs[1] > 0
+
+
+@pytest.mark.parametrize(
+    ("command", "error"),
+    [
+        ("capture ingest nothing", "no such folder"),
+        ("capture ingest run run", "given twice"),
+        ("capture frames run", "has no captures"),
+        ("capture frames empty", "not a run directory"),
+        ("capture frames gone.pcap", "gone.pcap: no such file; give a capture"),
+        ("capture frames text.pcap", "not a capture"),
+        ("capture frames walk.pcap walk.cap", "have the same name"),
+        ("capture frames walk.pcap --out empty", "exists already"),
+        ("capture frames walk.pcap --out no/folder", "there is no folder"),
+    ],
+)
+def test_bad_arguments_give_a_one_line_error_before_any_work(tmp_path, command, error):
+    Log(2, 30.0).write(tmp_path / "run")
+    (tmp_path / "empty").mkdir()
+    for name, content in {"text.pcap": b"not a capture", "walk.pcap": SNIFFED, "walk.cap": SNIFFED}.items():
+        (tmp_path / name).write_bytes(content)
+    result = here(*command.split(), cwd=tmp_path)
+    assert result.returncode == 2
+    assert error in result.stderr
+    assert result.stderr.count("\n") == 1
+    assert not (tmp_path / "run" / "tables").exists()
