@@ -42,6 +42,7 @@ from roamcast.topologies.scenario.schema.mobility import NoPositions, PluginMode
 from roamcast.topologies.scenario.schema.obstacles import FOOTPRINTS
 from roamcast.topologies.scenario.schema.radio import LINK_EXISTS
 from roamcast.topologies.scenario.schema.worlds import TOPOLOGY
+from roamcast.util.metric_plugins import METRIC_PLUGINS
 from roamcast.util.stages import stage
 
 
@@ -137,7 +138,7 @@ def run(
 
 def run_command(*arguments: str) -> str:
     """Return the shell command `roamcast run ARGUMENTS`, with the variables that name this process's plug-ins."""
-    variables = [variable for _, variable, _ in (PARTS, plugins.MODELS, plugins.METRICS) if os.environ.get(variable)]
+    variables = [variable for _, variable, _ in (PARTS, plugins.MODELS, METRIC_PLUGINS) if os.environ.get(variable)]
     assignments = [f"{variable}={shlex.quote(os.environ[variable])}" for variable in variables]
     return " ".join([*assignments, shlex.join(["roamcast", "run", *arguments])])
 

@@ -1,4 +1,4 @@
-"""Plug-in mobility models and metrics.
+"""Plug-in mobility models.
 
 node/schema/plugins.py finds them by entry point or by file, just as it finds node parts.
 """
@@ -8,7 +8,6 @@ from __future__ import annotations
 from roamcast.node.schema.plugins import Plugin, PluginError, PluginKind, describe_error, discover, load, source_digest
 
 __all__ = [
-    "METRICS",
     "MODELS",
     "Plugin",
     "PluginError",
@@ -21,7 +20,6 @@ __all__ = [
 
 # group of entry points, variable with files, name in a file
 MODELS: PluginKind = ("roamcast.mobility", "ROAMCAST_MOBILITY_PLUGINS", "MODELS")
-METRICS: PluginKind = ("roamcast.metrics", "ROAMCAST_METRIC_PLUGINS", "METRICS")
 
 
 def models() -> dict[str, Plugin]:

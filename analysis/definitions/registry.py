@@ -49,8 +49,8 @@ from roamcast.analysis.definitions.facts import (
 )
 from roamcast.analysis.definitions.reasons import REASONS
 from roamcast.analysis.errors import AnalysisError
-from roamcast.mobility import plugins
-from roamcast.node.schema import messages
+from roamcast.node.schema import messages, plugins
+from roamcast.util.metric_plugins import METRIC_PLUGINS
 
 F = TypeVar("F")
 Better = Literal["higher", "lower", ""]  # "": neither
@@ -495,7 +495,7 @@ STREAMING_METRICS = (
 def _plugin_metrics() -> list[Metric]:
     """Return the metrics of plugins (docs/how-to/simulate/plugins.md). Raises PluginError."""
     metrics: list[Metric] = []
-    for plugin in plugins.discover(plugins.METRICS):
+    for plugin in plugins.discover(METRIC_PLUGINS):
         for metric in plugin.value if isinstance(plugin.value, list | tuple) else [plugin.value]:
             if not isinstance(metric, Metric):
                 raise plugins.PluginError(

@@ -28,8 +28,9 @@ from roamcast.analysis.io import records
 from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path, remove_tree, write_atomic
 from roamcast.analysis.io.schema import TABLES, arrow_schema
 from roamcast.analysis.io.study_table import RUN_DIRECTORIES
-from roamcast.mobility import plugins
 from roamcast.node import schema as node_schema
+from roamcast.node.schema import plugins
+from roamcast.util.metric_plugins import METRIC_PLUGINS
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -234,7 +235,7 @@ def input_fingerprint(run: Run) -> str:
     """Return a digest of everything that an analysis depends on. Large files count by size and modification time."""
     paths = [*run.logs, *run.path.glob("trace.*"), *(run.path / "captures").glob("*")]
     files = sorted((path.name, (status := path.stat()).st_size, status.st_mtime_ns) for path in paths)
-    metric_plugins = sorted(map(plugins.source_digest, plugins.discover(plugins.METRICS)))
+    metric_plugins = sorted(map(plugins.source_digest, plugins.discover(METRIC_PLUGINS)))
     return _digest([SCHEMA_VERSION, _record_schema_digest(), metric_plugins, run.scenario, run.manifest, files])
 
 

@@ -35,7 +35,7 @@ from roamcast.analysis.io.run import Run
 from roamcast.analysis.io.schema import arrow_schema
 from roamcast.analysis.spark.parquet import read_parquet
 from roamcast.analysis.spark.shipping import ship
-from roamcast.mobility import plugins
+from roamcast.util.metric_plugins import METRIC_PLUGINS
 from roamcast.util.stages import PROGRESS, stage
 
 _FILE_ORDER = [(column, "ascending") for column in ("node", "block", "row")]
@@ -154,7 +154,7 @@ def _split_by_kind(batches: list[pa.RecordBatch]) -> Iterator[tuple[str, pa.Tabl
 
 def _run_tasks(spark: SparkSession, count: int, function: Callable[[int], dict[str, Any]], schema: str) -> list[Row]:
     """Call `function` with each index below `count`, in a task of its own. Return the rows in that order."""
-    shipped: Callable[[int], dict[str, Any]] = ship(spark, lambda index, root: function(index), [plugins.METRICS])
+    shipped: Callable[[int], dict[str, Any]] = ship(spark, lambda index, root: function(index), [METRIC_PLUGINS])
 
     def apply(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
         for index in (index for batch in batches for index in batch["id"].to_pylist()):

@@ -16,8 +16,8 @@ from roamcast.analysis.errors import AnalysisError, file_errors
 from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path
 from roamcast.analysis.io.run import Run, read
 from roamcast.analysis.io.warehouse import RunTables, Warehouse, run_id, run_tables
-from roamcast.mobility import plugins
 from roamcast.util import sudo
+from roamcast.util.metric_plugins import METRIC_PLUGINS
 from roamcast.util.stages import PROGRESS, stage
 
 if TYPE_CHECKING:
@@ -144,7 +144,7 @@ def _analyse_small_runs(
             return _describe(path, error)
         return None
 
-    shipped = ship(spark, analyse_one, [plugins.METRICS])
+    shipped = ship(spark, analyse_one, [METRIC_PLUGINS])
 
     def analyse(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
         for index in (index for batch in batches for index in batch["id"].to_pylist()):

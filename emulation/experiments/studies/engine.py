@@ -14,8 +14,9 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from roamcast.mobility.plugins import METRICS, MODELS
+from roamcast.mobility.plugins import MODELS
 from roamcast.node.schema.plugins import PARTS
+from roamcast.util.metric_plugins import METRIC_PLUGINS
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
@@ -52,7 +53,7 @@ def run_all(
     from roamcast.analysis.spark import session, shipping
 
     spark = session.get_session(spark, master, remote, cores=jobs)
-    run = shipping.ship(spark, partial(_run_with_copies, run), (PARTS, MODELS, METRICS), files)
+    run = shipping.ship(spark, partial(_run_with_copies, run), (PARTS, MODELS, METRIC_PLUGINS), files)
     max_jobs = jobs or MAX_REMOTE_JOBS
     if session.is_embedded(spark) and jobs in (None, cores := session.parallelism(spark)):
         max_jobs = JOBS_PER_CORE * cores

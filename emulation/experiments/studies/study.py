@@ -42,6 +42,7 @@ from roamcast.topologies.scenario.scenario import Scenario
 from roamcast.topologies.scenario.schema.aliases import PAIRS
 from roamcast.topologies.scenario.study import Setting, Stop, Study
 from roamcast.util.atomic_write import check_destination, write_atomic
+from roamcast.util.metric_plugins import METRIC_PLUGINS
 from roamcast.util.operating_system import require_linux
 from roamcast.util.stages import stage
 
@@ -448,7 +449,7 @@ def _plugins(scenario: dict[str, Any]) -> Iterator[plugins.Plugin]:
     yield from config.selected_plugins(scenario["node"]).values()
     if scenario["mobility"].get("model") == "plugin":
         yield plugins.models()[scenario["mobility"]["name"]]
-    yield from plugins.discover(plugins.METRICS)
+    yield from plugins.discover(METRIC_PLUGINS)
 
 
 def _plugin_digest(scenario: dict[str, Any]) -> str:
