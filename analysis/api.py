@@ -146,7 +146,7 @@ class Results:
         self._deployment = (spark, master, remote)
         self._loaded = self.runs  # before any selection, which must not change the colors
         self._views: Views | None = None
-        self._bins: dict[str, pd.DataFrame] = {}
+        self._bins: dict[tuple[str, str], pd.DataFrame] = {}
 
     def __len__(self) -> int:
         return len(self.runs)
@@ -359,8 +359,9 @@ class Results:
                 load; with `over` or `ax`, only the delivery ratio.
             x: A key, or a measured metric such as `host_churn`. By default, the numeric key with the most values.
             by: The keys that make the lines; any remaining keys are averaged. By default, all other keys that vary.
-            over: Instead of `x`, bin each run's deliveries by `time`, `speed`, `distance` or `change`. Needs Spark.
-                Over time, the metrics include `goodput`, `latency_mean` and `jitter`.
+            over: Instead of `x`, bin each run's deliveries by `time`, `speed`, `distance`, `change`,
+                `subscriber_start`, `publisher_start` or `hosts_down`. Needs Spark. Over time, the metrics include
+                `goodput`, `latency_mean` and `jitter`.
             against: The label of a line, or a value of `x`. The figure then shows paired differences from it.
             panels: A key whose values get a panel each.
             title: A title above the figure.
@@ -410,10 +411,9 @@ class Results:
             return axes.chart_runs(self.runs, metric, x, keys, against, styles)
         if over not in AXIS_LABELS or x is not None:
             raise AnalysisError(f"over: give one of {', '.join(AXIS_LABELS)}, and no x")
-        if over not in self._bins:
-            query = f"SELECT * FROM delivery_bins WHERE dimension = '{over}'"
-            self._bins[over] = self._query(lambda views: views.sql(query).toPandas())
-        return axes.chart_bins(self.runs, self._bins[over], metric, over, keys, against, styles)
+        if (over, metric) not in self._bins:
+            self._bins[over, metric] = self._query(lambda views: _read_bins(views, over, metric))
+        return axes.chart_bins(self.runs, self._bins[over, metric], metric, over, keys, against, styles)
 
     def _select(self, runs: Sequence[RunSummary], failed: Sequence[str] = ()) -> Results:
         selection = Results(runs, failed, *self._deployment)
@@ -432,6 +432,15 @@ class Results:
             self._views = Views(spark, self.runs)
         with running_jobs(spark):
             return action(self._views)
+
+
+def _read_bins(views: Views, over: str, metric: str) -> pd.DataFrame:
+    """Return one metric of the view `delivery_bins`. All columns would need a sort, and every latency in memory."""
+    bins = views.table("delivery_bins")
+    available = [name for name in bins.columns if name in BY_KEY and (name != "goodput" or over == "time")]
+    if metric not in available:
+        raise AnalysisError(f"{metric}: not available over {over}; give one of {', '.join(available)}")
+    return bins.where(bins["dimension"] == over).select("run_id", "bin", "low", metric).toPandas()
 
 
 def _distinct_runs(sources: Mapping[AnyPath, Sequence[RunSummary]]) -> list[RunSummary]:

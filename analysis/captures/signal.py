@@ -42,7 +42,7 @@ from roamcast.diagnostics import Diagnostic
 _INT = pa.int64()
 _FLOAT = pa.float64()
 _RECEIVED = pa.schema({"receiver": _INT, "sender": _INT, "t": _FLOAT, "signal": _INT, "rate": _FLOAT, "bytes": _INT})
-SCHEMA = pa.schema([*_RECEIVED, ("distance", _FLOAT), ("model", _FLOAT), ("fade", _FLOAT)])
+SCHEMA = pa.schema([*_RECEIVED, ("distance", _FLOAT), ("model", _FLOAT), ("fade", _FLOAT), ("in_window", pa.bool_())])
 _KEPT = ("station", "time", "signal", "rate", "air")
 _STAGED = pa.schema([*map(decode.SCHEMA.field, (*_KEPT, "sender"))])
 _INPUT = pa.schema(
@@ -232,7 +232,8 @@ def _with_fades(received: pa.Table, run: Run, movement: mobility.Movement | None
     derived = (
         pa.array(values, from_pandas=True) for values in (distance, model, received["signal"].to_numpy() - model)
     )
-    return pa.table([*received.columns, *derived], schema=SCHEMA)
+    is_measured = pa.array(in_window(received["t"].to_numpy(), run.window))
+    return pa.table([*received.columns, *derived, is_measured], schema=SCHEMA)
 
 
 def _path_loss(

@@ -71,6 +71,16 @@ class Churn(NamedTuple):
     host_seconds: float  # the uptime if hosts were up whenever they are present in the movement
 
 
+class Returns(NamedTuple):
+    """Restarts of subscribers' hosts within the measurement window (metrics/returns.py)."""
+
+    count: int
+    wait_median: float  # s until the first delivery; this and the next are NaN if too many waits were censored
+    wait_p95: float
+    first_pairs: int  # published in a host's first second back, if it then stayed up until the deadline
+    first_delivered: int  # of these, in time
+
+
 class Lost(NamedTuple):
     """Expected pairs that were not delivered in time."""
 
@@ -256,6 +266,7 @@ class Outages(NamedTuple):
     """
 
     counted: int
+    departures: int  # of `counted`, those that began because a host went down
     median: float
     p95: float
     worst: float  # the longest seen, censored or not

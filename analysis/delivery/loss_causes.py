@@ -61,6 +61,7 @@ CLIENT_MOVED = "handoff", "the client moved before the deadline"
 BROKER_KEPT = "handoff", "its broker did not deliver it"
 NOT_DELIVERED = "unknown", "it reached the subscriber's host, and no record says why it was not delivered"
 HELD = "unknown", "the durable subscriber's node may have held it, waiting for an earlier event"
+NOT_SUBSCRIBED_AGAIN = "stale_route", "the client had not yet subscribed again after its host's restart"
 NEXT_HOST_DOWN = "node_down", "the next host on its way was down"
 HOLDER_DOWN = "node_down", "a host went down with it"
 LINK_CLOSED = "link_broke", "a link broke before the event reached it"
@@ -133,6 +134,7 @@ class LossClassifier:
         elif cause is None:
             cause = self._tree_split(host) if path is None else self._on_path(host, remaining)
             cause = self._moved(host, remaining, cause) or cause
+        cause = self._not_subscribed_again(client, cause) or cause
         cause = self._held(client, remaining, cause) or cause
         cause = self._corrupted(client, remaining, cause) or cause
         cause = self._on_air(*hop, cause) or cause
@@ -240,6 +242,14 @@ class LossClassifier:
         if needs_tree and self._state.radio.needs_one_way_link(source, host, published):
             return "no_end_to_end_path", "hosts connected only over a one-way link, which a tree cannot use"
         return None
+
+    def _not_subscribed_again(self, client: Client, cause: Cause) -> Cause | None:
+        """After a restart, a client wants its events before its node knows of that."""
+        if cause[0] not in WEAK_REASONS or self._for_late_subscriber:
+            return None
+        published = self._event.published
+        subscribers = self._state.subscriptions.subscribers(self._filters)
+        return None if subscribers.is_subscribed(client, published, published) else NOT_SUBSCRIBED_AGAIN
 
     def _held(self, client: Client, remaining: list[Hop], cause: Cause) -> Cause | None:
         """A held event leaves no record, so at a leaf of the tree it looks like a loss on the last link."""

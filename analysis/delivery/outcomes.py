@@ -30,7 +30,7 @@ from roamcast.analysis.delivery.safety import SafetyLog
 from roamcast.analysis.delivery.state import NetworkState
 from roamcast.analysis.delivery.unrecorded import SequenceCounts
 from roamcast.analysis.io.schema import arrow_schema
-from roamcast.analysis.network import medium
+from roamcast.analysis.network import medium, positions
 from roamcast.analysis.network.medium import TransmissionIndex
 from roamcast.analysis.network.roaming import AssociationIndex
 from roamcast.analysis.network.timeline import in_window, round_time
@@ -41,7 +41,15 @@ if TYPE_CHECKING:
 
 OUTCOMES = arrow_schema("outcomes")
 BATCH_ROWS = 20_000  # outcomes that are held as Python objects
-_ROW_FIELDS = [column for column in OUTCOMES if column.name not in ("speed", "since_change")]
+_COMPUTED_AT_ONCE = (
+    "speed",
+    "since_change",
+    "since_subscriber_start",
+    "since_publisher_start",
+    "hosts_down",
+    "in_window",
+)
+_ROW_FIELDS = [column for column in OUTCOMES if column.name not in _COMPUTED_AT_ONCE]
 
 
 @dataclass
@@ -182,6 +190,7 @@ def _outcomes(
         deliveries = event.deliveries.get(client, ())
         delivered, hops, recovered = deliveries[0] if deliveries else (None, None, None)
         clock_error = config.max_clock_offset(source, host)
+        subscriber_up = not node_down or state.uptime.was_up(host, published, deadline)
         in_time = False
         latency = None
         loss: tuple[object, ...] = (None, None, None, None)
@@ -189,17 +198,17 @@ def _outcomes(
             in_time = True
             if clock_error != math.inf:  # leaving out the delays below a finite error would bias the rest
                 latency = delivered - published
-        elif node_down:
+        elif not subscriber_up:
             if state.unknown_periods.overlaps(host, earliest if config.radio_known else published, deadline):
                 loss = (*MAYBE_DELIVERED, None, None)
         elif state.evidence is not None:
             classifier = classifier or LossClassifier(state, state.evidence, event, filters, published, transmissions)
             loss = classifier.classify(client, bound, source_down)
-            if loss[0] == "corrupted":
+            if loss[0] == "corrupted" and not node_down:
                 totals.error_times.add(published)
         yield (
-            event.id, host, name, source, published, kind, event.payload, host == source, node_down, source_down,
-            delivered, hops, recovered, len(deliveries), bound, connected, in_time, latency, clock_error,
+            event.id, host, name, source, published, kind, event.payload, host == source, node_down, subscriber_up,
+            source_down, delivered, hops, recovered, len(deliveries), bound, connected, in_time, latency, clock_error,
             *loss, arrivals.hops.item(host) if connected else None,
         )  # fmt: skip
 
@@ -217,18 +226,21 @@ def _to_table(state: NetworkState, rows: list[tuple[object, ...]]) -> pa.Table:
     last_change = np.append(np.nan, state.tree_changes)[state.tree_changes.searchsorted(published, "right")]
     columns["since_change"] = pa.array((published - last_change).round(9), from_pandas=True)  # NaN becomes null
     columns["speed"] = pa.array(_speeds(state.trajectories, hosts, published), from_pandas=True)
+    history = state.uptime_history
+    sources = columns["source"].to_numpy()
+    columns["since_subscriber_start"] = pa.array(history.since_start(hosts, published), from_pandas=True)
+    columns["since_publisher_start"] = pa.array(history.since_start(sources, published), from_pandas=True)
+    columns["hosts_down"] = pa.array(history.hosts_down(published))
+    columns["in_window"] = pa.repeat(True, len(rows))
     return pa.table(columns, schema=OUTCOMES)
 
 
 def _speeds(trajectories: Sequence[Trajectory], hosts: np.ndarray, times: np.ndarray) -> np.ndarray:
-    """Return the speed (m/s) of each host at its time, or NaN. Each leg of a trajectory is evaluated once."""
+    """Return the speed (m/s) of each host at its time, or NaN."""
     speeds = np.full(len(hosts), np.nan)
     for host in np.unique(hosts[hosts < len(trajectories)]).tolist():
-        trajectory = trajectories[host]
         rows = np.flatnonzero(hosts == host)
-        legs = np.union1d(trajectory.times, trajectory.presence).searchsorted(times[rows], "right")
-        _, first, inverse = np.unique(legs, return_index=True, return_inverse=True)
-        speeds[rows] = np.array([trajectory.speed(t) for t in times[rows[first]]])[inverse]
+        speeds[rows] = positions.speeds(trajectories[host], times[rows])
     return speeds
 
 

@@ -19,7 +19,7 @@ from roamcast.analysis.network import roaming
 from roamcast.analysis.network.intervals import Intervals, Tables, iter_rows, strong_links
 from roamcast.analysis.network.reachability import ContactGraph
 from roamcast.analysis.network.roaming import AssociationIndex
-from roamcast.analysis.network.uptime import UnknownPeriods, records_complete
+from roamcast.analysis.network.uptime import UnknownPeriods, UptimeHistory, records_complete
 
 if TYPE_CHECKING:
     from roamcast.analysis.io.ingest import RecordSummary
@@ -35,6 +35,7 @@ class NetworkState:
 
     config: MeasurementConfig
     uptime: UptimeIndex
+    uptime_history: UptimeHistory
     filters: FilterIndex
     subscriptions: SubscriptionIndex
     positions: PositionIndex
@@ -60,6 +61,7 @@ class NetworkState:
         return cls(
             config=config,
             uptime=uptime,
+            uptime_history=UptimeHistory(intervals.uptime, tables["host_absent"]),
             filters=FilterIndex(dict(iter_rows(tables["subscribed"].drop_duplicates("hash"), "hash", "constraints"))),
             subscriptions=SubscriptionIndex(intervals.requested, intervals.registered, uptime),
             positions=PositionIndex(tables),

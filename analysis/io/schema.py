@@ -27,11 +27,31 @@ class Table(NamedTuple):
     columns: tuple[Column, ...]
 
 
+def _in_window(condition: str) -> Column:
+    """Return the column that every table with times has. The metrics cover the rows in which it is true."""
+    return Column("in_window", "bool", "", f"{condition} the measured window")
+
+
+def _traffic(control: str) -> tuple[Column, ...]:
+    """Return the columns that count the messages of a repair or a handoff."""
+    contents = {
+        "control": control,
+        "reconciliation": "messages that updated the routing tables",
+        "backfill": "messages that offered, requested or carried the missed events",
+    }
+    columns = []
+    for purpose, content in contents.items():
+        columns.append(Column(f"{purpose}_messages", "int64", "", f"{content}; null without complete captures"))
+        columns.append(Column(f"{purpose}_bytes", "int64", "B", "their UDP payload; null likewise"))
+    return tuple(columns)
+
+
 def _interval(*ends: Column) -> tuple[Column, ...]:
     return (
         *ends,
         Column("up", "double", "s", "start of the interval"),
         Column("down", "double", "s", "end of the interval, or of the run"),
+        _in_window("the interval overlaps"),
     )
 
 
@@ -72,6 +92,13 @@ TABLES = {
             Column(
                 "node_down", "bool", "", "the subscriber's host was not up throughout; excluded from the delivery ratio"
             ),
+            Column(
+                "subscriber_up",
+                "bool",
+                "",
+                "the subscriber's host was up from the publication to the deadline. With `node_down`, the host had "
+                "started within the grace period",
+            ),
             Column("source_down", "bool", "", "the publisher's host went down before the deadline"),
             Column("delivered", "double", "s", "time of the first delivery, even a late one; null: never"),
             Column("hops", "int64", "", "tree links crossed by the first delivery; null: never delivered"),
@@ -108,7 +135,7 @@ TABLES = {
                 "reason",
                 "string",
                 "",
-                "why it was lost; null if delivered in time; with `node_down`, null or `unknown`",
+                "why it was lost; null if delivered in time. Without `subscriber_up`, it is null or `unknown`",
             ),
             Column("detail", "string", "", "the evidence in the records"),
             Column("near", "int64", "", "the near host of the hop where the event was lost"),
@@ -116,6 +143,20 @@ TABLES = {
             Column("speed", "double", "m/s", "the subscriber's speed at publication; null if unknown"),
             Column("distance", "int64", "", "radio hops from the publisher at publication; null without a known path"),
             Column("since_change", "double", "s", "time since a tree link last ended; null if none has"),
+            Column(
+                "since_subscriber_start",
+                "double",
+                "s",
+                "time from the latest start of the subscriber's host to the publication; null if the host was down",
+            ),
+            Column("since_publisher_start", "double", "s", "the same for the publisher's host"),
+            Column(
+                "hosts_down",
+                "int64",
+                "",
+                "hosts that were down at publication, without those that were absent from the movement or never ran",
+            ),
+            _in_window("always true, because the table has only the pairs of"),
         ),
     ),
     "uptime": Table("when each host's node was up", _interval(Column("node", "int64", "", "the host"))),
@@ -132,17 +173,20 @@ TABLES = {
     ),
     "tree_links": Table("tree links that both ends held", _interval(_LINK, _I, _J)),
     "outages": Table(
-        "one row per tree link that lost radio contact",
+        "one row per gap in the tree. A tree link that loses radio contact leaves one gap. A host that goes down "
+        "leaves one between its tree neighbor with the lowest id and each of the others",
         (
-            _LINK,
-            _I,
-            _J,
-            Column("lost", "double", "s", "when radio contact was lost"),
+            Column("link", "string", "", "the tree link that broke; after a departure, the one that led to `j`"),
+            Column("i", "int64", "", "the end of the gap with the lower id"),
+            Column("j", "int64", "", "the other end"),
+            Column("cause", "string", "", "`radio`, or a host's `crash` or orderly `stop`"),
+            Column("departed", "int64", "", "the host that went down; null for `radio`"),
+            Column("lost", "double", "s", "when radio contact was lost, or the host went down"),
             Column(
                 "noticed",
                 "double",
                 "s",
-                "when the first end closed the link; null: never, or an end went down before that",
+                "when the first end closed its link; null: never, or an end went down before that",
             ),
             Column(
                 "seconds",
@@ -151,6 +195,65 @@ TABLES = {
                 "time from the loss until the ends were in one tree again, or the wait ended for another reason",
             ),
             Column("outcome", "string", "", "how the outage ended, as counted by the `outage_...` metrics"),
+            _in_window("`lost` is in"),
+        ),
+    ),
+    "repairs": Table(
+        "one row per repair, in which a host lost its parent and joined a tree again. "
+        "[Repairs and their cost](../concepts/delivery.md#repairs-and-their-cost) says which messages count",
+        (
+            Column("id", "string", "", "the name for `roamcast explain`, such as `repair-3`; null outside the window"),
+            Column("node", "int64", "", "the host that lost its parent"),
+            Column("old_parent", "int64", "", "that parent; null for a search after an interrupted merge"),
+            Column("link", "string", "", "the lost tree link, as in `outages` and `tree_links`; null likewise"),
+            Column("new_link", "string", "", "the link that replaced it; null if another search found the parent"),
+            Column(
+                "cause",
+                "string",
+                "",
+                "`radio`, the parent's `crash` or orderly `stop`, an interrupted `merge`, or `other` if no record "
+                "shows that the link broke, as after a timeout on a busy channel",
+            ),
+            Column("lost", "double", "s", "when the link broke; null if no record shows that"),
+            Column("noticed", "double", "s", "when the host began to seek a parent"),
+            Column("joined", "double", "s", "when it had one again"),
+            Column("seconds", "double", "s", "the duration, from `lost` or else `noticed` until `joined`"),
+            *_traffic("messages that tested the old link, and found and opened the new one"),
+            _in_window("`noticed` is in"),
+        ),
+    ),
+    "handoffs": Table(
+        "one row per move of a roaming client from one broker to another. Its messages count as in `repairs`",
+        (
+            Column("id", "string", "", "the name for `roamcast explain`, such as `handoff-3`; null outside the window"),
+            Column("device", "int64", "", "the client's host"),
+            Column("old_broker", "int64", "", "the broker that it left"),
+            Column("new_broker", "int64", "", "the broker that it attached to"),
+            Column("cause", "string", "", "why it left: the `reason` of its record `device_detached`, or null"),
+            Column("lost", "double", "s", "when its link to the old broker broke; null if no record shows that"),
+            Column("noticed", "double", "s", "when it gave up the old broker"),
+            Column("attached", "double", "s", "when it attached to the new broker; `at` in `moves`"),
+            Column("served", "double", "s", "when the handoff finished; null if the client left first"),
+            Column("seconds", "double", "s", "the duration, from `lost` or else `noticed` until `served`"),
+            Column("timed_out", "bool", "", "a former broker did not hand over in time"),
+            Column("fetched_events", "int64", "", "events from former brokers"),
+            Column("duplicate_events", "int64", "", "events that arrived more than once"),
+            *_traffic("messages that detached and attached the client, and moved its buffer between the brokers"),
+            _in_window("`attached` is in"),
+        ),
+    ),
+    "positions": Table(
+        "one row per host and whole second, while the host is present in the movement, whether it is up or down. "
+        "Beyond a million rows, the step grows to several seconds. A field run has a row for each recorded position "
+        "instead, and a contact trace has none",
+        (
+            Column("node", "int64", "", "the host"),
+            Column("t", "double", "s", "the time"),
+            Column("x", "double", "m", "the first coordinate; in the field, east of the origin"),
+            Column("y", "double", "m", "the second coordinate; in the field, north of the origin"),
+            Column("z", "double", "m", "the height; null in two dimensions"),
+            Column("speed", "double", "m/s", "the host's speed; null if unknown"),
+            _in_window("`t` is in"),
         ),
     ),
     "moves": Table(
@@ -167,6 +270,7 @@ TABLES = {
             Column("first", "double", "s", "time until the first event of another host; null if none arrived"),
             Column("fetched", "int64", "", "events from former brokers"),
             Column("duplicates", "int64", "", "events that arrived more than once"),
+            _in_window("`at` is in"),
         ),
     ),
     "misordered": Table(
@@ -179,6 +283,7 @@ TABLES = {
             Column("after", "string", "", "an event that the client already had, and that should have followed it"),
             Column("order", "string", "", "`fifo` if both have the same publisher, else `causal`"),
             Column("recovered", "bool", "", "backfill or recovery brought the event"),
+            _in_window("`t` is in"),
         ),
     ),
     "signals": Table(
@@ -196,6 +301,7 @@ TABLES = {
             Column("distance", "double", "m", "between the two hosts; null if the manifest has no `path_loss`"),
             Column("model", "double", "dBm", "the model's mean signal at that distance; null likewise"),
             Column("fade", "double", "dB", "`signal` minus `model`; null likewise"),
+            _in_window("`t` is in"),
         ),
     ),
     "messages": Table(

@@ -20,7 +20,7 @@ from roamcast.node.schema.duplicate_records import DELIVERY_KINDS, UNIQUE_KINDS
 KEPT = {
     "host_up": ["host", "epoch"],
     "host_down": ["host"],
-    "host_absent": ["seconds"],
+    "host_absent": ["host", "seconds"],
     "host_left": ["host"],
     "host_association": ["host", "access_point"],
     "node_started": ["epoch", "version"],

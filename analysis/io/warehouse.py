@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 
     from roamcast.analysis.io.run import Run
 
-SCHEMA_VERSION = 19  # increment when a table or a counting rule changes, so that stored runs are analysed again
+SCHEMA_VERSION = 20  # increment when a table or a counting rule changes, so that stored runs are analysed again
 BATCH_ROWS = 50_000
 COMMITS = "_commits"
 SUMMARY_FILE = "summary.json"  # in the run directory

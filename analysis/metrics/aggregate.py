@@ -14,7 +14,7 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from roamcast.analysis.definitions.facts import AllPairs, Delivered, Flows, percentiles
-from roamcast.analysis.metrics import flows
+from roamcast.analysis.metrics import flows, returns
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -59,6 +59,7 @@ class Breakdown(NamedTuple):
     sources: pd.DataFrame  # by the publisher's host, `source`
     hops: pd.DataFrame  # delivered pairs by `hops`
     flows: Flows
+    arrivals: pa.Table  # returns.samples
     bin_width: float  # s
 
 
@@ -67,7 +68,7 @@ def partial_counts(outcomes: pa.Table, window: tuple[float, float]) -> dict[str,
     pairs = _indicators(outcomes, window)
     counted = pairs.filter(pc.equal(pairs["class"], "counted"))
     groups = {name: _group(name, pairs if name == "classes" else counted) for name in _GROUP_KEYS}
-    return groups | {"flows": flows.samples(outcomes)}
+    return groups | {"flows": flows.samples(outcomes), "arrivals": returns.samples(outcomes)}
 
 
 def merge_counts(parts: Sequence[Mapping[str, pa.Table]], window: tuple[float, float], grace: float = 0.0) -> Breakdown:
@@ -76,7 +77,10 @@ def merge_counts(parts: Sequence[Mapping[str, pa.Table]], window: tuple[float, f
     for name in ("reasons", "hops"):
         frames[name] = frames[name].dropna(subset=_GROUP_KEYS[name])
     samples = pa.concat_tables(part["flows"] for part in parts)
-    return Breakdown(**frames, flows=flows.flow_facts(samples, window, grace), bin_width=bin_width(window))
+    arrivals = pa.concat_tables(part["arrivals"] for part in parts)
+    return Breakdown(
+        **frames, flows=flows.flow_facts(samples, window, grace), arrivals=arrivals, bin_width=bin_width(window)
+    )
 
 
 def by_class(outcomes: pa.Table, window: tuple[float, float]) -> pd.DataFrame:
@@ -129,7 +133,7 @@ def _indicators(outcomes: pa.Table, window: tuple[float, float]) -> pa.Table:
     bound = values("bound", math.inf)
     in_time = values("in_time")
     hops = values("hops", 0)
-    undecided = values("node_down") & np.asarray(outcomes["reason"].is_valid())
+    undecided = ~values("subscriber_up") & np.asarray(outcomes["reason"].is_valid())
     summands = {
         "expected": np.ones_like(in_time),
         "undecided": undecided,

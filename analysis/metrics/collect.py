@@ -12,12 +12,13 @@ from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcast.analysis.definitions import facts, registry
-from roamcast.analysis.metrics import aggregate, energy, overhead, recovery
+from roamcast.analysis.metrics import aggregate, energy, overhead, recovery, returns
 from roamcast.analysis.network import modes, outages, roaming, tree, uptime
 from roamcast.analysis.network.timeline import within
 
 if TYPE_CHECKING:
     import pandas as pd
+    import pyarrow as pa
 
     from roamcast.analysis.delivery.safety import Violation
     from roamcast.analysis.io.run import MeasurementConfig
@@ -39,6 +40,7 @@ class Measurements(NamedTuple):
     contacts: pd.DataFrame
     classes: pd.DataFrame  # aggregate.by_class
     flows: facts.Flows
+    arrivals: pa.Table  # returns.samples
     violations: list[Violation]
     totals: Counter[str]  # EventTotals.counts
     sums: WindowSums
@@ -71,6 +73,7 @@ def _measurements(result: RunResult) -> Measurements:
         contacts=result.contacts,
         classes=result.breakdown.classes,
         flows=result.breakdown.flows,
+        arrivals=result.breakdown.arrivals,
         violations=result.violations,
         totals=result.totals,
         sums=result.sums,
@@ -91,6 +94,7 @@ def _delivery(measured: Measurements) -> Iterator[object]:
     yield aggregate.all_pairs(measured.classes, radio_known)
     yield facts.Gaps(len(measured.records["gap"]))
     yield measured.flows
+    yield returns.return_facts(measured.arrivals, measured.uptime, measured.config.window)
     yield facts.Safety(**{violation.name: violation.deliveries for violation in measured.violations})
 
 

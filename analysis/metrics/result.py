@@ -38,6 +38,7 @@ class RunResult:
     contacts: pd.DataFrame
     tree_links: pd.DataFrame
     tree_ends: pd.DataFrame
+    departures: dict[tuple[int, float], str]  # uptime.departures, of the brokers
     truncated: pd.DataFrame  # uptime.truncated_incarnations
     outsiders: Outsiders
     moves: pd.DataFrame | None  # roaming.moves; None without roaming clients

@@ -1,5 +1,6 @@
-"""Outages: the time from a tree link's loss of radio contact until its two ends are in one tree again.
+"""Outages: the time from the opening of a gap in the tree until the gap's two ends are in one tree again.
 
+A tree link that loses radio contact leaves one gap, and a host that goes down with k tree neighbors leaves k - 1.
 The world records the loss, and the nodes notice it later. Only tree links with radio contact count as connecting.
 An outage is censored if the radio partitions its ends or the run ends. Its duration then enters the Kaplan-Meier
 estimator (J. American Statistical Association 53, 1958) as a lower bound.
@@ -8,7 +9,7 @@ estimator (J. American Statistical Association 53, 1958) as a lower bound.
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
 import numpy as np
 import pandas as pd
@@ -20,10 +21,29 @@ from roamcast.analysis.network.timeline import intersect, overlapping
 REPAIRABLE = ["joined", "path_lost", "ended", "suspended"]  # outcomes of outages whose ends still had a radio path
 PROMPT = 2.0  # s; the target time for a repair
 _UP, _DOWN, _OUTAGE = range(3)  # the order within one instant, since intervals are closed
+_GAP = {
+    "link": object,
+    "i": "int64",
+    "j": "int64",
+    "cause": object,
+    "departed": "Int64",
+    "lost": float,
+    "noticed": float,
+    "seconds": float,
+}
 
 
-def find_outages(tree_links: pd.DataFrame, contacts: pd.DataFrame, uptime: pd.DataFrame, end: float) -> pd.DataFrame:
-    """Return one row per outage: `link`, `i`, `j`, `lost` (s), `noticed` (s, by the first end), `seconds`, `outcome`.
+def find_outages(
+    tree_links: pd.DataFrame,
+    contacts: pd.DataFrame,
+    uptime: pd.DataFrame,
+    end: float,
+    departures: Mapping[tuple[int, float], str],
+    closings: pd.DataFrame,
+) -> pd.DataFrame:
+    """Return the table `outages`, without `in_window`.
+
+    `departures` is from `uptime.departures`, and `closings` are the `link_lost` records. The outcomes are:
 
         joined      the ends were in one tree again after `seconds`
         no_path     no radio path connected the ends at the time of the loss
@@ -31,12 +51,13 @@ def find_outages(tree_links: pd.DataFrame, contacts: pd.DataFrame, uptime: pd.Da
         ended       the run ended after `seconds`
         returned    the contact returned after `seconds`, before either end closed the link
 
-    A link that closes while it has contact, or whose host stops, causes no outage.
+    A link that closes while it has contact causes no outage, and neither does the departure of a leaf.
     """
-    losses = _contact_losses(tree_links, contacts, uptime, end)
+    working = intersect(overlapping(tree_links, contacts, ["i", "j"]))
+    gaps = [*_contact_losses(tree_links, contacts, uptime, end), *_departure_gaps(working, departures, closings)]
+    losses = pd.DataFrame(gaps, columns=list(_GAP)).astype(_GAP)
     seconds = losses["seconds"].to_numpy(float, copy=True)
     outcomes = np.full(len(losses), "returned", dtype=object)
-    working = intersect(overlapping(tree_links, contacts, ["i", "j"]))
     lost = losses["lost"].tolist()
     for row, t, outcome in _follow(losses[np.isnan(seconds)], contacts, working, end):
         seconds[row] = t - lost[row]
@@ -54,21 +75,50 @@ def censor_at_suspensions(outages: pd.DataFrame, suspensions: pd.DataFrame) -> p
     return censored
 
 
-def _contact_losses(tree_links: pd.DataFrame, contacts: pd.DataFrame, uptime: pd.DataFrame, end: float) -> pd.DataFrame:
-    """Return the outages without their outcome. `seconds` is NaN unless the contact returned in time."""
+def _contact_losses(
+    tree_links: pd.DataFrame, contacts: pd.DataFrame, uptime: pd.DataFrame, end: float
+) -> Iterator[tuple[object, ...]]:
+    """Yield the _GAP of each tree link that lost contact. `seconds` is NaN unless the contact returned in time."""
     contacts = contacts.sort_values(["i", "j", "up"])
     contacts = contacts.assign(next_up=contacts.groupby(["i", "j"])["up"].shift(-1))
     joined = overlapping(tree_links, contacts, ["i", "j"])
     stops = set(iter_rows(uptime, "node", "down"))
-    rows = []
     for link, i, j, closed, lost, next_up in iter_rows(joined, "link", "i", "j", "down", "down2", "next_up"):
         if lost >= min(closed, end) or (i, lost) in stops or (j, lost) in stops:
             continue
         returned = next_up <= closed
         unnoticed = returned or closed >= end or (i, closed) in stops or (j, closed) in stops
-        rows.append((link, i, j, lost, np.nan if unnoticed else closed, next_up - lost if returned else np.nan))
-    types = {"link": object, "i": "int64", "j": "int64", "lost": float, "noticed": float, "seconds": float}
-    return pd.DataFrame(rows, columns=list(types)).astype(types)
+        noticed = np.nan if unnoticed else closed
+        yield link, i, j, "radio", None, lost, noticed, next_up - lost if returned else np.nan
+
+
+def _departure_gaps(
+    working: pd.DataFrame, departures: Mapping[tuple[int, float], str], closings: pd.DataFrame
+) -> Iterator[tuple[object, ...]]:
+    """Yield the _GAP between a departed host's lowest neighbor over a `working` tree link and each of the others.
+
+    Adjacent hosts that go down in the same instant count as one, so both ends of a gap are always up.
+    """
+    closed = {(node, link): t for node, link, t in iter_rows(closings, "node", "link", "t")}
+    broken = defaultdict(list)  # by host and time of departure: the neighbors, each with its link
+    for link, i, j, down in iter_rows(working, "link", "i", "j", "down"):
+        for host, neighbor in ((i, j), (j, i)):
+            if (host, down) in departures:
+                broken[host, down].append((neighbor, link))
+    for first, lost in list(broken):
+        group = [first]
+        survivors = []
+        for host in group:
+            for neighbor, link in broken.pop((host, lost), ()):
+                if (neighbor, lost) in departures:
+                    group.append(neighbor)
+                else:
+                    survivors.append((neighbor, link, host))
+        survivors.sort()
+        for j, link, departed in survivors[1:]:
+            i, first_link, _ = survivors[0]
+            noticed = np.fmin(closed.get((i, first_link), np.nan), closed.get((j, link), np.nan))
+            yield link, i, j, departures[departed, lost], departed, lost, noticed, np.nan
 
 
 def _follow(
@@ -149,16 +199,14 @@ def outage_facts(outages: pd.DataFrame) -> Outages:
     joined = (counted["outcome"] == "joined").to_numpy()
     surviving = survival(seconds, joined)
 
-    def quantile(share: float) -> float:
-        return float(min(seconds[surviving <= 1 - share + 1e-12], default=np.nan))
-
     # The estimate is undefined beyond the longest observation, unless it has reached zero.
     defined = len(counted) and (seconds[-1] >= PROMPT or surviving[-1] == 0)
     outcomes = Counter(outages["outcome"])
     return Outages(
         counted=len(counted),
-        median=quantile(0.5),
-        p95=quantile(0.95),
+        departures=int((counted["cause"] != "radio").sum()),
+        median=survival_quantile(seconds, surviving, 0.5),
+        p95=survival_quantile(seconds, surviving, 0.95),
         worst=float(max(seconds, default=np.nan)),
         prompt=1 - float(surviving[seconds <= PROMPT].min(initial=1.0)) if defined else np.nan,
         noticed=float((counted["noticed"] - counted["lost"]).dropna().median()),
@@ -178,3 +226,8 @@ def survival(seconds: np.ndarray, joined: np.ndarray) -> np.ndarray:
     durations, offsets = np.unique(seconds, return_index=True)
     at_risk = len(seconds) - offsets
     return np.cumprod(1 - np.add.reduceat(joined, offsets) / at_risk)[np.searchsorted(durations, seconds)]
+
+
+def survival_quantile(seconds: np.ndarray, surviving: np.ndarray, share: float) -> float:
+    """Return the time (s) by which this share has ended, given the result of `survival`. NaN if it never has."""
+    return float(min(seconds[surviving <= 1 - share + 1e-12], default=np.nan))

@@ -27,6 +27,17 @@ def within(rows: pd.DataFrame, window: Window, column: str = "t") -> pd.DataFram
     return rows[in_window(rows[column], window)]
 
 
+def mark_times(rows: pd.DataFrame, window: Window, column: str = "t") -> pd.DataFrame:
+    """Return the rows with the column `in_window`, which is true where the time in `column` is in the window."""
+    return rows.assign(in_window=in_window(rows[column], window))
+
+
+def mark_intervals(rows: pd.DataFrame, window: Window) -> pd.DataFrame:
+    """Return the rows with the column `in_window`, which is true where `up` to `down` overlaps the window."""
+    start, end = window
+    return rows.assign(in_window=(rows["up"] < end) & (start <= rows["down"]))
+
+
 def round_time(t: float) -> float:
     """Round a sum of times (s) to the nanosecond.
 

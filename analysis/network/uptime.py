@@ -56,6 +56,54 @@ def measure_churn(
     )
 
 
+def departures(uptime: pd.DataFrame, stops: pd.DataFrame, end: float) -> dict[tuple[int, float], str]:
+    """Return the cause of each departure before the run's `end`, by its host and time (s).
+
+    The cause is "stop" if the incarnation has one of the `node_stopped` records `stops`, and otherwise "crash".
+    """
+    stop_times = defaultdict(list)
+    for node, t in iter_rows(stops, "node", "t"):
+        stop_times[node].append(t)
+    causes = {}
+    for node, up, down in iter_rows(uptime, "node", "up", "down"):
+        if down < end:
+            is_orderly = any(up < t <= down for t in stop_times[node])
+            causes[node, down] = "stop" if is_orderly else "crash"
+    return causes
+
+
+class UptimeHistory:
+    """Answers for many times at once how long a host has been up, and how many hosts are down."""
+
+    def __init__(self, uptime: pd.DataFrame, absences: pd.DataFrame) -> None:
+        """`uptime` has a row for each incarnation, and `absences` are the `host_absent` records."""
+        self._incarnations = {}
+        for node, own in uptime.sort_values("up").groupby("node"):
+            self._incarnations[node] = own["up"].to_numpy(float), own["down"].to_numpy(float)
+        absences = absences[absences["host"].isin(self._incarnations)]
+        absent_from = absences["t"].to_numpy(float)
+        absent_until = absent_from + absences["seconds"].to_numpy(float)
+        # A host is down unless it is up or absent. These are the edges of both kinds of intervals.
+        self._starts = np.sort(np.append(uptime["up"].to_numpy(float), absent_from))
+        self._ends = np.sort(np.append(uptime["down"].to_numpy(float), absent_until))
+
+    def since_start(self, hosts: np.ndarray, times: np.ndarray) -> np.ndarray:
+        """Return the time (s) since each host's latest start, or NaN if it was down. All shapes are (n,)."""
+        seconds = np.full(len(hosts), np.nan)
+        for host in self._incarnations.keys() & np.unique(hosts).tolist():
+            ups, downs = self._incarnations[host]
+            rows = np.flatnonzero(hosts == host)
+            latest = ups.searchsorted(times[rows], "right") - 1
+            is_up = (latest >= 0) & (times[rows] <= downs[latest])
+            seconds[rows[is_up]] = times[rows[is_up]] - ups[latest[is_up]]
+        return seconds.round(9)
+
+    def hosts_down(self, times: np.ndarray) -> np.ndarray:
+        """Return how many of the hosts that ever ran were down at each time (s), although present in the movement."""
+        up_or_absent = self._starts.searchsorted(times, "right") - self._ends.searchsorted(times, "left")
+        return np.maximum(len(self._incarnations) - up_or_absent, 0)  # A node may stop just after its host has left.
+
+
 def records_complete(run: Run) -> bool:
     """Return whether the nodes ran until the run's end and flushed their records. A field run cannot promise that."""
     return run.ended_cleanly and run.world != "field"

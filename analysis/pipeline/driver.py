@@ -21,8 +21,13 @@ from roamcast.analysis.io.schema import arrow_schema, column_name
 from roamcast.analysis.io.warehouse import RunTables
 from roamcast.analysis.metrics.result import RunResult
 from roamcast.analysis.network import uptime
+from roamcast.analysis.network.timeline import mark_times
 from roamcast.analysis.pipeline import stages
 from roamcast.analysis.report.text import Summary
+from roamcast.analysis.sequences.diagram import Activities, find_activities
+from roamcast.analysis.sequences.replacements import History, all_replacements
+from roamcast.analysis.sequences.tables import replacement_tables
+from roamcast.util.garbage_collection import paused_gc
 
 
 def analyse_run(
@@ -67,18 +72,19 @@ def commit_result(
     run = result.run
     tables = result.tables
     summary = _summary(result)
-    tables.write("outages", result.outages)
+    tables.write("outages", mark_times(result.outages, run.window, "lost"))
     tables.write("messages", result.sent)
     if result.moves is not None:
-        tables.write("moves", result.moves)
+        tables.write("moves", mark_times(result.moves, run.window, "at"))
     if result.order is not None:
-        tables.write("misordered", result.order.violations)
+        tables.write("misordered", mark_times(result.order.violations, run.window))
+    activities = _write_replacements(result)
     tables.write("warnings", pa.Table.from_pylist(summary["diagnostics"], arrow_schema("warnings")))
     tables.write("runs", _runs_row(run, setting, summary))
     if report:
         from roamcast.analysis.report import html  # slow to import
 
-        write_atomic(tables.report_path(run), html.render(result))
+        write_atomic(tables.report_path(run), html.render(result, activities))
     if tables.owns(run):
         write_atomic(run.path / warehouse.SUMMARY_FILE, json.dumps(summary, indent=1) + "\n")
     if not keep_records:
@@ -93,6 +99,17 @@ def commit_result(
         commit=run.manifest.get("commit"),
         summary=summary,
     )
+
+
+@paused_gc()
+def _write_replacements(result: RunResult) -> Activities:
+    """Write the tables `repairs` and `handoffs`, which need `outages` and `moves`. The report reuses the result."""
+    history = History(result.run, result.tables, result.run.window)
+    replacements = [*all_replacements(history, "repair"), *all_replacements(history, "handoff")]
+    activities = find_activities(history, replacements)
+    for name, rows in replacement_tables(history, activities, result.departures).items():
+        result.tables.write(name, rows)
+    return activities
 
 
 def _summary(result: RunResult) -> dict[str, Any]:

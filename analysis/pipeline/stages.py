@@ -33,9 +33,10 @@ from roamcast.analysis.metrics import aggregate, energy, overhead, recovery
 from roamcast.analysis.metrics.collect import run_metrics
 from roamcast.analysis.metrics.result import RunResult
 from roamcast.analysis.metrics.window import SUMMED_KINDS, WindowSums
-from roamcast.analysis.network import modes, outages, roaming, tree, uptime
+from roamcast.analysis.network import modes, outages, positions, roaming, tree, uptime
 from roamcast.analysis.network.intervals import Intervals, build_intervals
 from roamcast.analysis.network.outsiders import Outsiders, outsiders
+from roamcast.analysis.network.timeline import mark_intervals, mark_times
 from roamcast.analysis.quality.checks import check_run
 from roamcast.analysis.stabilization import recovery_time
 
@@ -67,7 +68,7 @@ class BucketResult(NamedTuple):
 
 
 def build_network(run: Run, ingest: RecordSummary, tables: RunTables) -> Network:
-    """Derive the network's history, and write the tables of intervals."""
+    """Derive the network's history, and write the tables of intervals and positions."""
     run = with_end(run, ingest.last)
     records = ingest.tables
     end = max(run.ended, ingest.last)
@@ -75,10 +76,8 @@ def build_network(run: Run, ingest: RecordSummary, tables: RunTables) -> Network
         records = records | {kind: records[kind].head(0) for kind in ("radio_up", "radio_down")}
     truncated = uptime.truncated_incarnations(run, ingest)
     spans = build_intervals(records, end, truncated)
-    tables.write("uptime", spans.uptime)
-    tables.write("radio_links", spans.radio_links)
-    tables.write("contacts", spans.contacts)
-    tables.write("tree_links", spans.tree_links)
+    for name in ("uptime", "radio_links", "contacts", "tree_links"):
+        tables.write(name, mark_intervals(getattr(spans, name), run.window))
 
     last_radio = int(spans.radio_links[["tail", "head"]].to_numpy().max(initial=-1))
     host_count = 1 + max([*run.hosts, *ingest.nodes, last_radio])
@@ -91,6 +90,11 @@ def build_network(run: Run, ingest: RecordSummary, tables: RunTables) -> Network
     state = build_state(
         run, ingest, spans, truncated, host_count, attachments, end, outside, audit.missing_routes, movement
     )
+    if state.trajectories:
+        places = positions.sample_positions(state.trajectories, run.ended)
+    else:
+        places = positions.recorded_positions(records["position"])
+    tables.write("positions", mark_times(places, run.window))
     return Network(
         run, ingest, spans, truncated, end, host_count, non_brokers, attachments, outside, audit, movement, state
     )
@@ -145,7 +149,10 @@ def build_result(
     host_energy = energy.by_host(run.scenario.get("radio", {}), records, run.window)
     tables.write("energy", host_energy)
     suspended = modes.suspensions(records, spans.uptime)
-    tree_outages = outages.find_outages(spans.tree_links, broker_contacts, broker_uptime, network.end)
+    departures = uptime.departures(broker_uptime, records["node_stopped"], run.ended)
+    tree_outages = outages.find_outages(
+        spans.tree_links, broker_contacts, broker_uptime, network.end, departures, records["link_lost"]
+    )
     result = RunResult(
         run=run,
         tables=tables,
@@ -164,6 +171,7 @@ def build_result(
             broker_uptime, broker_contacts, spans.tree_links, run.ended, network.host_count, suspended
         ),
         uptime=spans.uptime,
+        departures=departures,
         contacts=spans.contacts,
         tree_links=spans.tree_links,
         tree_ends=spans.tree_ends,

@@ -21,7 +21,7 @@ from roamcast.analysis.io.ingest import to_frame
 from roamcast.analysis.io.records import table_schema
 from roamcast.analysis.io.run import MeasurementConfig
 from roamcast.analysis.io.summaries import AGGREGATES, COUNTED, KEPT, summarize_records
-from roamcast.analysis.metrics import aggregate, flows
+from roamcast.analysis.metrics import aggregate, flows, returns
 from roamcast.analysis.metrics.collect import Measurements, collect_facts
 from roamcast.analysis.metrics.window import SUMMED_KINDS, WindowSums
 from roamcast.analysis.network import roaming
@@ -149,6 +149,7 @@ class MetricsCollector:
             contacts=self._intervals.contacts,
             classes=aggregate.by_class(outcomes, window),
             flows=flows.flow_facts(flows.samples(outcomes), window, self._run.grace),
+            arrivals=returns.samples(outcomes),
             violations=totals.safety.violations(),
             totals=totals.counts,
             sums=self._sums,

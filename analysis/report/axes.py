@@ -9,7 +9,7 @@ from dataclasses import replace
 import pandas as pd
 
 from roamcast.analysis.comparison.groups import Runs, factors, group_runs, partition, resolve_keys
-from roamcast.analysis.definitions.registry import BY_KEY, find_metric
+from roamcast.analysis.definitions.registry import find_metric
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.metrics.bins import AXIS_LABELS
 from roamcast.analysis.report.line_styles import LineStyle, RunStyles, shared_style
@@ -56,8 +56,6 @@ def chart_bins(
     runs: Runs, bins: pd.DataFrame, metric: str, over: str, by: Sequence[str], against: str | None, styles: RunStyles
 ) -> Chart:
     """Return a metric against the dimension `over`, from its rows of the view `delivery_bins`. Raises AnalysisError."""
-    if metric not in (metrics := [name for name in bins if name in BY_KEY and (name != "goodput" or over == "time")]):
-        raise AnalysisError(f"{metric}: not available over {over}; give one of {', '.join(metrics)}")
     if bins["low"].isna().all():
         raise AnalysisError(f"{over}: no expected delivery of these runs has a value for it; choose another dimension")
     lines = by or _line_keys(runs, ())

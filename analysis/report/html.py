@@ -26,6 +26,7 @@ from roamcast.node.schema import record_values
 if TYPE_CHECKING:
     from roamcast.analysis.io.run import Run
     from roamcast.analysis.metrics.result import RunResult
+    from roamcast.analysis.sequences.diagram import Activities
 
 MAX_ROWS = 200  # The report lists this many gap notices, links, changes of access point, and hosts by energy.
 MAX_DETAILS = 10  # The report lists this many details of each loss cause.
@@ -39,8 +40,11 @@ _OUTCOMES = {
 }
 
 
-def render(result: RunResult) -> str:
-    """Return the content of report.html. The run's outcomes and record tables must have been written."""
+def render(result: RunResult, activities: Activities | None = None) -> str:
+    """Return the content of report.html. The run's outcomes and record tables must have been written.
+
+    With the `activities` of the run's repairs and handoffs, the captures are not read a second time.
+    """
     run = result.run
     breakdown = result.breakdown
     summary = Summary.of_run(result)
@@ -73,7 +77,7 @@ def render(result: RunResult) -> str:
         subscribers=_delivery_rows(run, breakdown.nodes, "node", run.hosts),
         publishers=_delivery_rows(run, breakdown.sources, "source", run.hosts),
         flows=_flow_cells(result),
-        playback=playback_data(result),
+        playback=playback_data(result, activities),
         moves=[] if result.moves is None else roaming.by_speed(within(result.moves, run.window, "at")),
         reassociations=access_points.changes(result.ingest.tables["host_association"], result.moves, result.tables),
         max_rows=MAX_ROWS,

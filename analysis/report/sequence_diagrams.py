@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 from roamcast.analysis.report import sequence_text
 from roamcast.analysis.report.event_traces import TICK
 from roamcast.analysis.report.trace_text import Names
-from roamcast.analysis.sequences.diagram import Diagram, build_diagrams
+from roamcast.analysis.sequences.diagram import Activities, Diagram, build_diagrams
 from roamcast.analysis.sequences.notes import Note
 from roamcast.analysis.sequences.replacements import KINDS, History, Replacement, find_replacements
 from roamcast.analysis.tracing.sample import even_order
@@ -30,7 +30,7 @@ MAX_EVENTS = 6  # A diagram lists this many delayed or lost events.
 
 
 @paused_gc()
-def sequence_diagrams(result: RunResult) -> tuple[dict[str, Any], list[str]]:
+def sequence_diagrams(result: RunResult, activities: Activities | None = None) -> tuple[dict[str, Any], list[str]]:
     """Return the data for the page's scripts, and notes on the size of the sample. Times are in TICK.
 
     The data has these keys:
@@ -49,7 +49,7 @@ def sequence_diagrams(result: RunResult) -> tuple[dict[str, Any], list[str]]:
     marks = {one: _encode_mark(one, run.hosts) for one in chain.from_iterable(zip_longest(*marked)) if one}
     labels: dict[str, int] = {}
     remaining = MAX_BYTES
-    for diagram in build_diagrams(history, list(marks)[:MAX_DIAGRAMS]):
+    for diagram in build_diagrams(history, list(marks)[:MAX_DIAGRAMS], activities):
         encoded = _encode_diagram(diagram, labels, run.hosts)
         if (remaining := remaining - len(json.dumps(encoded, separators=(",", ":")))) < 0:
             break

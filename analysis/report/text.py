@@ -28,7 +28,7 @@ HEADLINE = {
 # These rows are added where they are not zero.
 OCCASIONAL = ("broadcast_share", "repairs", "roam_moves")
 # If hosts went down, the table starts with these rows.
-CHURN_HEADLINE = ("host_churn", "link_churn", "ratio", "ratio_all")
+CHURN_HEADLINE = ("host_churn", "link_churn", "return_wait_median", "return_ratio", "ratio", "ratio_all")
 MAX_LOSS_ROWS = 3
 MAX_BRIEF_FLOWS = 5  # The brief table leaves a longer list of flows to the full one.
 OBSERVED_BOUND = "observed bound"

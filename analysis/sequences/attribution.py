@@ -46,6 +46,15 @@ TYPES = {
 }
 
 
+def purpose(message: Message) -> str:
+    """Return "reconciliation", "backfill", or "control" for a message that replaces the link itself."""
+    if message.type in _ROUTING_UPDATES or message.type in _RECONCILIATION:
+        return "reconciliation"
+    if message.type in _BACKFILL or message.type in _CLIENT_EVENTS:
+        return "backfill"
+    return "control"
+
+
 def attribute(
     history: History,
     replacement: Replacement,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from roamcast.analysis.sequences import attribution
@@ -68,10 +68,20 @@ class Diagram(NamedTuple):
     pairs: list[Pair]  # delayed or lost
 
 
-def build_diagrams(history: History, replacements: Sequence[Replacement]) -> list[Diagram]:
-    """Return a diagram for each replacement. The captures are read once for all. Raises OSError."""
+class Activity(NamedTuple):
+    """What the hosts recorded and sent for one repair or handoff."""
+
+    notes: list[Note]
+    messages: list[Message] | None  # None if the run has no captures
+
+
+Activities = Mapping[Replacement, Activity]
+
+
+def find_activities(history: History, replacements: Sequence[Replacement]) -> Activities:
+    """Return the activity of each replacement. The captures are read once for all. Raises OSError."""
     if not replacements:
-        return []
+        return {}
     notes = [notes_of(history, one) for one in replacements]
     aftermath = AFTERMATH * history.time_scale
     spans = [
@@ -80,16 +90,30 @@ def build_diagrams(history: History, replacements: Sequence[Replacement]) -> lis
     ]
     types = set().union(*(attribution.TYPES[one.kind] for one in replacements))
     captured = read_messages(history.run, types, spans)
-    times = [message.t for message in captured or ()]
+    if captured is None:
+        return {one: Activity(own, None) for one, own in zip(replacements, notes, strict=True)}
+    times = [message.t for message in captured]
+    handoffs = [one for one in replacements if one.kind == "handoff"]
+    delayed = dict(zip(handoffs, affected_pairs(history, handoffs), strict=True))
+    activities = {}
+    for one, own, (start, end) in zip(replacements, notes, spans, strict=True):
+        candidates = captured[bisect_left(times, start) : bisect_left(times, end)]
+        events = {pair["event"] for pair in delayed.get(one, ())}
+        activities[one] = Activity(own, attribution.attribute(history, one, candidates, own, events))
+    return activities
+
+
+def build_diagrams(
+    history: History, replacements: Sequence[Replacement], activities: Activities | None = None
+) -> list[Diagram]:
+    """Return a diagram for each replacement. Given `activities`, the captures are not read again. Raises OSError."""
+    if activities is None:
+        activities = find_activities(history, replacements)
     diagrams = []
-    for one, own, span, pairs in zip(replacements, notes, spans, affected_pairs(history, replacements), strict=True):
-        messages = None
-        if captured is not None:
-            candidates = captured[bisect_left(times, span[0]) : bisect_left(times, span[1])]
-            events = {pair["event"] for pair in pairs}
-            messages = attribution.attribute(history, one, candidates, own, events)
+    for one, pairs in zip(replacements, affected_pairs(history, replacements), strict=True):
+        notes, messages = activities[one]
         # Records have microseconds. Within one, a note is the cause of the messages.
-        steps = _merge(sorted([*own, *(messages or ())], key=lambda step: round(step.t, 6)))
+        steps = _merge(sorted([*notes, *(messages or ())], key=lambda step: round(step.t, 6)))
         diagrams.append(Diagram(one, _order_hosts(one, steps), steps, messages, pairs))
     return diagrams
 

@@ -11,7 +11,7 @@ import mmap
 import re
 import struct
 from bisect import bisect_right
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from functools import cache
@@ -48,6 +48,7 @@ class Message(NamedTuple):
     type: str
     fields: dict[str, Any]  # as in node/schema/messages.toml
     first_sent: float  # s; earlier than `t` if this is a retransmission
+    size: int = 0  # bytes, with envelopes and fragments; as in `traffic` records, the first message has the header
 
     @property
     def event(self) -> str | None:
@@ -63,6 +64,7 @@ class _Datagram(NamedTuple):
     sender: int
     destination: bytes  # an IP address
     messages: list[Any]  # as CBOR arrays
+    size: int  # bytes of UDP payload
 
 
 def read_messages(run: Run, types: Collection[str], spans: Sequence[tuple[float, float]]) -> list[Message] | None:
@@ -84,7 +86,7 @@ def read_messages(run: Run, types: Collection[str], spans: Sequence[tuple[float,
                 is_own = addresses.setdefault(host, source) == source  # Another host may forge or repeat the header.
                 values = _decode(payload) if is_own and is_in_span(t) else []
                 if any(_innermost(value)[0] in codes for value in values):
-                    sent.setdefault(payload[:_HEADER_BYTES], _Datagram(t, host, destination, values))
+                    sent.setdefault(payload[:_HEADER_BYTES], _Datagram(t, host, destination, values, len(payload)))
     receivers = _receivers(paths, set(sent))
     hosts = {address: host for host, address in addresses.items()}
     unwrappers = {host: _Unwrapper(types) for host in paths}
@@ -173,13 +175,16 @@ class _Unwrapper:
         self._first_sent: dict[tuple[Any, ...], float] = {}  # by the numbers in a message's envelope
         self._fragments: defaultdict[tuple[Any, ...], list[bytes]] = defaultdict(list)
         self._reassembled: dict[tuple[Any, ...], list[Any]] = {}  # by the numbers of the last fragment
+        self._fragment_bytes: Counter[tuple[Any, ...]] = Counter()  # by stream, since its last complete message
 
     def unwrap(self, datagram: _Datagram, destination: int | None, receivers: list[int]) -> Iterator[Message]:
         """Yield the wanted messages of a datagram, given the hosts whose captures hold it."""
         last_type, last = _named(datagram.messages[-1])
         if last_type == "ADDRESSED":  # a broadcast that stands for a unicast
             destination = last["recipient"]
-        for value in datagram.messages:
+        sizes = [len(cbor2.dumps(value)) for value in datagram.messages[1:]]
+        sizes.insert(0, datagram.size - sum(sizes))
+        for value, size in zip(datagram.messages, sizes, strict=True):
             envelope, outer = _named(value)
             recipients = None if destination is None else (destination,)
             numbers: list[tuple[Any, ...]] = []
@@ -191,12 +196,16 @@ class _Unwrapper:
             is_repeated = any(key in self._first_sent for key in numbers)
             first_sent = min([self._first_sent.setdefault(key, datagram.t) for key in numbers], default=datagram.t)
             name, fields = _named(_innermost(value))
-            if name in _FRAGMENTS and (whole := self._reassemble(fields, numbers, is_repeated)):
-                name, fields = _named(_innermost(whole))
+            if name in _FRAGMENTS and numbers:
+                stream = numbers[0][0], fields.get("number")
+                self._fragment_bytes[stream] += size
+                if whole := self._reassemble(fields, numbers, is_repeated):
+                    name, fields = _named(_innermost(whole))
+                    size = self._fragment_bytes.pop(stream)
             if name in self._types:
                 addressed = (host for host in receivers if recipients is None or host in recipients)
                 received = tuple(host for host in addressed if host != datagram.sender)
-                yield Message(datagram.t, datagram.sender, recipients, received, name, fields, first_sent)
+                yield Message(datagram.t, datagram.sender, recipients, received, name, fields, first_sent, size)
 
     def _reassemble(self, fields: dict[str, Any], numbers: list[tuple[Any, ...]], is_repeated: bool) -> list[Any]:
         """Return the message that the fragment with these fields completes, or an empty list."""
@@ -209,7 +218,7 @@ class _Unwrapper:
                     message = cbor2.loads(b"".join(self._fragments.pop(stream)))
                     if _is_message(message):
                         self._reassembled[key] = message
-        return self._reassembled.get(numbers[0], []) if numbers else []
+        return self._reassembled.get(numbers[0], [])
 
 
 @cache

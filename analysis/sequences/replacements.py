@@ -6,12 +6,13 @@ import math
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Iterator
+from itertools import count
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.network import tree
-from roamcast.analysis.network.timeline import Window
+from roamcast.analysis.network.timeline import Window, in_window
 from roamcast.analysis.tracing.node_records import other_end
 
 if TYPE_CHECKING:
@@ -31,7 +32,7 @@ class Replacement(NamedTuple):
     """A repair or a handoff. Times are in s."""
 
     kind: str  # one of KINDS
-    number: int  # among those of its kind, from 1 and in order of time
+    number: int  # among those of its kind, from 1 and in order of time; 0 outside the measured window
     host: int  # the one that lost its parent, or the roaming client
     old_peer: int | None  # its former parent or broker; None for a search after an interrupted merge
     new_link: tuple[int, int] | None  # with the end on the host's side first; None if another search gave it a parent
@@ -87,9 +88,15 @@ class History:
 
 def find_replacements(history: History, kind: str) -> list[Replacement]:
     """Return the repairs or the handoffs that the metrics `repairs` and `roam_moves` count. Raises OSError."""
-    found = _repairs(history) if kind == "repair" else _handoffs(history)
-    ordered = sorted(found, key=lambda one: (one.start, one.host))
-    return [one._replace(number=number) for number, one in enumerate(ordered, 1)]
+    return [one for one in all_replacements(history, kind) if one.number]
+
+
+def all_replacements(history: History, kind: str) -> list[Replacement]:
+    """Return the repairs or the handoffs of the whole run, in order of time. Raises OSError."""
+    found = list(_repairs(history) if kind == "repair" else _handoffs(history))
+    found.sort(key=lambda item: (item[0].start, item[0].host))
+    numbers = count(1)
+    return [one._replace(number=next(numbers)) if in_window(t, history.window) else one for one, t in found]
 
 
 def find_replacement(history: History, name: str) -> Replacement:
@@ -102,10 +109,11 @@ def find_replacement(history: History, name: str) -> Replacement:
     raise AnalysisError(f"{name}: no such {kind} happened in {history.run.path}; {advice}")
 
 
-def _repairs(history: History) -> Iterator[Replacement]:
+def _repairs(history: History) -> Iterator[tuple[Replacement, float]]:
+    """Yield each repair with the time (s) that decides whether it is in the window."""
     if not len(ended := history.tables.read("repair_ended")):
         return
-    for record in tree.completed_repairs(ended.to_pandas(), history.window).to_dict("records"):
+    for record in tree.completed_repairs(ended.to_pandas(), (-math.inf, math.inf)).to_dict("records"):
         host = record["node"]
         noticed = round(record["t"] - record["seconds"], 6)
         old_id = record["reconfiguration_id"] if isinstance(record["reconfiguration_id"], str) else None
@@ -113,9 +121,10 @@ def _repairs(history: History) -> Iterator[Replacement]:
         new_id, new_link = _new_link(history, old_id)
         lost = None if old_peer is None else _contact_lost(history, old_id, old_peer, noticed)
         since = _since(history, lost, noticed)
-        yield Replacement(
+        repair = Replacement(
             "repair", 0, host, old_peer, new_link, lost, noticed, record["t"], since, math.inf, (old_id, new_id)
         )
+        yield repair, noticed
 
 
 def _new_link(history: History, old_id: str | None) -> tuple[str | None, tuple[int, int] | None]:
@@ -133,12 +142,10 @@ def _contact_lost(history: History, link: str | None, peer: int, noticed: float)
     return min((t for t in times if t <= noticed), default=None)
 
 
-def _handoffs(history: History) -> Iterator[Replacement]:
-    start, end = history.window
+def _handoffs(history: History) -> Iterator[tuple[Replacement, float]]:
+    """Yield each handoff with the time (s) that decides whether it is in the window."""
     for move in history.rows("moves", "moved", True):
         device = move["device"]
-        if not start <= move["at"] < end:
-            continue
         attachments = [row for row in history.rows("moves", "device", device) if row["at"] < move["at"]]
         previous = max(attachments, key=itemgetter("at"))
         departures = history.between("device_detached", "node", device, previous["at"], move["at"])
@@ -148,7 +155,7 @@ def _handoffs(history: History) -> Iterator[Replacement]:
         since = _since(history, noticed if is_planned and lost is None else lost, noticed)
         later = history.between("device_detached", "node", device, math.nextafter(move["at"], math.inf), math.inf)
         delay = move["admission_delay"]
-        yield Replacement(
+        handoff = Replacement(
             kind="handoff",
             number=0,
             host=device,
@@ -158,8 +165,9 @@ def _handoffs(history: History) -> Iterator[Replacement]:
             noticed=noticed,
             restored=None if delay is None else round(move["at"] + delay, 6),
             since=max(since, previous["at"] + (previous["admission_delay"] or 0.0)),
-            until=later[0]["t"] if later else end + history.run.deadline,
+            until=later[0]["t"] if later else max(history.window[1], move["at"]) + history.run.deadline,
         )
+        yield handoff, move["at"]
 
 
 def _attachment_lost(history: History, attachment: Row, noticed: float) -> float | None:

@@ -38,6 +38,8 @@ from roamcast.util.source_digest import RESULT_PACKAGES, source_digest
 
 TIMEOUT = 4 * 3600  # s per run; enough for the classic 900 s with 50 busy hosts on a slow machine
 MAX_ATTEMPTS = 3  # of a run that is not valid
+# The captures that a run records only for its own analysis take at most this many bytes, over all hosts.
+MAX_TEMPORARY_CAPTURES = 1 << 30
 _SCRATCH = "roamcast-run-"  # prefix of temporary folders, followed by the user id and the process id
 
 
@@ -161,6 +163,13 @@ def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
     )
     run_id = params["run_id"]
     folder = params["folder"]
+    # The cost of repairs and handoffs is read from captures, which slow a simulation down only slightly.
+    has_repairs = scenario.node.tree != "none" or bool(scenario.workload.roam)
+    captures_temporarily = not folder and scenario.run.world == "sim" and has_repairs
+    if captures_temporarily:
+        limit = MAX_TEMPORARY_CAPTURES // len(scenario.names)
+        capturing = scenario.run.model_copy(update={"capture": True, "capture_limit": limit})
+        scenario = scenario.model_copy(update={"run": capturing})
     with _scratch_folder() as scratch:
         path = Path(folder, RUN_DIRECTORIES, run_id) if folder else scratch / "run"
         tables = Warehouse(Path(folder or scratch, WAREHOUSE)).partition(run_id)
@@ -175,6 +184,8 @@ def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
         if root:  # or the run's settings and warnings would differ from worker to worker
             manifest = path / "manifest.json"
             manifest.write_text(manifest.read_text().replace(json.dumps(root)[1:-1], ""))
+        if captures_temporarily:
+            _drop_capture_note(path / "manifest.json")
         result = analyse_run(
             path, tables, setting=params["setting"], keep_records=bool(folder), report=params.get("report", False)
         )
@@ -185,6 +196,13 @@ def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
             "cpu": round(cpu, 3),
             "files": {str(file.relative_to(scratch / WAREHOUSE)): file.read_bytes() for file in files},
         }
+
+
+def _drop_capture_note(path: Path) -> None:
+    """Remove the warning about cut captures from a manifest, since the user has not asked for any captures."""
+    manifest = json.loads(path.read_text())
+    manifest["notes"] = [note for note in manifest["notes"] if "run.capture_limit" not in note]
+    path.write_text(json.dumps(manifest))
 
 
 def _is_running(pid: int) -> bool:

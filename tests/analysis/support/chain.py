@@ -23,6 +23,7 @@ from roamcast.analysis.network.forest import Forest, TreeStates
 from roamcast.analysis.network.modes import BroadcastTimes
 from roamcast.analysis.network.reachability import ContactGraph
 from roamcast.analysis.network.roaming import AssociationIndex
+from roamcast.analysis.network.uptime import UptimeHistory
 
 A, B = "0-1.00000001", "1-2.00000001"
 EVENT = "0.1.1"
@@ -67,6 +68,8 @@ def positions(*fixes: tuple[float, float], starts: tuple[float, ...] = ()) -> Po
 
 
 def chain(
+    *,
+    absent=(),
     up=None,
     subscribed=((2, 0, END),),
     requested=None,
@@ -91,7 +94,8 @@ def chain(
         return columns("hash client node up down", [("all", "app", *row) for row in rows])
 
     spans = dict.fromkeys(range(3), ALWAYS) | (up or {})
-    uptime = UptimeIndex(columns("node up down", [(host, *span) for host in spans for span in spans[host]]))
+    incarnations = columns("node up down", [(host, *span) for host in spans for span in spans[host]])
+    uptime = UptimeIndex(incarnations)
     config = MeasurementConfig((5, 50), grace=1, deadline=5, radio_known=True, treeless=False, retransmits=True)
     evidence = Evidence(
         forest=forest(A, B),
@@ -113,6 +117,9 @@ def chain(
     state = NetworkState(
         config=config._replace(**take(config._fields)),
         uptime=uptime,
+        uptime_history=UptimeHistory(
+            pd.DataFrame(incarnations), pd.DataFrame(absent, columns=["host", "t", "seconds"])
+        ),
         filters=FilterIndex({"all": []}),
         subscriptions=SubscriptionIndex(subscriptions(requested or subscribed), subscriptions(subscribed), uptime),
         positions=positions(),
