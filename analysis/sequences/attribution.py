@@ -48,6 +48,8 @@ TYPES = {
 
 def purpose(message: Message) -> str:
     """Return "reconciliation", "backfill", or "control" for a message that replaces the link itself."""
+    if message.type == "REPLACED":  # The tree reports its new link, whichever reconciler runs.
+        return "control"
     if message.type in _ROUTING_UPDATES or message.type in _RECONCILIATION:
         return "reconciliation"
     if message.type in _BACKFILL or message.type in _CLIENT_EVENTS:

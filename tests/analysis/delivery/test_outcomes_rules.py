@@ -92,6 +92,27 @@ def test_a_row_has_the_subscribers_speed_and_the_time_since_the_tree_changed():
     ]
 
 
+def test_a_loss_at_a_host_that_has_just_restarted_has_a_reason():
+    facts = {"up": {2: [(0, 5), (9.5, END)]}, "requested": [(2, 0, END)]}
+    [row] = evaluate(subscribed=[(2, 9.5, END)], radio=radio(b_from=16), **facts).outcomes.to_pylist()
+    assert (row["node_down"], row["subscriber_up"], row["reason"]) == (True, True, "partitioned")
+    [(detail,)] = rows("detail", subscribed=[(2, 10.5, END)], **facts)
+    assert "not yet subscribed again" in detail
+
+
+@pytest.mark.parametrize(
+    ("facts", "expected"),
+    [
+        ({}, (10, 10, 0)),
+        ({"up": {0: [(0, 2), (3, END)], 2: [(0, 5), (9.5, END)]}}, (0.5, 7, 0)),
+        ({"up": {1: [(0, 4)], 2: [(0, 5), (11, END)]}}, (None, 10, 2)),
+        ({"up": {1: [(0, 4)]}, "absent": [(1, 4, 20), (7, 0, END)]}, (10, 10, 0)),
+    ],
+)
+def test_a_row_has_the_time_since_both_hosts_started_and_the_hosts_that_are_down(facts, expected):
+    assert rows("since_subscriber_start", "since_publisher_start", "hosts_down", **facts) == [expected]
+
+
 def test_rows_keep_the_order_of_publication_across_batches(monkeypatch):
     monkeypatch.setattr("roamcast.analysis.delivery.outcomes.BATCH_ROWS", 2)
     events = {id: chain(at=at)[1] for id, at in [("0.1.1", 12), ("0.1.3", 11), ("0.1.2", 11)]}

@@ -329,7 +329,8 @@ def test_every_outcome_equals_the_recomputation(analysed):
                     column
                 )
             assert row["speed"] == pytest.approx(trajectories[node].speed(t), abs=1e-3)
-            if in_time or not alive:
+            assert row["subscriber_up"] == oracle.up(node, t, until)
+            if in_time or not row["subscriber_up"]:
                 assert pd.isna(row["reason"])
             else:
                 expected = oracle.reason(event, source, t, node, bound, got[0] if got else None)

@@ -21,7 +21,9 @@ def add(warehouse: Warehouse, name: str, nodes=(1, 2, 3), **keys) -> None:
     tables = warehouse.partition(name)
     tables.clear()
     for part, node in enumerate(nodes):
-        tables.write("uptime", pd.DataFrame({"node": [node], "up": [0.0], "down": [float(ord(name))]}), part)
+        tables.write(
+            "uptime", pd.DataFrame({"node": [node], "up": 0.0, "down": float(ord(name)), "in_window": True}), part
+        )
     tables.write("runs", pa.Table.from_pylist([keys or {"speed": 1.0}]))
     tables.write("moves", pd.DataFrame())
     tables.commit(setting=name)

@@ -14,7 +14,7 @@ from roamcast.analysis.io.schema import arrow_schema
 from roamcast.analysis.io.warehouse import Warehouse, begin_analysis, run_id, run_tables
 from tests.analysis.support.ingest import tiny_run
 
-UPTIME = pd.DataFrame({"node": [3], "up": [0.0], "down": [9.0]})
+UPTIME = pd.DataFrame({"node": [3], "up": [0.0], "down": [9.0], "in_window": [True]})
 
 
 def commit_empty(path):
@@ -33,7 +33,7 @@ def test_only_committed_runs_are_visible(tmp_path):
     for name in "ab":
         store.partition(name).commit()
     store.partition("a").clear()
-    assert store.read("uptime").to_pylist() == [{"run_id": "b", "node": 3, "up": 0.0, "down": 9.0}]
+    assert store.read("uptime").to_pylist() == [{"run_id": "b", "node": 3, "up": 0.0, "down": 9.0, "in_window": True}]
 
 
 def test_pandas_reads_a_table_folder_directly(tmp_path):

@@ -12,6 +12,8 @@ from roamcast.analysis.network.intervals import build_intervals
 from roamcast.analysis.network.outages import find_outages
 from tests.analysis.support.rundirs import Log
 
+NO_CLOSINGS = pd.DataFrame(columns=["node", "link", "t"])
+
 
 def intervals_of(log: Log):
     rows = {kind: [] for kind in KEPT}
@@ -62,7 +64,7 @@ def test_a_link_that_is_cut_and_restored_in_one_instant_is_one_outage():
     log.contact(0, 1, 20.0)
     log.link(0, 1, 1.0)
     intervals = intervals_of(log)
-    outages = find_outages(intervals.tree_links, intervals.contacts, intervals.uptime, 60.0)
+    outages = find_outages(intervals.tree_links, intervals.contacts, intervals.uptime, 60.0, {}, NO_CLOSINGS)
     assert outages["outcome"].tolist() == ["returned"]
 
 
@@ -80,7 +82,9 @@ def test_memory_is_not_quadratic_in_the_number_of_restarts():
     tracemalloc.start()
     try:
         intervals = intervals_of(log)
-        outages = find_outages(intervals.tree_links, intervals.contacts, intervals.uptime, 10.0 * restarts)
+        outages = find_outages(
+            intervals.tree_links, intervals.contacts, intervals.uptime, 10.0 * restarts, {}, NO_CLOSINGS
+        )
         peak = tracemalloc.get_traced_memory()[1]
     finally:
         tracemalloc.stop()

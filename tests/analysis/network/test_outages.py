@@ -13,6 +13,7 @@ from scipy.sparse import coo_array
 from scipy.sparse.csgraph import connected_components
 
 from roamcast.analysis.network.outages import find_outages, outage_facts, survival
+from roamcast.analysis.network.uptime import departures
 
 END = 100.0
 
@@ -21,13 +22,18 @@ def frame(rows: list[tuple], *columns: str) -> pd.DataFrame:
     return pd.DataFrame(rows, columns=columns)
 
 
-def outages_of(tree: list[tuple], radio: list[tuple], uptime: list[tuple] = ()) -> pd.DataFrame:
-    """tree: (link, i, j, up, down); radio: (i, j, up, down); lives: (node, up, down), else up throughout."""
+def outages_of(
+    tree: list[tuple], radio: list[tuple], uptime: list[tuple] = (), closings: list[tuple] = ()
+) -> pd.DataFrame:
+    """tree: (link, i, j, up, down); radio: (i, j, up, down); uptime: (node, up, down); closings: (node, link, t)."""
+    incarnations = frame(list(uptime) or [(host, 0.0, END) for host in range(9)], "node", "up", "down")
     return find_outages(
         frame(tree, "link", "i", "j", "up", "down"),
         frame(radio, "i", "j", "up", "down"),
-        frame(list(uptime) or [(host, 0.0, END) for host in range(9)], "node", "up", "down"),
+        incarnations,
         END,
+        departures(incarnations, frame([], "node", "t"), END),
+        frame(list(closings), "node", "link", "t"),
     )
 
 
@@ -162,7 +168,9 @@ def test_outage_facts():
         "seconds",
         "outcome",
     )
+    outages["cause"] = ["radio", "crash", "stop", "radio", "radio", "crash", "radio"]
     result = outage_facts(outages)
+    assert result.departures == 2
     assert (result.counted, result.censored, result.no_path, result.returned) == (5, 2, 1, 1)
     assert result.median == 4.0
     assert math.isnan(result.p95)
@@ -179,7 +187,7 @@ def test_outage_facts():
 @pytest.mark.parametrize("last, prompt", [("path_lost", math.nan), ("ended", math.nan), ("joined", 1.0)])
 def test_the_prompt_share_is_undefined_after_early_censoring(last, prompt):
     outages = frame([(10.0, 10.1, 0.2, "joined"), (20.0, 20.1, 0.3, last)], "lost", "noticed", "seconds", "outcome")
-    assert outage_facts(outages).prompt == pytest.approx(prompt, nan_ok=True)
+    assert outage_facts(outages.assign(cause="radio")).prompt == pytest.approx(prompt, nan_ok=True)
 
 
 def test_an_end_that_goes_down_has_not_noticed_the_loss():
@@ -187,3 +195,28 @@ def test_an_end_that_goes_down_has_not_noticed_the_loss():
     result = outages_of([("a", 0, 1, 1.0, 20.1)], radio, [(0, 0.0, END), (1, 0.0, 20.1), (2, 0.0, END)])
     assert only(result)[0] == "path_lost"
     assert math.isnan(only(result)[3])
+
+
+def test_a_host_that_goes_down_leaves_a_gap_for_each_neighbor_but_one():
+    star = [(f"to {leaf}", 0, leaf, 1.0, 20.0) for leaf in (1, 2, 3, 4)]
+    tree = [*star, ("b", 1, 2, 21.0, END), ("c", 2, 3, 22.5, END)]
+    radio = [*(link[1:] for link in star), (1, 2, 0.0, END), (2, 3, 0.0, END)]
+    result = outages_of(tree, radio, [(0, 0.0, 20.0)], closings=[(1, "to 1", 20.75), (2, "to 2", 20.5)])
+    assert result[["link", "i", "j", "cause", "departed", "noticed", "seconds", "outcome"]].to_numpy().tolist() == [
+        ["to 2", 1, 2, "crash", 0, 20.5, 1.0, "joined"],
+        ["to 3", 1, 3, "crash", 0, 20.75, 2.5, "joined"],
+        ["to 4", 1, 4, "crash", 0, 20.75, 0.0, "no_path"],
+    ]
+
+
+def test_adjacent_hosts_that_go_down_together_leave_one_gap_between_the_survivors():
+    chain = [(str(host), host, host + 1, 1.0, 20.0) for host in range(3)]
+    radio = [*(link[1:] for link in chain), (0, 3, 0.0, END)]
+    result = outages_of([*chain, ("new", 0, 3, 21.0, END)], radio, [(1, 0.0, 20.0), (2, 0.0, 20.0)])
+    assert result[["i", "j", "seconds", "outcome"]].to_numpy().tolist() == [[0, 3, 1.0, "joined"]]
+
+
+def test_a_departure_is_orderly_if_its_own_incarnation_recorded_a_stop_before_the_end():
+    uptime = frame([(0, 0.0, 10.0), (0, 10.0, 20.0), (0, 30.0, END)], "node", "up", "down")
+    stops = frame([(0, 10.0), (0, END)], "node", "t")
+    assert departures(uptime, stops, END) == {(0, 10.0): "stop", (0, 20.0): "crash"}

@@ -161,7 +161,7 @@ def test_each_move_has_a_row(result):
         3,
         2,
     )
-    assert result.tables.read("moves").to_pandas().shape == result.moves.shape
+    assert result.tables.read("moves").drop_columns("in_window").shape == result.moves.shape
 
 
 def test_roaming_metrics(result):

@@ -51,9 +51,10 @@ class Network:
         for host in hosts:
             self.files[host] += build.pcap([frame], start=t)[FILE_HEADER:]
 
-    def read(self, *types: str, spans=ALWAYS, world="sim", **manifest) -> list[Message] | None:
+    def read(self, *types: str, spans=ALWAYS, world="sim", with_sizes=False, **manifest) -> list[Message] | None:
         files = {f"{host}.pcap": content for host, content in self.files.items()}
-        return read_messages(build.field_run(self._folder, files, world, **manifest), types, spans)
+        found = read_messages(build.field_run(self._folder, files, world, **manifest), types, spans)
+        return found if with_sizes or found is None else [one._replace(size=0) for one in found]
 
 
 @pytest.fixture
@@ -212,3 +213,12 @@ def test_captures_that_may_lack_frames_are_not_read(network, run):
 def test_a_run_without_captures_has_no_messages(network):
     network.files.clear()
     assert network.read("HELLO") is None
+
+
+def test_the_sizes_of_the_messages_add_up_to_their_datagrams(network):
+    second = data(SUB, 2, 1)
+    shared = network.send(1, 0, 1, data(SUB, 1, 1), second)
+    parts = [network.send(2, 0, 1, fragment(part, 3 + k, last=k == 2)) for k, part in enumerate(thirds(SUB))]
+    own_size = len(cbor2.dumps(second))
+    sizes = [one.size for one in network.read("SUB", with_sizes=True)]
+    assert sizes == [len(shared) - own_size, own_size, sum(map(len, parts))]

@@ -84,6 +84,8 @@ def test_the_last_time_bin_includes_the_end_of_the_window():
         ("distance", "hops_mean", {"1": 1, "2": 2, "3": 3}),
         ("speed", "delivered", {"0 to 0.5": 60, "0.5 to 1.5": 30, "3 to 7": 0}),
         ("change", "expected", {"none before": 40, "0.5 to 1": 8, "1 to 2": 8, "2 to 5": 24, "5 to 10": 40}),
+        ("hosts_down", "expected", {"0": 120}),
+        ("publisher_start", "expected", {"10 to 30": 80, "30 and more": 40}),
         ("time", "expected", {f"{start} to {start + 5}": 20 for start in range(10, 40, 5)}),
     ],
 )
