@@ -148,7 +148,6 @@ def test_the_sums_of_a_random_run_equal_its_metrics_and_its_captures_up_to_a_rem
     is_ambiguous = [any(0 <= t - cause + 1e-6 <= AFTERMATH for cause in other_causes) for t in messages["t"]]
     certain = totals(messages[~pd.Series(is_ambiguous)], UPDATES)
     attributed = sums(pd.concat([rows for rows in (repairs, handoffs) if len(rows)]), "reconciliation")
-    print(certain, attributed, totals(messages, UPDATES))
     for least, value, most in zip(certain, attributed, totals(messages, UPDATES), strict=True):
         assert 0 < least <= value <= most
 
