@@ -51,17 +51,29 @@ def describe(scenario: Scenario) -> str:
 
 
 def warnings(scenario: Scenario) -> Iterator[Diagnostic]:
-    """Warn if a file of links names all hosts, like a survey, but the radio model adds others. Raises TraceError."""
-    if not isinstance(scenario.radio.links, str) or (table := scenario.link_table()) is None or table.complete:
+    """Warn if the radio model adds links to a table that is meant to list them all. Raises TraceError.
+
+    That holds for a trace's own table, such as EMANE's path losses, and for a file of links that names every host.
+    """
+    trace = scenario.trace()
+    is_of_trace = trace is not None and trace.link_table is not None
+    if not is_of_trace and not isinstance(scenario.radio.links, str):
+        return
+    if (table := scenario.link_table()) is None or table.complete:
         return
     listed = {(min(pair), max(pair)) for pair in table.rows[["sender", "receiver"]].tolist()}
-    if len({host for pair in listed for host in pair}) < len(scenario.names):
+    if is_of_trace:
+        key = "mobility.trace"
+        hint = "give such pairs a path loss too, such as 200 dB for no link"
+    elif len({host for pair in listed for host in pair}) == len(scenario.names):
+        key = "radio.links"
+        hint = "give such pairs a delivery ratio of 0 in both directions, or remove [mobility]"
+    else:
         return
     if unlisted := sorted(set(_two_way_links(scenario, scenario.movement(), 0.0)) - listed):
         example = " and ".join(map(scenario.naming.describe, unlisted[0]))
         message = f"the radio model links {len(unlisted):,} pairs that have no row in the table, such as {example}"
-        hint = "give such pairs a delivery ratio of 0 in both directions, or remove [mobility]"
-        yield Diagnostic("unlisted-links", "radio.links", message, hint)
+        yield Diagnostic("unlisted-links", key, message, hint)
 
 
 def _two_way_links(

@@ -2,53 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 
 import numpy as np
 
 from roamcast.diagnostics import Diagnostic
 from roamcast.mobility.movement import Movement
-from roamcast.mobility.trajectory import Trajectory
 
-_MIN_GENERATED_LEGS = 20  # a shorter script may be meant to end at rest
-_STOPPED_SHARE = 0.1  # of the hosts, at the start of the tail
 _MAX_TAIL_SHARE = 0.05  # of the time in use
 _MIN_POSITIONS = 10  # needed to call another position far away
 
 
-def tail_length(trajectories: Sequence[Trajectory], duration: float) -> float:
-    """Return the time (s) at the end of a trace in which no leg begins and hosts rest longer than in any pause.
-
-    A generator such as ns-2's `setdest -t 200` begins no leg after 200 s, but writes the last legs in full. The
-    slowest can take ten times as long, while the other hosts have stopped for good.
-    """
-    begins = list[np.ndarray]()
-    arrivals = list[float]()
-    pause = 0.0
-    for trajectory in trajectories:
-        moves = np.flatnonzero((trajectory.points[1:] != trajectory.points[:-1]).any(axis=1))
-        if len(moves):
-            begins.append(trajectory.times[moves])
-            arrivals.append(float(trajectory.times[moves[-1] + 1]))
-            pause = max(
-                pause, float((begins[-1] - np.append(trajectory.times[0], trajectory.times[moves[:-1] + 1])).max())
-            )
-    if sum(map(len, begins)) < _MIN_GENERATED_LEGS:
-        return 0.0
-    last = max(float(times[-1]) for times in begins)
-    return max(0.0, duration - max(last, float(np.quantile(arrivals, _STOPPED_SHARE)) + pause))
-
-
-def usable_end(movement: Movement, start: float, end: float) -> float:
-    """Return the start of the tail (s) if the tail covers over 5 % of [start, end], and otherwise `end`."""
-    begin = movement.duration - movement.tail
-    return begin if movement.tail and end - begin > _MAX_TAIL_SHARE * (end - start) else end
-
-
 def check_tail(movement: Movement, key: str, start: float, end: float) -> Iterator[Diagnostic]:
-    """Warn if [start, end] (s) reaches far into the tail."""
-    if (begin := usable_end(movement, start, end)) != end:
-        message = f"no leg begins after {begin:.0f} s, and hosts stop one by one until {movement.duration:.0f} s"
+    """Warn if the tail covers over 5 % of [start, end] (s)."""
+    stop = movement.end
+    if movement.tail and end - (stop + movement.end_margin) > _MAX_TAIL_SHARE * (end - start):
+        message = f"no leg begins after {stop:.0f} s, and hosts stop one by one until {movement.duration:.0f} s"
         yield Diagnostic("trace-tail", key, message, "use only the time for which the trace was generated")
 
 

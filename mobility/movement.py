@@ -30,7 +30,9 @@ class Movement:
         duration_source: The origin of `duration`, such as "from its header"; "" without a trace.
         warnings: Consequences on which the user probably has to act.
         assumptions: Phrases for `summary` on the cleaning and the defaults, such as "heights ignored".
-        tail: s at the end in which the last legs only run out (`lint.tail_length`).
+        tail: s at the end in which the last legs only run out (see `extent`).
+        end_margin: s by which the generator may have stopped later than the estimate `end`.
+        open_ended: Whether the hosts are meant to stay where their paths end, so that a run may outlast `duration`.
         time_offset: The time in the file (s) that is 0 here.
         origin: The point on Earth at x = y = 0, if known.
         projected: Whether the trace was in degrees, so that x points east and y north.
@@ -49,6 +51,8 @@ class Movement:
         warnings: Sequence[Diagnostic] = (),
         assumptions: Sequence[str] = (),
         tail: float = 0.0,
+        end_margin: float = 0.0,
+        open_ended: bool = False,
         time_offset: float = 0.0,
         origin: Origin | None = None,
         projected: bool = False,
@@ -66,6 +70,8 @@ class Movement:
         self.assumptions = tuple(assumptions)
         self.duration_source = duration_source
         self.tail = tail
+        self.end_margin = end_margin
+        self.open_ended = open_ended
         self.time_offset = time_offset
         self.origin = origin
         self.projected = projected
@@ -96,6 +102,11 @@ class Movement:
         return len(self.names)
 
     @property
+    def end(self) -> float:
+        """The time (s) at which the `tail` begins, or else the duration."""
+        return round(self.duration - self.tail, 6) if self.tail else self.duration
+
+    @property
     def is_graph(self) -> bool:
         """Whether this is a static topology, whose links never end."""
         if self.link_table is not None and self.link_table.rows["time"].any():
@@ -116,7 +127,7 @@ class Movement:
             width, depth = np.ptp(np.concatenate(paths), axis=0)
             facts.append(f"{width:.0f} x {depth:.0f} m")
             if with_speed and (speed := self.mean_speed()) is not None:
-                period = f" in the first {self.duration - self.tail:.0f} s" if self.tail else ""
+                period = f" in the first {self.end:.0f} s" if self.tail else ""
                 facts.append(f"mean speed {speed:.3g} m/s{period}")
         if self.link_table is not None:
             facts.append(self.link_table.summary())
@@ -127,7 +138,7 @@ class Movement:
 
         Return None without positions, or if no host exists for any time.
         """
-        end = self.duration - self.tail
+        end = self.end
         if self.links is not None or end <= 0:
             return None
         distance = seconds = 0.0

@@ -21,7 +21,7 @@ IDLE = 0.99  # share of a trace; if nothing happens for that long, its clock did
 
 
 def period(movement: Movement) -> tuple[float, float]:
-    """Return the start and end (s) of the statistics: from the first record, but not before 0, to the duration.
+    """Return the start and end (s) of the statistics: from the first record, but not before 0, up to the tail.
 
     Contact traces and ns-2 files may begin at 0 long before their first contact or move; they then count from that.
     A snapshot, which has no duration, counts as one second.
@@ -31,9 +31,20 @@ def period(movement: Movement) -> tuple[float, float]:
         return start, start + (movement.duration or SNAPSHOT)
     links = movement.links
     events = movement.segments.begin[movement.segments.velocity.any(axis=1)] if links is None else links.up
-    if start == 0 and len(events) and IDLE * movement.duration < events.min() < movement.duration:
+    if start == 0 and len(events) and IDLE * movement.end < events.min() < movement.end:
         start = float(events.min())
-    return start, movement.duration if movement.duration > start else start + SNAPSHOT
+    return start, movement.end if movement.end > start else start + SNAPSHOT
+
+
+def run_duration(movement: Movement, start: float) -> float | None:
+    """Return the duration (s) of a run that replays a trace from `start` (s), in whole seconds if it is that long.
+
+    Return None for a graph or a snapshot, which fit any duration, and if nothing follows `start`.
+    """
+    remaining = round(period(movement)[1] - start, 6)
+    if movement.is_graph or movement.duration <= 0 or remaining <= 0:
+        return None
+    return int(remaining) or remaining
 
 
 def before_zero(movement: Movement) -> float:

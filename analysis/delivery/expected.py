@@ -4,8 +4,8 @@ Liveness (jaeger-self-managing-thesis, definition 5) requires delivery to every 
 published at p is expected at each client that had some matching subscription throughout [p - grace, p + deadline],
 and whose host was up throughout that time. An event for an area also needs the host to stay in it (areas.py).
 
-An event's lifetime can shorten the deadline. A retained value is also expected at each later subscriber, as if it had
-been published at the moment of the subscription.
+An event's lifetime or the end of the run can shorten the deadline. A retained value is also expected at each later
+subscriber, as if it had been published at the moment of the subscription.
 """
 
 from __future__ import annotations

@@ -104,7 +104,7 @@ class LossClassifier:
             if recovered and evidence.is_durable(name)
         }
         self._trace = EventTrace(event, fetched_by)
-        self._deadline = min(due + state.config.deadline, event.expires)
+        self._deadline = min(state.config.due(due), event.expires)
         self._for_late_subscriber = due > event.published
         self._was_up = state.uptime.was_up
 

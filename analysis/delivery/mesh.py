@@ -27,7 +27,7 @@ class MeshTrace:
         self._state = state
         self._holders = holders
         self._selfish = selfish
-        deadline = event.published + state.config.deadline
+        deadline = state.config.due(event.published)
         self._unrecorded = state.unknown_periods.hosts(event.published, deadline)
         self._sent = sorted((row for row in event.records("event_sent") if row[0] <= deadline), key=lambda row: row[:2])
         self._hears: defaultdict[int, set[int]] = defaultdict(set)  # by receiver

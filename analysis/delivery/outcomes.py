@@ -140,7 +140,7 @@ def _demands(state: NetworkState, event: PublishedEvent, subscribers: Subscriber
     published = event.published
     (start, end) = state.config.window
     if start <= published <= end:
-        deadline = round_time(min(published + config.deadline, event.expires))
+        deadline = round_time(min(config.due(published), event.expires))
         yield _Demand(published, deadline, subscribers.expected(round_time(published - config.grace), deadline))
     if (replaced := state.retained_until.get(event.id)) is not None:
         for client, subscribed in subscribers.joining(round_time(published - config.grace)):
@@ -148,7 +148,7 @@ def _demands(state: NetworkState, event: PublishedEvent, subscribers: Subscriber
             if state.unknown_periods.overlaps(event.source, published, since):  # the value may have been replaced
                 continue
             if start <= since <= end and since < min(replaced, event.expires):
-                deadline = round_time(min(since + config.deadline, event.expires))
+                deadline = round_time(min(config.due(since), event.expires))
                 if subscribers.is_subscribed(client, since, deadline):
                     yield _Demand(since, deadline, [(client, False)])
 
@@ -273,7 +273,7 @@ def _count_arrivals(attachments: AssociationIndex, event: Event, totals: EventTo
 
 
 def _count_leavers(state: NetworkState, event: PublishedEvent, subscribers: Subscribers, totals: EventTotals) -> None:
-    deadline = round_time(event.published + state.config.deadline)
+    deadline = round_time(state.config.due(event.published))
     for client in subscribers.leaving(event.published, deadline):
         addressed = event.area is None or state.positions.was_in(event.area, client[0], event.published)
         if addressed and client[0] != event.source:

@@ -30,6 +30,11 @@ class MeasurementConfig(NamedTuple):
     treeless: bool
     retransmits: bool
     clocks: Mapping[int, float] = {}  # see Run.clocks
+    ended: float = math.inf
+
+    def due(self, since: float) -> float:
+        """Return the time by which an event has to arrive: one deadline after `since`, or at the end of the run."""
+        return min(since + self.deadline, self.ended)
 
     def max_clock_offset(self, first: int, second: int) -> float | None:
         """Return the largest possible offset between two hosts' clocks, or None if they share a clock."""
@@ -53,7 +58,7 @@ class Run:
     deadline: float
     window: tuple[float, float]  # events published in this interval count
     hosts: dict[int, str]  # names by id
-    area: tuple[float, float] | None  # width and height in m
+    area: tuple[float, float] | None  # width and height in m, if the area begins at the origin
     scenario: dict[str, Any] = field(repr=False)
     manifest: dict[str, Any] = field(repr=False)  # empty if missing or unreadable
     logs: tuple[AnyPath, ...] = ()  # the record files of the hosts, then the world's
@@ -90,7 +95,14 @@ class Run:
     def measurement(self) -> MeasurementConfig:
         """The settings that the delivery analysis needs."""
         return MeasurementConfig(
-            self.window, self.grace, self.deadline, self.radio_known, self.treeless, self.retransmits, self.clocks
+            self.window,
+            self.grace,
+            self.deadline,
+            self.radio_known,
+            self.treeless,
+            self.retransmits,
+            self.clocks,
+            self.duration,
         )
 
     @property
@@ -203,9 +215,11 @@ def read(location: PathLike) -> Run:
 def with_end(run: Run, last: float) -> Run:
     """Return the run with a known end. A killed run ended with its last record, at `last` s.
 
-    The window shrinks to the events whose deadline is before the end.
+    If the run was cut short, the window shrinks to the events whose deadline is before the end.
     """
     ended = min(run.duration, last if math.isnan(run.ended) else run.ended)
+    if ended == run.duration:
+        return replace(run, ended=ended)
     start, stop = run.window[0], round(min(run.window[1], ended - run.deadline), 9)  # 10.6 - 0.3 < 10.3
     return replace(run, ended=ended, window=(start, max(start, stop)))
 
@@ -263,7 +277,7 @@ def _parse(path: AnyPath, scenario: dict[str, Any], manifest: dict[str, Any]) ->
         deadline=deadline,
         window=(start, stop),
         hosts=dict(enumerate(map(str, hosts.get("names") or range(hosts.get("count", 0))))),
-        area=(float(area[0]), float(area[-1])) if area else None,
+        area=(float(area[0]), float(area[1])) if area and len(area) == 2 else None,
         scenario=scenario,
         manifest=manifest,
     )

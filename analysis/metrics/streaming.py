@@ -59,6 +59,7 @@ class MetricsCollector:
             radio_known=True,
             treeless=self.treeless,
             retransmits=scenario.node.retransmission,
+            ended=self._run.duration,
         )
         self._sums = WindowSums(self._config.window, scenario.node.traffic_interval)
         self._events: defaultdict[str, Records] = defaultdict(dict)

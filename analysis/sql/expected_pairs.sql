@@ -3,7 +3,7 @@ WITH events AS (
     SELECT
         run_id, event, node AS source, t AS published, attributes,
         round(t - grace, 9) AS start,  -- rounded, because 10.6 - 0.3 < 10.3
-        round(t + least(deadline, lifetime), 9) AS due
+        round(least(t + least(deadline, lifetime), run_end), 9) AS due
     FROM published JOIN measurement USING (run_id)
     WHERE t BETWEEN window_start AND window_end AND NOT exists(attributes, a -> a.name IN ('@area', '@radius'))
 ),

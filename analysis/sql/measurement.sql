@@ -4,5 +4,6 @@ SELECT
     run_window[0] AS window_start,
     run_window[1] AS window_end,
     run_grace AS grace,
-    run_deadline AS deadline
+    run_deadline AS deadline,
+    run_duration AS run_end
 FROM runs

@@ -158,10 +158,11 @@ def _expects_delivery(
         if event.source in retained and host != event.host and run.window[0] <= period.begin <= run.last_measured:
             return True
         if comparisons > MAX_COMPARISONS or (
-            period.begin + run.grace <= event.time <= (period.until or math.inf) - run.deadline
+            period.begin + run.grace <= event.time
+            and run.due(event.time) <= (period.until or math.inf)
             and host != event.host
             and _is_measured(scenario, downtime, event)
-            and not is_down(downtime, host, event.time - run.grace, event.time + run.deadline)
+            and not is_down(downtime, host, event.time - run.grace, run.due(event.time))
         ):
             return True
     return False

@@ -26,6 +26,7 @@ _EFFECTS = {"down": "spent down", "line": "interpolated", "stay": "turned into j
 
 def clean(movement: Movement, format: Format, source: Source) -> Movement:
     """Return the movement with the options and their defaults applied. Raises TraceError."""
+    is_handwritten = movement.open_ended  # the option `absent` has not been applied yet
     if movement.links is None:
         _check_speeds(movement, source)
         movement = _apply_dimensions(movement, source, gps=movement.projected and format.takes("gaps"))
@@ -39,7 +40,7 @@ def clean(movement: Movement, format: Format, source: Source) -> Movement:
         absent = source.options.absent or ("down" if format.lists_present else None)
         if source.options.time_zero == "file" and absent == "down":
             movement = _start_down(movement)
-    return _apply_time_zero(movement, source)
+    return _apply_time_zero(movement, source, is_handwritten)
 
 
 def _check_speeds(movement: Movement, source: Source) -> None:
@@ -95,10 +96,13 @@ def _place_hosts(movement: Movement, source: Source) -> Movement:
 
 
 def _apply_absent(movement: Movement, source: Source) -> Movement:
-    """Apply `absent` to hosts whose records begin late or end early. By default, the reader's choice stands."""
+    """Apply `absent` to hosts whose records begin late or end early.
+
+    By default, the hosts of an open-ended movement stay, and otherwise the reader's choice stands.
+    """
     trajectories = list(movement.trajectories)
     first = _first_time(movement)
-    choice = source.options.absent
+    choice = source.options.absent or ("stay" if movement.open_ended else None)
     last = max(trajectory.times[-1] for trajectory in trajectories)
     for host, trajectory in enumerate(trajectories):
         if not len(trajectory.presence):
@@ -117,7 +121,7 @@ def _apply_absent(movement: Movement, source: Source) -> Movement:
         if late or early:
             source.count(f"hosts {'waiting' if choice == 'stay' else 'down'} outside their records")
             trajectories[host] = Trajectory(trajectory.times, trajectory.points, presence)
-    return movement.replace(trajectories=trajectories)
+    return movement.replace(trajectories=trajectories, open_ended=choice == "stay")
 
 
 def _clip(intervals: np.ndarray, begin: float, end: float) -> np.ndarray:
@@ -260,11 +264,14 @@ def _trim_idle_years(movement: Movement) -> Movement:
     return movement.replace(trajectories=trajectories)
 
 
-def _apply_time_zero(movement: Movement, source: Source) -> Movement:
-    """Apply `time_zero`. By default, keep a warm-up at negative times, and an ordinary wait for the first contact."""
+def _apply_time_zero(movement: Movement, source: Source, is_handwritten: bool) -> Movement:
+    """Apply `time_zero`. By default, keep a warm-up at negative times, and an ordinary wait for the first event."""
     first = _first_time(movement)
     choice = source.options.time_zero
-    max_wait = 0.0 if movement.links is None else max(_HOUR, movement.duration / 2)
+    if movement.links is not None:
+        max_wait = max(_HOUR, movement.duration / 2)
+    else:
+        max_wait = _HOUR if is_handwritten else 0.0
     if first == 0 or choice == "file" or (choice is None and first <= max_wait and movement.duration >= 0):
         if first < 0:
             source.assume(f"{-first:.15g} s before time 0 not replayed")

@@ -55,12 +55,14 @@ class Options(BaseModel):
     no_fix: Literal["use"] | None = Field(None, description="use positions that a GPS receiver marked as having no fix")
     truncated: Literal["keep"] | None = Field(None, description="read a truncated file without a warning")
     time_zero: Literal["first", "file"] | None = Field(
-        None, description="count time from the first record (the default if it is after 0), or keep the file's times"
+        None,
+        description="count time from the first record (the default for a log that begins after 0), "
+        "or keep the file's times",
     )
     absent: Literal["down", "stay"] | None = Field(
         None,
-        description="before its first record and after its last, a host is down, or stays at that position; "
-        "by default down, except in formats of waypoints such as BonnMotion's",
+        description="before its first record and after its last, a host is down, or stays there, so that a run may "
+        "outlast the trace; by default down in logs, but not in handwritten paths or formats of waypoints",
     )
     gaps: Literal["down", "line", "stay"] | None = Field(
         None,

@@ -77,6 +77,11 @@ class Samples:
         self.add(line, host, time, 0.0, 0.0)
         self._rows[_KIND - 7] = _ABSENT
 
+    def time_span(self) -> tuple[float, float]:
+        """Return the first and the last time (s) so far, which are 0 without any sample."""
+        times = self._rows[_TIME::7]
+        return min(times, default=0.0), max(times, default=0.0)
+
     def could_be_degrees(self) -> bool:
         """Return whether there are positions, and all are valid as longitude and latitude."""
         return bool(len(self) and (np.abs(np.frombuffer(self._rows).reshape(-1, 7)[:, _X:_Z]) <= (180, 90)).all())

@@ -53,19 +53,19 @@ class RandomDirection(SpeedRangeModel):
 
     def _mean_leg_time(self) -> float:
         """Estimate the duration of a leg (s) from Cauchy's mean chord: pi * area / perimeter."""
-        return math.pi * math.prod(self.area) / (2 * sum(self.area)) * mean_pace(self.speed)
+        return math.pi * math.prod(self.size) / (2 * sum(self.size)) * mean_pace(self.speed)
 
     def _trajectories(self, count: int, duration: float, seed: int) -> Iterator[Trajectory]:
         return (collect(self._path(stream), duration) for stream in random_streams(count, seed))
 
     def _path(self, stream: Random) -> Iterator[Waypoint]:
         t = -self.ignore
-        (x, y) = random_position(stream, self.area)
+        (x, y) = random_position(stream, self.size)
         heading = stream.uniform(0.0, math.tau)
         speed = steady_speed(stream, self.speed)
         yield t, x, y
         while True:
-            distance, x, y, normal = advance(self.area, x, y, heading, math.inf)
+            distance, x, y, normal = advance(self.size, x, y, heading, math.inf)
             assert normal is not None
             t += distance / speed
             yield t, x, y

@@ -55,7 +55,7 @@ class GaussMarkov(SpeedRangeModel):
         time = count * (self.ignore + duration)
         check_work(time / self.updateFrequency, "updateFrequency", "more time between updates, a shorter ignore")
         if self.bounce:
-            check_work(time * bounce_rate(self.area, self.speed[1]), "area", "a larger area, lower speeds")
+            check_work(time * bounce_rate(self.size, self.speed[1]), "area", "a larger area, lower speeds")
 
     def warnings(self, table: str = "mobility") -> Iterator[Diagnostic]:
         if not (self.bounce and self.uniformSpeed):
@@ -65,14 +65,14 @@ class GaussMarkov(SpeedRangeModel):
         return (collect(self._path(stream), duration) for stream in random_streams(count, seed))
 
     def _path(self, stream: Random) -> Iterator[Waypoint]:
-        here = (-self.ignore, *random_position(stream, self.area))
+        here = (-self.ignore, *random_position(stream, self.size))
         heading = stream.uniform(0.0, math.tau)
         speed = stream.uniform(*self.speed)
         interval = self.updateFrequency * stream.random()  # hosts do not all turn at the same instants
         yield here
         while True:
             if self.bounce:
-                here, heading = yield from reflected_leg(self.area, here, heading, speed, interval)
+                here, heading = yield from reflected_leg(self.size, here, heading, speed, interval)
             else:
                 t, x, y = here
                 here = t + interval, x + speed * interval * math.cos(heading), y + speed * interval * math.sin(heading)
@@ -84,7 +84,7 @@ class GaussMarkov(SpeedRangeModel):
 
     def _inward_heading(self, x: float, y: float, heading: float) -> float:
         """Return the heading back to the area for a host outside it, otherwise `heading`."""
-        dx, dy = (x < 0) - (x > self.area[0]), (y < 0) - (y > self.area[1])
+        dx, dy = (x < 0) - (x > self.size[0]), (y < 0) - (y > self.size[1])
         return math.atan2(dy, dx) if dx or dy else heading
 
     def _limit_speed(self, speed: float) -> float:

@@ -67,7 +67,7 @@ class ReferencePointGroup(SpeedRangeModel):
         check_speed(self.speed)
         check_pause(self.pause)
         if min(self._reference_area()) <= 0:
-            hint = f"expected less than half the area's shorter side ({min(self.area) / 2:g} m)"
+            hint = f"expected less than half the area's shorter side ({min(self.size) / 2:g} m)"
             raise ParameterError("maxdist", f"{self.maxdist:g}", hint)
         legs = 2 * count * (1 + (self.ignore + duration) / (self._mean_leg_time() + sum(self.pause) / 2))
         check_work(legs * MAX_ATTEMPTS / 2, "area", "a larger area, lower speeds, a shorter ignore")
@@ -77,7 +77,7 @@ class ReferencePointGroup(SpeedRangeModel):
 
     def _reference_area(self) -> Pair:
         """Return the size of the reference points' area, which keeps whole groups within the border."""
-        return self.area[0] - 2 * self.maxdist, self.area[1] - 2 * self.maxdist
+        return self.size[0] - 2 * self.maxdist, self.size[1] - 2 * self.maxdist
 
     def _mean_leg_time(self) -> float:
         return waypoint.mean_leg(self._reference_area()) * mean_pace(self.speed)

@@ -54,7 +54,7 @@ class ManhattanGrid(Model):
             found = f"{self.pauseProb:g} with speedChangeProb = {self.speedChangeProb:g}"
             raise ParameterError("pauseProb", found, "expected a sum of 1 or less")
         fast = self.meanSpeed + self.speedStdDev
-        block = min(self.area[0] / self.xblocks, self.area[1] / self.yblocks)
+        block = min(self.size[0] / self.xblocks, self.size[1] / self.yblocks)
         check_work(count * duration * fast / self.updateDist, "updateDist", "a longer distance, lower speeds")
         check_work(count * duration * fast / block, "area", "larger blocks, lower speeds")
         tries = self._max_stretch_time() / (self.updateDist / fast + self.pauseProb * self.maxPause / 2)
@@ -128,7 +128,7 @@ class _Route:
         self._blocks = blocks = grid.xblocks, grid.yblocks
         # the traffic of all streets along an axis, counted in border streets
         traffic = [2 + 2 * grid.turnProb * (blocks[1 - axis] - 1) for axis in (0, 1)]
-        self._axis = axis = stream.choices((0, 1), [grid.area[axis] * traffic[axis] for axis in (0, 1)])[0]
+        self._axis = axis = stream.choices((0, 1), [grid.size[axis] * traffic[axis] for axis in (0, 1)])[0]
         self._sign = stream.choice((-1, 1))
         on_border = stream.random() * traffic[axis] < 2
         street = stream.choice((0, blocks[1 - axis])) if on_border else stream.randrange(1, blocks[1 - axis])
@@ -139,7 +139,7 @@ class _Route:
     def position(self) -> Pair:
         crossing: list[float] = list(self._crossing)
         crossing[self._axis] -= self._sign * self.ahead / self._block()
-        return crossing[0] / self._blocks[0] * self._grid.area[0], crossing[1] / self._blocks[1] * self._grid.area[1]
+        return crossing[0] / self._blocks[0] * self._grid.size[0], crossing[1] / self._blocks[1] * self._grid.size[1]
 
     def go(self, distance: float) -> bool:
         """Move on by at most `ahead` meters, and return whether the host then turns."""
@@ -158,4 +158,4 @@ class _Route:
         return 0 <= self._crossing[self._axis] + sign <= self._blocks[self._axis]
 
     def _block(self) -> float:
-        return self._grid.area[self._axis] / self._blocks[self._axis]
+        return self._grid.size[self._axis] / self._blocks[self._axis]

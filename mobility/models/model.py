@@ -5,9 +5,11 @@ from __future__ import annotations
 import math
 from abc import abstractmethod
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import Annotated, ClassVar
 
-from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, Strict
+from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, Strict, ValidatorFunctionWrapHandler, WrapValidator
+from pydantic_core import PydanticCustomError
 
 from roamcast.diagnostics import Diagnostic
 from roamcast.mobility.models.paths import Pair
@@ -15,6 +17,8 @@ from roamcast.mobility.movement import Movement
 from roamcast.mobility.trajectory import Trajectory
 
 MIN_SPEED = 1e-6  # m/s; slower legs last too long for floating-point times
+# The sides of an area lie between these lengths (m).
+MIN_LENGTH, MAX_LENGTH = 1e-6, 1e9
 MAX_STEPS = 20_000_000  # expected, for all hosts together, to bound time and memory
 
 
@@ -22,13 +26,30 @@ def _constant_as_range(value: object) -> object:
     return (value, value) if type(value) in (int, float) else value
 
 
+def _sides_or_corners(value: object, check_sides: ValidatorFunctionWrapHandler) -> object:
+    """Accept [width, height] or [x_min, y_min, x_max, y_max]."""
+    if not isinstance(value, list | tuple) or len(value) == 2:
+        return check_sides(value)
+    if len(value) == 4 and all(type(number) in (int, float) and abs(number) <= MAX_LENGTH for number in value):
+        x_min, y_min, x_max, y_max = map(float, value)
+        if min(x_max - x_min, y_max - y_min) >= MIN_LENGTH:
+            return x_min, y_min, x_max, y_max
+    hint = "expected [width, height], or [x_min, y_min, x_max, y_max] with each maximum above its minimum"
+    raise PydanticCustomError("hint", "{hint}", {"hint": hint})
+
+
 _OrConstant = BeforeValidator(_constant_as_range)
-Length = Annotated[float, Field(ge=1e-6, le=1e9)]
+Length = Annotated[float, Field(ge=MIN_LENGTH, le=MAX_LENGTH)]
 Speed = Annotated[float, Field(ge=0, le=1e6)]
 Seconds = Annotated[float, Field(ge=0, le=1e9)]
 Probability = Annotated[float, Field(ge=0, le=1)]
 # Strict(False) accepts a TOML list as a pair; the numbers in it stay strict.
-Area = Annotated[tuple[Length, Length], Strict(False), Field(description="m: width and height")]
+Area = Annotated[
+    tuple[Length, ...],
+    Strict(False),
+    WrapValidator(_sides_or_corners),
+    Field(description="m: [width, height] from the origin, or the rectangle [x_min, y_min, x_max, y_max]"),
+]
 Speeds = Annotated[
     tuple[Speed, Speed], Strict(False), _OrConstant, Field(description="m/s: a constant, or [min, max]; uniform")
 ]
@@ -64,11 +85,19 @@ class Model(BaseModel):
     model: str
     area: Area
 
+    @property
+    def size(self) -> Pair:
+        """The width and height (m) of the area."""
+        x_min, y_min, x_max, y_max = (0.0, 0.0, *self.area)[-4:]
+        return x_max - x_min, y_max - y_min
+
     def movement(self, count: int, duration: float, seed: int) -> Movement:
         """Return the 2D movement of hosts "0", "1", ... from 0 to `duration` (s). Raises ParameterError."""
         check_size(count, duration)
         self.check(count, duration)
         paths = [path.window(0.0, duration) for path in self._trajectories(count, duration, seed)]
+        if len(self.area) == 4:
+            paths = [replace(path, points=path.points + self.area[:2]) for path in paths]
         return Movement([str(host) for host in range(count)], paths, duration)
 
     def check(self, count: int, duration: float) -> None:
@@ -84,7 +113,7 @@ class Model(BaseModel):
 
     @abstractmethod
     def _trajectories(self, count: int, duration: float, seed: int) -> Iterator[Trajectory]:
-        """Yield one trajectory per host, covering at least 0 to `duration`."""
+        """Yield one trajectory per host, covering at least 0 to `duration`, in an area of `size` at the origin."""
 
 
 class SpeedRangeModel(Model):

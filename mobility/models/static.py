@@ -30,7 +30,7 @@ class StaticGrid(Model):
         _check_per_host("columns", self.columns or 1, count)
 
     def _trajectories(self, count: int, duration: float, seed: int) -> Iterator[Trajectory]:
-        width, height = self.area
+        width, height = self.size
         columns = self.columns or max(1, min(count, round(math.sqrt(count * width / height))))
         rows = math.ceil(count / columns)
         for host in range(count):
@@ -52,7 +52,7 @@ class StaticRandom(Model):
     def _trajectories(self, count: int, duration: float, seed: int) -> Iterator[Trajectory]:
         for host, stream in enumerate(random_streams(count, seed)):
             share = 1 - host % self.densityLevels / self.densityLevels
-            yield collect([(0.0, *random_position(stream, (share * self.area[0], self.area[1])))], duration)
+            yield collect([(0.0, *random_position(stream, (share * self.size[0], self.size[1])))], duration)
 
 
 def _check_per_host(key: str, value: int, count: int) -> None:

@@ -40,19 +40,19 @@ class RandomWalk(SpeedRangeModel):
         check_speed(self.speed, may_stop=self.mode == "t")
         leg = self.modeDelta * (1.0 if self.mode == "t" else mean_pace(self.speed))
         check_work(count * duration / leg, "modeDelta", "longer legs")
-        check_work(count * duration * bounce_rate(self.area, self.speed[1]), "area", "a larger area, lower speeds")
+        check_work(count * duration * bounce_rate(self.size, self.speed[1]), "area", "a larger area, lower speeds")
 
     def _trajectories(self, count: int, duration: float, seed: int) -> Iterator[Trajectory]:
         return (collect(self._path(stream), duration) for stream in random_streams(count, seed))
 
     def _path(self, stream: Random) -> Iterator[Waypoint]:
         timed = self.mode == "t"
-        here = (0.0, *random_position(stream, self.area))
+        here = (0.0, *random_position(stream, self.size))
         speed = stream.uniform(*self.speed) if timed else steady_speed(stream, self.speed)
         left = self.modeDelta * stream.random()  # the first leg is already under way
         yield here
         while True:
             heading = stream.uniform(0.0, math.tau)
-            here, _ = yield from reflected_leg(self.area, here, heading, speed, left if timed else left / speed)
+            here, _ = yield from reflected_leg(self.size, here, heading, speed, left if timed else left / speed)
             speed = stream.uniform(*self.speed)
             left = self.modeDelta

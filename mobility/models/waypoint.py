@@ -58,10 +58,10 @@ class RandomWaypoint(SpeedRangeModel):
         return table
 
     def check(self, count: int, duration: float) -> None:
-        _check(count, self.area, self.speed, self.pause, duration, self.start)
+        _check(count, self.size, self.speed, self.pause, duration, self.start)
 
     def _trajectories(self, count: int, duration: float, seed: int) -> Iterator[Trajectory]:
-        return iter(random_waypoint(count, self.area, self.speed, self.pause, duration, seed, self.start).trajectories)
+        return iter(random_waypoint(count, self.size, self.speed, self.pause, duration, seed, self.start).trajectories)
 
 
 def random_waypoint(

@@ -36,6 +36,7 @@ SCENARIO_CODES: dict[str, str] = {
     "replaced-list": "A list of tables replaces the list of the base scenario instead of extending it.",
     "short-run": "The run is too short for any delivery to be expected.",
     "window-mismatch": "run.window does not fit the run's duration, warm-up and deadline.",
+    "absent-hosts": "Hosts are down for a part of the trace, and the delivery ratio leaves them out meanwhile.",
     "no-movement": "The run replays a part of the trace in which no host moves.",
     "mobility-model": "A parameter keeps the mobility model from behaving as the model is defined.",
     "isolated-hosts": "Hosts are never, or almost never, in range of another host.",

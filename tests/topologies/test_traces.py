@@ -49,9 +49,9 @@ def test_dimensions_and_jumps_are_played(tmp_path):
 @pytest.mark.parametrize(
     ("name", "text", "hint"),
     [
-        ("x.scen", FIRST + '$ns_ at 1 "$node_(0) setdest 5 16 1"\n', "x.ns_params"),
-        ("x.movements", "0 1 1 20 9 9\n", "x.params"),
-        ("x.txt", "0 1 1 20 9 9\n", "x.params"),
+        ("x.scen", FIRST + '$ns_ at 1.2345 "$node_(0) setdest 5 16 1"\n', "x.ns_params"),
+        ("x.movements", "0 1 1 8.765 4 4 20 9 9\n", "x.params"),
+        ("x.txt", "0 1 1 8.765 4 4 20 9 9\n", "x.params"),
     ],
 )
 def test_a_trace_that_is_too_short_names_the_file_that_declares_more(tmp_path, name, text, hint):
@@ -64,7 +64,8 @@ def test_a_trace_that_is_too_short_names_the_file_that_declares_more(tmp_path, n
 
 @pytest.mark.parametrize(("first", "start", "x"), [(10, 9, 9), (10, 11, 11), (10**9, 11, 11), (10**9, 10**9 + 11, 11)])
 def test_start_counts_from_the_first_record_unless_it_is_beyond_the_duration(tmp_path, first, start, x):
-    scenario = _scenario(tmp_path, "x.csv", f"t,x,y\n{first},0,0\n{first + 100},100,0\n", f"start = {start}")
+    log = "t,x,y\n" + "".join(f"{first + k},{k},0\n" for k in range(101))
+    scenario = _scenario(tmp_path, "x.csv", log, f"start = {start}")
     assert scenario.movement().positions(0)[0, 0] == pytest.approx(x)
 
 

@@ -15,6 +15,7 @@ from typing import Any
 
 from roamcast import mobility
 from roamcast.mobility.io.detect import by_name, side_files
+from roamcast.mobility.statistics import run_duration
 from roamcast.node.schema import config, seeds
 from roamcast.node.schema.ieee80211 import default_rates
 from roamcast.topologies.scenario.errors import HOST_LISTS, MAX_REPORTED, format_problem, key_text, one_line, show
@@ -36,14 +37,6 @@ def apply(path: Path, tables: Tables, read_trace: Callable[[Tables], mobility.Mo
     run.setdefault("name", one_line(path.stem)[:64] or "scenario")
     if run.get("world") == "field" and "mobility" in tables:  # a collected walk, which is replayed
         run["world"] = "sim"
-    duration: Any = run.get("duration")
-    warm_up = run.get("warm_up", 0.0)
-    deadline = run.get("deadline", 10.0)
-    if "window" not in run:
-        numbers = all(
-            type(value) in (int, float) and abs(value) <= MAX_NUMBER for value in (duration, warm_up, deadline)
-        )
-        run["window"] = [float(warm_up), float(duration - deadline)] if numbers else [0.0, 0.0]
     radio = _table(tables, "radio")
     node = _table(tables, "node")
     rates = default_rates(radio.get("standard")) | radio
@@ -77,6 +70,7 @@ def apply(path: Path, tables: Tables, read_trace: Callable[[Tables], mobility.Mo
                 table[key] = str((path.parent / table[key]).resolve())
     explicit = set(_table(tables, "hosts"))
     problems = _complete_hosts(path, tables, read_trace)
+    _complete_window(run)
     link_problems = _complete_from_links(path, tables)
     add_hosts(_table(tables, "hosts"), tables.get("groups"), explicit)
     broken = {"mobility", "hosts"} if problems else set()  # the hosts may be those of the trace
@@ -85,6 +79,26 @@ def apply(path: Path, tables: Tables, read_trace: Callable[[Tables], mobility.Mo
         broken |= {"radio", "hosts"}
     unknown, unresolved = _resolve_host_names(path, tables)
     return problems + unknown, broken | unresolved
+
+
+def _complete_window(run: Tables) -> None:
+    """Measure from the end of the warm-up until one deadline before the end, unless a window is given."""
+    duration: Any = run.get("duration")
+    warm_up = run.get("warm_up", 0.0)
+    deadline = run.get("deadline", 10.0)
+    if "window" not in run:
+        numbers = all(
+            type(value) in (int, float) and abs(value) <= MAX_NUMBER for value in (duration, warm_up, deadline)
+        )
+        run["window"] = [float(warm_up), float(duration - deadline)] if numbers else [0.0, 0.0]
+
+
+def _complete_duration(run: Tables, trace: mobility.Movement, start: Any) -> None:
+    """Replay the rest of the trace without its tail, unless a duration is given."""
+    if "duration" in run or type(start) not in (int, float) or not 0 <= start <= MAX_NUMBER:
+        return
+    if (duration := run_duration(trace, start)) is not None:
+        run["duration"] = duration
 
 
 def _is_explicit(workload: Tables) -> bool:
@@ -140,6 +154,7 @@ def _complete_hosts(path: Path, tables: Tables, read_trace: Callable[[dict[str, 
         return [_trace_problem(path, error)]
     _name_hosts(hosts, trace, len(trace) if not given else hosts.get("count"))
     _choose_radio_model(tables, trace)
+    _complete_duration(_table(tables, "run"), trace, table.get("start", 0.0))
     return []
 
 

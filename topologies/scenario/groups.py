@@ -6,13 +6,16 @@ A "follower" is a host that moves according to [mobility], because it has neithe
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from random import Random
 from typing import Any
 
 import numpy as np
+from pydantic import TypeAdapter, ValidationError
 
 from roamcast.mobility import Movement, Trajectory
 from roamcast.mobility.models import MODELS
+from roamcast.mobility.models.model import Area
 from roamcast.topologies.scenario.schema.groups import MAX_GROUP_SIZE, Group
 from roamcast.topologies.scenario.schema.mobility import Static, kind_of
 from roamcast.topologies.scenario.schema.run import Hosts
@@ -62,11 +65,30 @@ def names_beside_trace(hosts: Table, trace_names: Sequence[str], count: int) -> 
 
 
 def inherit_area(groups: object, mobility: object) -> None:
-    """Give the area of [mobility] to each group's model that has none. Both tables are unvalidated."""
+    """Give the area of [mobility] to each group's model that has none. Both tables are unvalidated.
+
+    If only the groups have areas, [mobility] first gets the rectangle around them.
+    """
+    if isinstance(mobility, dict) and "area" not in mobility and kind_of(mobility) in MODELS:
+        if area := _enclosing_area(groups):
+            mobility["area"] = area
     if isinstance(mobility, dict) and "area" in mobility:
         for group in subtables(groups).values():
             if kind_of(group.get("mobility")) in MODELS:
                 group["mobility"].setdefault("area", mobility["area"])
+
+
+def _enclosing_area(groups: object) -> list[float] | None:
+    """Return the rectangle around the valid areas of unvalidated groups, or None if there are none."""
+    corners = []
+    for group in subtables(groups).values():
+        with suppress(ValidationError):  # the schema reports it
+            area = TypeAdapter(Area).validate_python(subtables(group).get("mobility", {}).get("area"))
+            corners.append((0.0, 0.0, *area)[-4:])
+    if not corners:
+        return None
+    x_min, y_min, x_max, y_max = zip(*corners)
+    return [min(x_min), min(y_min), max(x_max), max(y_max)]
 
 
 def followers(count: int, hosts: Hosts, groups: Mapping[str, Group]) -> list[int]:

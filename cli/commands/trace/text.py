@@ -12,6 +12,8 @@ if TYPE_CHECKING:
     from roamcast.mobility.statistics import Legs, Network
 
 NAMES_SHOWN = 5
+# The end of a generated trace is shown as uncertain if it may be later by this share.
+UNCERTAIN_END = 0.05
 _OUTPUT_FLAGS = {  # in the errors of `mobility.write`
     "a radio range": "--range",
     "found a step": "found --sample",
@@ -60,6 +62,11 @@ def facts(
     start, end = period(movement)
     if (start, end) != (0, movement.duration):
         rows["period"] = f"the statistics cover {end - start:.12g} s from {start:.15g} s"
+    if movement.tail:
+        rows["period"] += ", until the generator stopped"
+    if movement.end_margin > UNCERTAIN_END * end:
+        stop = f"the generator stopped at about {end:.12g} s, and at {end + movement.end_margin:.0f} s at the latest"
+        rows["end"] = f"{stop}; set run.duration if you know the time"
     if 0 < start < end == movement.duration:
         rows["duration"] = f"{end - start:.12g} s, ending at {rows['duration']}"
     if movement.origin:
@@ -117,21 +124,20 @@ def warnings(movement: Movement, name: str) -> list[str]:
     from roamcast.mobility.lint import check_tail
     from roamcast.mobility.statistics import period
 
-    diagnostics = (*movement.warnings, *check_tail(movement, name, *period(movement)))
+    diagnostics = (*movement.warnings, *check_tail(movement, name, period(movement)[0], movement.duration))
     return [with_flags(f"warning: {diagnostic}") for diagnostic in diagnostics]
 
 
 def scenario(movement: Movement, keys: Mapping[str, object], radius: float | None) -> list[str]:
     """Return the lines of a scenario that replays the trace, with `keys` in [mobility]."""
-    from roamcast.mobility.lint import usable_end
-    from roamcast.mobility.statistics import period
+    from roamcast.mobility.statistics import period, run_duration
 
     lines = [f"{key} = {json.dumps(value, ensure_ascii=False)}" for key, value in keys.items()]
-    start, end = period(movement)
-    end = usable_end(movement, start, end)
+    start = 0.0 if movement.open_ended else period(movement)[0]
     if start > 0:
         lines.append(f"start = {start!r}")
-    duration = "60  # a graph fits any duration" if movement.is_graph else int(end - start) or end - start
+    timeless = "a graph" if movement.is_graph else "a placement"
+    duration = run_duration(movement, start) or f"60  # {timeless} fits any duration"
     run = ["[run]", f"duration = {duration}", ""]
     radio = ["[radio]", f"range = {radius:.12g}", ""] if radius else []
     return ["To use the trace in a scenario:", "", *run, *radio, "[mobility]", *lines]

@@ -20,6 +20,7 @@ from pathlib import Path
 
 import numpy as np
 
+from roamcast.mobility import extent
 from roamcast.mobility.io import lookalikes
 from roamcast.mobility.io.base import HEAD_LINES, Source
 from roamcast.mobility.io.bonnmotion import params
@@ -77,14 +78,13 @@ def read(source: Source) -> Movement:
     if parameters.nodes not in (None, len(trajectories)):
         found = f"found {len(trajectories)} nodes, but nn={parameters.nodes} in {parameters.path.name} next to it"
         raise TraceError(path, None, f"{found}; use files from one BonnMotion run")
-    duration = parameters.duration
-    duration_source = f"from duration= in {parameters.path.name}"
-    if duration is None:
-        duration = max(trajectory.times[-1] for trajectory in trajectories)
-        duration_source = (
-            f"from its last waypoint; a line duration=SECONDS in {parameters.path.name} next to it declares more"
-        )
-    return Movement([str(k) for k in range(len(trajectories))], trajectories, duration, duration_source=duration_source)
+    names = [str(k) for k in range(len(trajectories))]
+    params_name = parameters.path.name
+    if parameters.duration is not None:
+        return Movement(names, trajectories, parameters.duration, duration_source=f"from duration= in {params_name}")
+    duration = max(trajectory.times[-1] for trajectory in trajectories)
+    duration_source = f"from its last waypoint; a line duration=SECONDS in {params_name} next to it declares more"
+    return extent.infer(Movement(names, trajectories, duration, duration_source=duration_source))
 
 
 def _scan(path: Path) -> _Lines:

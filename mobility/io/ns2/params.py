@@ -10,6 +10,8 @@ from roamcast.mobility.io.ns2 import tcl
 from roamcast.mobility.io.textfile import TraceError, read_lines
 
 _HEADER = re.compile(r"\s*#+\s*nodes:\s*(\d{1,9})\s*(?:$|,)(?:.*?\bmax time:\s*([^,\s]+))?", re.IGNORECASE)
+_SETDEST_HEADER = re.compile(r"\s*#.*?\bpause: ([0-9]{1,12}\.[0-9]+),.*\bmax x:")
+_RANDOM_PAUSES = "pause type: 2"  # uniform, from 0 to twice the given pause
 _SETTING = re.compile(r"set\s+(?:\w+\((duration|stop|nn)\)|duration)(?:\s+(.*))?")
 
 
@@ -26,6 +28,14 @@ def parse_header(path: Path, number: int, line: str) -> Parameters | None:
     if match := _HEADER.match(line):
         return Parameters(int(match[1]), tcl.parse_number(path, number, match[2]) if match[2] else None)
     return None
+
+
+def parse_longest_pause(line: str) -> float | None:
+    """Return the longest pause (s) in the header of the program setdest, or None for other lines."""
+    if not (match := _SETDEST_HEADER.match(line)):
+        return None
+    pause = float(match[1])
+    return 2 * pause if _RANDOM_PAUSES in line else pause
 
 
 def read(path: Path) -> Parameters:

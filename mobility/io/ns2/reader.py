@@ -23,7 +23,7 @@ from pathlib import Path
 
 import numpy as np
 
-from roamcast.mobility import lint
+from roamcast.mobility import extent
 from roamcast.mobility.io.base import Source
 from roamcast.mobility.io.ns2 import params, tcl
 from roamcast.mobility.io.ns2.legs import BLOCK, COLUMNS, FOURTH, LINE, THIRD, TIME, BulkParser, X
@@ -47,6 +47,9 @@ _SUMO = "# SUMO-ID:"
 _STATUS = (0, 1, 2)  # DisasterArea's
 _MIN_LEGS, _MIN_STEPS = 3, 10  # a script with fewer may be written by hand
 _MAX_SHORTFALL = 10.0  # m that replaced legs may leave to go, on average
+# Times (s) that differ by less than this are equal, because arrivals are computed from rounded speeds.
+_SAME_TIME = 1e-6
+_GOD_TIME = re.compile(r'\$ns_ at ([0-9]{1,12}\.[0-9]+) "\$god_ ')
 _TOLERANCE = 0.01  # m; a setdest of speed 0 to a place farther away would have moved the node
 
 
@@ -74,6 +77,8 @@ class _Script:
     switches: list[tuple[str, float, bool, int]] = field(default_factory=list)  # id, time, on, line
     sumo_ids: dict[str, str] = field(default_factory=dict)  # host -> its id in SUMO
     header: params.Parameters | None = None
+    longest_pause: float | None = None  # s; known if the program setdest wrote the file
+    last_god_time: float = 0.0  # s; setdest tells ns-2's God of each change in the hop counts
     created: list[str] = field(default_factory=list)  # nodes, as written
     ignored: int = 0  # commands
     has_status: bool = False  # DisasterArea switches nodes on and off
@@ -108,12 +113,36 @@ def read(source: Source) -> Movement:
     ]
     last = max(0.0, *(float(t.times[-1]) for t in trajectories))
     declared, duration_source = _declared_duration(source, script, last)
-    duration, tail = (last, lint.tail_length(trajectories, last)) if declared is None else (declared, 0.0)
     source.unplaced.extend(_unplaced_nodes(script))
     source.count("commands without movement skipped", script.ignored)
     _check_legs(source, script)
     _check_activity(source, script, activity)
-    return Movement(names, trajectories, duration, duration_source=duration_source, tail=tail)
+    movement = Movement(names, trajectories, last if declared is None else declared, duration_source=duration_source)
+    if declared is not None:
+        return movement
+    interval = _setdest_stop_interval(script, dict(zip(names, trajectories)))
+    return extent.infer(movement) if interval is None else extent.stopped_between(movement, *interval)
+
+
+def _setdest_stop_interval(script: _Script, trajectories: dict[str, Trajectory]) -> tuple[float, float] | None:
+    """Return the bounds (s) of the time that the program setdest was given, or None for a file of another origin.
+
+    The file does not state that time. But setdest writes a command whenever a node arrives or has paused, so it stopped
+    after the last command, and before the next one was due.
+    """
+    if script.longest_pause is None or not any(len(node.legs) for node in script.nodes.values()):
+        return None
+    last_command = script.last_god_time
+    due = []
+    for name, node in script.nodes.items():
+        begin = float(node.legs[:, TIME].max(initial=0.0))
+        arrival = float(trajectories[name].times[-1])
+        is_moving = arrival > begin + _SAME_TIME
+        due.append(arrival if is_moving else begin + script.longest_pause)
+        last_command = max(last_command, begin)
+    # A node that was added or edited by hand is overdue.
+    next_command = min((time for time in due if time >= last_command - _SAME_TIME), default=last_command)
+    return last_command, next_command
 
 
 def _parse(path: Path) -> _Script:
@@ -121,6 +150,10 @@ def _parse(path: Path) -> _Script:
     bulk = BulkParser()
     for number, line in tcl.join_continuations(path, bulk.extract(read_blocks(path, BLOCK))):
         script.header = script.header or params.parse_header(path, number, line)
+        if script.longest_pause is None:
+            script.longest_pause = params.parse_longest_pause(line)
+        elif match := _GOD_TIME.match(line):
+            script.last_god_time = max(script.last_god_time, float(match[1]))
         for command in tcl.parse_line(path, number, line):
             _add_command(path, number, command, script)
     for node in script.nodes.values():

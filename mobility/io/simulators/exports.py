@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from roamcast.mobility import lint
+from roamcast.mobility import extent
 from roamcast.mobility.io.base import Format, Head, Match, Source
 from roamcast.mobility.io.samples import GAP_OPTIONS, OPTIONS, Samples
 from roamcast.mobility.io.simulators.common import (
@@ -45,12 +45,7 @@ def _read_glomosim(source: Source) -> Movement:
                 raise line_error(path, line, "id 10S (x, y, z)")
             time = number(path, line, match[2], _UNITS[match[3]])
             samples.add(line, match[1], time, *numbers(path, line, match.group(4, 5, 6)))
-    return _with_tail(samples.movement(stay=True))
-
-
-def _with_tail(movement: Movement) -> Movement:
-    """Measure the tail, for formats of legs that do not declare a duration."""
-    return movement.replace(tail=lint.tail_length(movement.trajectories, movement.duration))
+    return extent.infer(samples.movement(stay=True))
 
 
 def _read_wiseml(source: Source) -> Movement:
@@ -107,7 +102,7 @@ def _read_ansim(source: Source) -> Movement:
                 samples.add(line, host, start, *origin)
         samples.add(line, host, end, *point)
         latest[host] = end, point
-    return _with_tail(samples.movement(stay=True, jumps=True))
+    return extent.infer(samples.movement(stay=True, jumps=True))
 
 
 def _recognize_interval(head: Head) -> Match:

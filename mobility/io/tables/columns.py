@@ -46,7 +46,7 @@ _SPELLINGS = {
 UNITS = {word: unit for unit in SECONDS | METERS | _DEGREES for word in (unit, *_SPELLINGS.get(unit, "").split())}
 _NOT_UNITS = ("utc", "gmt", "local", "iso", "unix", "epoch", "msl", "n", "e")
 _HEMISPHERE = "N/S|E/W"  # after the heading of a coordinate, or as the heading of the next column
-_COLUMNS_HINT = 'name them in order, such as columns = "node,time,x,y" or "time,-,lat,lon" (- skips one)'
+COLUMNS_HINT = 'name them in order, such as columns = "node,time,x,y" or "time,-,lat,lon" (- skips one)'
 
 
 def roles_by_heading(headings: Mapping[str, str]) -> dict[str, str]:
@@ -73,16 +73,16 @@ def parse_heading(cell: str, known: Container[str] = _ROLES) -> tuple[str | None
 
 
 def is_header(cells: Sequence[str]) -> bool:
-    """Return whether a row names a time and two coordinates."""
+    """Return whether a row names two coordinates, and a time or a host."""
     roles = {_ROLES.get(parse_heading(cell)[0] or "") for cell in cells}
-    return bool(roles & {"time", "date"}) and (roles >= {"x", "y"} or roles >= {"lat", "lon"})
+    return bool(roles & {"time", "date", "node"}) and (roles >= {"x", "y"} or roles >= {"lat", "lon"})
 
 
 class Layout:
     """The columns of one file, from its first rows and the options. Raises TraceError.
 
     Attributes:
-        index: The column of each role: "time", "x" and "y", and perhaps "date", "node", "z", "fix", and the
+        index: The column of each role: "x" and "y", "time" or "node" or both, and perhaps "date", "z", "fix", and the
             hemispheres "x_sign" and "y_sign".
         degrees: Whether x and y are longitude and latitude.
         scale: The factor from "time", "x", "y" and "z" to s, m or degrees.
@@ -95,24 +95,28 @@ class Layout:
         first = rows[0]
         headings = options.columns.split(",") if options.columns else first
         if not is_header(headings):
-            raise self._error(f"found no columns named time, x and y, or time, lat and lon; {_COLUMNS_HINT}")
+            raise self._error(f"found no columns named time or node, with x and y or lat and lon; {COLUMNS_HINT}")
         if len(headings) != len(first):
-            raise self._error(f"found {len(first)} columns, but the option names {len(headings)}; {_COLUMNS_HINT}")
+            raise self._error(f"found {len(first)} columns, but the option names {len(headings)}; {COLUMNS_HINT}")
         self.index = index = self._assign_roles(headings, explicit=bool(options.columns))
         self.degrees = self._choose_coordinates(options)
         for axis in "xy":
             if index[axis] + 1 < len(first) and re.fullmatch(_HEMISPHERE, first[index[axis] + 1].strip()):
                 index[f"{axis}_sign"] = index[axis] + 1
-        if "time" not in index:
+        if "time" not in index and "date" in index:
             index["time"] = index.pop("date")
-        self.has_header = line == 0 or not any(
-            re.match(r"\s*[-+.]?\d", first[index[role]]) for role in ("time", "x", "y")
-        )
+        numeric_cells = [first[index[role]] for role in ("time", "x", "y") if role in index]
+        self.has_header = line == 0 or not any(re.match(r"\s*[-+.]?\d", cell) for cell in numeric_cells)
         records = [row for row in rows[self.has_header :] if len(row) >= len(first)]
-        if "node" in index and not options.columns and self._labels_rows(first[index["node"]], records):
+        if (
+            index.keys() >= {"node", "time"}
+            and not options.columns
+            and self._labels_rows(first[index["node"]], records)
+        ):
             del index["node"]
         self._units = {role: parse_heading(headings[k])[1] or parse_heading(first[k])[1] for role, k in index.items()}
-        latest = max((float(row[index["time"]]) for row in records if is_number(row[index["time"]])), default=0.0)
+        times = [row[index["time"]] for row in records] if "time" in index else []
+        latest = max(map(float, filter(is_number, times)), default=0.0)
         self.time_unit = self._unit("time", SECONDS, options.time_unit) or infer_time_unit(latest)
         self.scale = {"time": SECONDS[self.time_unit]}
         for axis in "xyz":
@@ -127,7 +131,7 @@ class Layout:
         for column, (name, cell) in enumerate(zip(names, headings)):
             unused = column not in index.values() and cell.strip() != "-"
             if unused and (explicit or (name and cell == headings[index[_ROLES[name]]])):
-                raise self._error(f"found {'a second' if name else 'an unknown'} column {quote(cell)}; {_COLUMNS_HINT}")
+                raise self._error(f"found {'a second' if name else 'an unknown'} column {quote(cell)}; {COLUMNS_HINT}")
         return index
 
     def _choose_coordinates(self, options: Options) -> bool:
@@ -137,7 +141,7 @@ class Layout:
             self.index.update(x=lon, y=lat)
             return True
         if not self.index.keys() >= {"x", "y"}:
-            raise self._error(f"found both degrees and meters for the columns; {_COLUMNS_HINT}")
+            raise self._error(f"found both degrees and meters for the columns; {COLUMNS_HINT}")
         return options.coordinates == "degrees"
 
     def _labels_rows(self, heading: str, records: Sequence[Sequence[str]]) -> bool:

@@ -6,9 +6,10 @@ from collections.abc import Callable, Iterator, Sequence
 from itertools import chain, islice
 from pathlib import Path
 
+from roamcast.mobility import extent
 from roamcast.mobility.io.base import Source
 from roamcast.mobility.io.samples import NO_FIX, Samples
-from roamcast.mobility.io.tables.columns import WRITTEN_HEADINGS, Layout, Rows
+from roamcast.mobility.io.tables.columns import COLUMNS_HINT, WRITTEN_HEADINGS, Layout, Rows
 from roamcast.mobility.io.tables.times import MISSING, TimeParser, decimal, with_date
 from roamcast.mobility.io.textfile import FormatMismatch, TraceError, Truncated
 from roamcast.mobility.io.values import quote
@@ -16,6 +17,7 @@ from roamcast.mobility.movement import Movement
 
 _LOOKAHEAD = 10_000  # rows from which the layout is inferred
 _MAX_LISTED = 4  # unused columns in the summary
+_UNTIMED = "untimed points skipped"
 _HEMISPHERES = {"x": ("E", "W"), "y": ("N", "S")}  # positive, negative
 
 
@@ -27,11 +29,14 @@ def read(read_rows: Callable[[Path, Source], Rows], source: Source) -> Movement:
         degrees.add(reader.read_file(path).degrees)
         if len(degrees) > 1:
             raise TraceError(path, 1, "found degrees and meters in one folder; use the same in all files")
+    reader.place_untimed_hosts()
     if not len(reader.samples) and NO_FIX in source.counts:
         raise TraceError(source.path, None, 'found no row with a fix; if the positions are valid, use no_fix = "use"')
     if unused := list(map(quote, reader.unused)):
         source.assume(f"unused columns {', '.join(unused[:_MAX_LISTED])}{', ...' * (len(unused) > _MAX_LISTED)}")
-    return reader.samples.movement(degrees=degrees.pop(), recorded=True)
+    movement = reader.samples.movement(degrees=degrees.pop(), recorded=True)
+    is_handwritten = not movement.projected and extent.is_handwritten(movement.trajectories)
+    return movement.replace(open_ended=is_handwritten)
 
 
 class _Reader:
@@ -41,6 +46,8 @@ class _Reader:
         self._times = TimeParser(source, self._all_times)
         self.samples = Samples(source)
         self.unused: dict[str, None] = {}  # headings, in order
+        self._timed_hosts = set[str]()
+        self._untimed_rows: dict[str, tuple[Path, int, Sequence[str], Layout]] = {}  # the first of each host
 
     def read_file(self, path: Path) -> Layout:
         layout, first, rows = self._open(path)
@@ -68,6 +75,18 @@ class _Reader:
             self._add_row(path, line, cells, layout, host if node is None else cells[node].strip(), marks_absence)
         return layout
 
+    def place_untimed_hosts(self) -> None:
+        """Let each host whose only position has no time stand there throughout the trace."""
+        times = sorted(set(self.samples.time_span()))
+        for host, (path, line, cells, layout) in self._untimed_rows.items():
+            if host in self._timed_hosts:
+                self._source.count(_UNTIMED)
+                continue
+            self._source.count("hosts without times stand still")
+            self.samples.begin(path)
+            for time in times:
+                self.samples.add(line, host, time, *_position(path, line, cells, layout))
+
     def _open(self, path: Path) -> tuple[Layout, Sequence[str], Rows]:
         """Return a file's layout, its first row and its records."""
         rows = self._read_rows(path, self._source)
@@ -81,12 +100,12 @@ class _Reader:
         self, path: Path, line: int, cells: Sequence[str], layout: Layout, host: str, marks_absence: bool
     ) -> None:
         index = layout.index
-        scale = layout.scale
         text = _time_text(cells, layout)
         if text in MISSING:
-            self._source.count("untimed points skipped")
+            self._add_untimed_row(path, line, cells, layout, host)
             return
-        time = self._times.parse(path, line, text, scale["time"], host)
+        self._timed_hosts.add(host)
+        time = self._times.parse(path, line, text, layout.scale["time"], host)
         x, y = cells[index["x"]].strip(), cells[index["y"]].strip()
         no_fix = "fix" in index and cells[index["fix"]].strip().lower() in ("none", "no fix")
         if marks_absence and not x and not y:
@@ -95,10 +114,19 @@ class _Reader:
         elif (x in MISSING and y in MISSING) or (no_fix and not self._source.options.no_fix):
             self._source.count(NO_FIX)
         else:
-            z = cells[index["z"]].strip().rstrip(" mM") if "z" in index else ""
-            east, north = _coordinate(path, line, cells, layout, "x"), _coordinate(path, line, cells, layout, "y")
-            height = None if z in MISSING else decimal(path, line, z, scale["z"])  # MTK loggers write "98.4 m"
-            self.samples.add(line, host, time, east, north, height)
+            self.samples.add(line, host, time, *_position(path, line, cells, layout))
+
+    def _add_untimed_row(self, path: Path, line: int, cells: Sequence[str], layout: Layout, host: str) -> None:
+        index = layout.index
+        if "time" not in index:
+            if host in self._untimed_rows:
+                found = f"found a second position of host {quote(host)}, but no column of times"
+                raise TraceError(path, line, f"{found}; give each host one row, or add times, or {COLUMNS_HINT}")
+        elif "node" not in index or not host or host in self._untimed_rows or cells[index["x"]].strip() in MISSING:
+            self._source.count(_UNTIMED)
+            return
+        self.samples.declare(line, host)
+        self._untimed_rows[host] = path, line, cells, layout
 
     def _all_times(self) -> Iterator[str]:
         for path in self._source.files:
@@ -107,9 +135,18 @@ class _Reader:
 
 
 def _time_text(cells: Sequence[str], layout: Layout) -> str:
-    """Return a row's time, joined with its date if that has its own column."""
+    """Return a row's time, joined with its date if that has its own column; "" in a table without times."""
+    if "time" not in layout.index:
+        return ""
     text = cells[layout.index["time"]].strip()
     return with_date(cells[layout.index["date"]].strip(), text) if "date" in layout.index else text
+
+
+def _position(path: Path, line: int, cells: Sequence[str], layout: Layout) -> tuple[float, float, float | None]:
+    """Parse a row's x, y and height."""
+    z = cells[layout.index["z"]].strip().rstrip(" mM") if "z" in layout.index else ""  # MTK loggers write "98.4 m"
+    east, north = _coordinate(path, line, cells, layout, "x"), _coordinate(path, line, cells, layout, "y")
+    return east, north, None if z in MISSING else decimal(path, line, z, layout.scale["z"])
 
 
 def _coordinate(path: Path, line: int, cells: Sequence[str], layout: Layout, axis: str) -> float:

@@ -20,7 +20,7 @@ from tests.support.inputs.traces import (
 STEADY = "0,a,0,0 1,a,1,0 2,a,2,0 "
 # option, rows, warnings without the option, and x of the last host at 3 s for each choice
 FLAWS = [
-    ("time_zero", "100,a,0,0 120,a,20,0", [], {None: 3, "first": 3, "file": 0}),
+    ("time_zero", "100,a,0,0 101,a,1,0 102,a,2,0 120,a,20,0", [], {None: 3, "first": 3, "file": 0}),
     ("absent", STEADY + "20,a,2,0 5,b,7,0 20,b,9,0", [], {None: None, "down": None, "stay": 7}),
     ("absent", STEADY + "20,a,2,0 0,b,7,0 2,b,9,0", [], {None: None, "down": None, "stay": 9}),
     ("gaps", STEADY + "102,a,102,0", [], {None: 3, "down": None, "line": 3, "stay": 2}),

@@ -132,10 +132,10 @@ ONE_PROBLEM = [
         'mobility.pauses: found an unknown key; did you mean "pause"?',
     ),
     # missing
-    ({"run": "seed = 1"}, "run.duration: found nothing; add it (s: length of the run)"),
+    ({"run": "seed = 1"}, "run.duration: found nothing; add it (s: length of the run;"),
     ({"hosts": ""}, "hosts.count: found nothing; add it (how many hosts), or hosts.names"),
-    ({"mobility": 'model = "random_waypoint"'}, "mobility.area: found nothing; add it (m: width and height)"),
-    ({"mobility": ""}, "mobility.area: found nothing; add it (m: width and height)"),
+    ({"mobility": 'model = "random_waypoint"'}, "mobility.area: found nothing; add it (m: [width, height]"),
+    ({"mobility": ""}, "mobility.area: found nothing; add it (m: [width, height]"),
     (
         {"mobility": "positions = [[3, 4], [5, 6], [7, 8]]\narea = [3, 4]"},
         'mobility.area: found an unknown key; it is for model = "random_waypoint"',
@@ -156,7 +156,7 @@ ONE_PROBLEM = [
     ({"run": "duration = 0"}, "run.duration: found 0; expected above 0"),
     ({"run": "duration = 60\nseed = -1"}, "run.seed: found -1; expected 0 or more"),
     ({"hosts": "count = 0"}, "hosts.count: found 0; expected 1 or more"),
-    ({"mobility": 'model = "random_waypoint"\narea = [300, 200, 100]'}, "expected at most 2 of them"),
+    ({"mobility": 'model = "random_waypoint"\narea = [300, 200, 100]'}, "expected [width, height], or [x_min, y_min"),
     (
         {"mobility": 'model = "random_waypoint"\narea = [1e-5, 1e-5]\npause = [0, 0]'},
         "mobility.area: found legs so short that there are",
@@ -461,13 +461,14 @@ def test_missing_trace(tmp_path):
 
 
 def test_trace_shorter_than_the_run(tmp_path):
-    known = "(its duration comes from its last waypoint; a line duration=SECONDS in t.params next to it declares more)"
-    assert _with_trace(tmp_path) == [
-        f"run.duration: found 60, but the trace lasts 40 s; use at most 40, or a longer trace {known}"
-    ]
+    (tmp_path / "t.params").write_text("duration=40\n")
+    remedies = (
+        'absent = "stay" to keep the hosts where they end, or a longer trace '
+        "(its duration comes from duration= in t.params)"
+    )
+    assert _with_trace(tmp_path) == [f"run.duration: found 60, but the trace lasts 40 s; use at most 40, {remedies}"]
     assert _with_trace(tmp_path, "start = 15", 30) == [
-        "run.duration: found 30, but the trace lasts 25 s from mobility.start = 15 on; use at most 25, or a "
-        "longer trace " + known
+        f"run.duration: found 30, but the trace lasts 25 s from mobility.start = 15 on; use at most 25, {remedies}"
     ]
     assert _with_trace(tmp_path, "start = 50", 30) == [
         "mobility.start: found 50 in a trace of 40 s; expected a time within the trace"

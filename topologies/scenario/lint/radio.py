@@ -42,6 +42,11 @@ def half_range(radio: LogDistanceRadio, sensitivity: float) -> float:
 
 def max_range(scenario: Scenario) -> float:
     """Return the distance (m) beyond which almost no frame is received, even from the strongest sender."""
+    return _range(scenario, TAIL)
+
+
+def _range(scenario: Scenario, deviations: float) -> float:
+    """Return the strongest sender's range (m) while shadowing and fading add this many standard deviations."""
     radio = scenario.radio
     overrides = scenario.radio_overrides
     default = radio.range if isinstance(radio, UnitDiskRadio) else radio.tx_power
@@ -49,19 +54,19 @@ def max_range(scenario: Scenario) -> float:
     if isinstance(radio, UnitDiskRadio):
         return strongest
     sensitivity = min(radio.broadcast_sensitivity, radio.unicast_sensitivity) - (strongest - default)
-    return half_range(radio, sensitivity - TAIL * math.hypot(radio.shadowing, radio.fading_model.deviation))
+    return half_range(radio, sensitivity - deviations * math.hypot(radio.shadowing, radio.fading_model.deviation))
 
 
 def _check_isolation(scenario: Scenario) -> Iterator[Diagnostic]:
     table = scenario.mobility
     count = len(scenario.names)
-    reach = max_range(scenario)
+    reach = _range(scenario, 0.0)  # a link that needs favorable shadowing is too weak to be used
     hint = f"increase the radio's range ({reach:.5g} m), or bring the hosts closer together"
     if count < 2 or scenario.run.is_short:
         return
     if isinstance(table, Model) and table.scattered:
         # The estimate spares computing the movement of an ordinary network.
-        if (count - 1) * math.pi * reach**2 / math.prod(table.area) >= MIN_MEAN_DEGREE:
+        if (count - 1) * math.pi * reach**2 / math.prod(table.size) >= MIN_MEAN_DEGREE:
             return
     movement = scenario.movement()
     if (has_contact := movement.met(reach, MAX_POSITIONS)) is None:
@@ -83,8 +88,12 @@ def _check_isolation(scenario: Scenario) -> Iterator[Diagnostic]:
             yield Diagnostic("isolated-hosts", key, f"no radio link reaches {hosts}", hint)
     elif not has_contact.any():
         yield Diagnostic("isolated-hosts", "mobility", "no two hosts are ever in range of each other", hint)
-    elif isinstance(table, Static) and not has_contact.all():  # among moving hosts, a few loners are normal
-        yield Diagnostic("isolated-hosts", "mobility.positions", f"no other host is in range of {hosts}", hint)
+    elif not has_contact.all():  # among moving hosts, a few loners are normal
+        message = f"no other host is in range of {hosts}"
+        if isinstance(table, Static):
+            yield Diagnostic("isolated-hosts", "mobility.positions", message, hint)
+        elif isinstance(table, Trace) and movement.mean_speed() == 0:
+            yield Diagnostic("isolated-hosts", "mobility.trace", message, hint)
 
 
 def _check_loss_and_delay(scenario: Scenario) -> Iterator[Diagnostic]:

@@ -35,8 +35,8 @@ def _check_window(scenario: Scenario) -> Iterator[Diagnostic]:
             f"{run.last_measured:g} s is measured",
             "use a longer run",
         )
-    elif end > latest + 1e-9:
-        message = f"events after {latest:g} s are not measured, because the run ends before their deadline"
+    elif start < latest < end - 1e-9:  # with a longer deadline, the end of the run is evidently meant as the limit
+        message = f"events after {latest:g} s have less than run.deadline, and are lost unless they arrive in the run"
         yield Diagnostic("window-mismatch", "run.window", message, "use a longer run or a shorter window")
     elif scenario.generated and (start != run.warm_up or end < latest - 1e-9):
         message = f"the saved window [{start:g}, {end:g}] does not follow run.duration, warm_up and deadline"

@@ -38,7 +38,7 @@ class Run(Section):
     name: str = Field(
         min_length=1, max_length=64, pattern=TITLE, description="name of the run; by default the file's name"
     )
-    duration: float = Field(gt=0, le=1e7, description="s: length of the run")
+    duration: float = Field(gt=0, le=1e7, description="s: length of the run; by default that of mobility.trace")
     warm_up: NotNegative = Field(0.0, description="s: initial period that is not measured")
     deadline: float = Field(10.0, gt=0, description="s: an event counts as delivered if it arrives within this time")
     grace: NotNegative = Field(
@@ -46,7 +46,8 @@ class Run(Section):
         description="s: an event is expected only if the subscriber had subscribed this long before publication",
     )
     window: Annotated[tuple[float, float], AsTuple] = Field(
-        description="s: events published in this span are measured; by default [warm_up, duration - deadline]"
+        description="s: events published in this span are measured; by default [warm_up, duration - deadline]; "
+        "a later event has only until the end of the run"
     )
     seed: int = Field(1, ge=0, lt=2**63, description="seed of all random streams")
     world: Literal["sim", "netns", "hwsim", "mininet"] = Field(
@@ -65,7 +66,11 @@ class Run(Section):
     @property
     def last_measured(self) -> float:
         """The latest publication time (s) of a measured event."""
-        return min(self.window[1], self.duration - self.deadline)
+        return self.window[1]
+
+    def due(self, published: float) -> float:
+        """Return the time (s) by which an event has to arrive."""
+        return min(published + self.deadline, self.duration)
 
     @property
     def is_short(self) -> bool:

@@ -80,7 +80,7 @@ def check_trace(scenario: Scenario, trace: mobility.Movement) -> Iterator[Findin
     for key, hint in unsupported_options(table.format, table):
         yield f"mobility.{key}", f"{show(getattr(table, key))} for a trace in {table.format}", hint
     yield from _check_name_order(scenario, trace.names, "trace", "leave hosts.names out to use the trace's names")
-    yield from _check_duration(scenario, trace, table.start)
+    yield from _check_duration(scenario, trace, table)
 
 
 def _check_name_order(scenario: Scenario, source_names: list[str], source: str, hint: str) -> Iterator[Finding]:
@@ -111,21 +111,26 @@ def check_contact_trace(
         yield "radio.range", f"{radio.range:g} {without}", "leave it out, because the trace says who is in range"
 
 
-def _check_duration(scenario: Scenario, trace: mobility.Movement, start: float) -> Iterator[Finding]:
-    """Check that the trace lasts as long as the run."""
+def _check_duration(scenario: Scenario, trace: mobility.Movement, table: Trace) -> Iterator[Finding]:
+    """Check that the trace lasts as long as the run, unless its hosts stay."""
+    start = table.start
     needed = scenario.run.duration
     moves = any(len(trajectory.times) > 1 for trajectory in trace.trajectories)
     if trace.link_table is not None and not any(np.ptp(path.points, axis=0).any() for path in trace.trajectories):
         return  # the last row of each link holds from then on
-    remaining = trace.duration - start
+    remaining = max(trace.duration, trace.end + trace.end_margin) - start
+    if trace.open_ended and remaining > 0:
+        return
     if (moves or trace.duration > 0) and remaining < needed - 1e-6:
         if remaining <= 0:
             yield "mobility.start", f"{start:g} in a trace of {trace.duration:g} s", "expected a time within the trace"
         else:
             after = f" from mobility.start = {start:g} on" if start else ""
+            can_stay = mobility.FORMATS[table.format].takes("absent") and trace.links is None
+            stay = ' absent = "stay" to keep the hosts where they end,' if can_stay else ""
             yield (
                 "run.duration",
                 f"{needed:g}, but the trace lasts {remaining:g} s{after}",
-                f"use at most {remaining:g}, or a longer trace"
+                f"use at most {remaining:g},{stay} or a longer trace"
                 + (f" (its duration comes {trace.duration_source})" if trace.duration_source else ""),
             )

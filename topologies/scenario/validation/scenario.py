@@ -82,7 +82,8 @@ def _check_run(scenario: Scenario) -> Iterator[Finding]:
         yield (
             "run.deadline",
             f"{run.deadline:g} in a run of {run.duration:g} s",
-            "expected less than run.duration; both are in s",
+            f"expected less than run.duration; both are in s, and run.window = [{low:g}, {run.duration:g}] counts "
+            "each event until the run ends",
         )
     elif not low < high:
         yield (
@@ -92,16 +93,6 @@ def _check_run(scenario: Scenario) -> Iterator[Finding]:
         )
     elif low < 0 or high > run.duration:
         yield "run.window", f"[{low:g}, {high:g}]", f"expected a span within the run, [0, {run.duration:g}]"
-    elif low >= run.duration - run.deadline:
-        found = (
-            f"[{low:g}, {high:g}], where nothing is measured: the run ends before "
-            f"the deadline ({run.deadline:g} s) of an event published then"
-        )
-        yield (
-            "run.window",
-            found,
-            f"use a start before {run.duration - run.deadline:g}, a shorter run.deadline or a longer run",
-        )
 
 
 def _check_radio(scenario: Scenario) -> Iterator[Finding]:
