@@ -16,8 +16,8 @@ from tests.support.inputs.scenarios import SCENARIOS, codes
 from tests.support.inputs.traces import TRACES, read, refusal, x_at
 
 
-def load(name, overrides={}):
-    return topologies.load(SCENARIOS / f"{name}.toml", overrides)
+def load(name, overrides=()):
+    return topologies.load(SCENARIOS / f"{name}.toml", dict(overrides))
 
 
 def test_a_host_that_walks_out_of_range_keeps_its_losses():

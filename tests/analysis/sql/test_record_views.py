@@ -56,10 +56,13 @@ def write_departure(path):
 
 @pytest.fixture(scope="module")
 def results(tmp_path_factory, spark):
-    """Twenty churn runs, a car that leaves the map, and a killed run with roaming clients."""
+    """Twenty churn runs, one with a deadline beyond its end, a car that leaves the map, and a killed run with roaming clients."""
     folder = tmp_path_factory.mktemp("churn")
     for seed in range(1, 21):
         analyse_run(runner.run(topologies.build(churn_scenario(seed)), folder / f"s{seed}"))
+    unlimited = churn_scenario(21)
+    unlimited["run"] |= {"deadline": 100, "window": [4, 30]}
+    analyse_run(runner.run(topologies.build(unlimited), folder / "unlimited"))
     analyse_run(write_departure(folder / "road"))
     analyse_run(reference.extract("roaming", folder))
     return load(folder)
