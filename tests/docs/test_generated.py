@@ -21,7 +21,7 @@ def test_the_reference_is_current():
 def test_every_generator_is_used_once_and_produces_text():
     text = "".join(page.read_text(encoding="utf-8") for page in pages.DOCS.rglob("*.md"))
     assert sorted(SCRIPT["BLOCK"].findall(text)) == sorted(SCRIPT["GENERATORS"])
-    for expected in ("| `duration` | required |", "| `hello_interval` | `0.5` |", "### roamcast trace inspect"):
+    for expected in ("| `trace` | required |", "| `hello_interval` | `0.5` |", "### roamcast trace inspect"):
         assert expected in text
 
 

@@ -56,7 +56,7 @@ def write_departure(path):
 
 @pytest.fixture(scope="module")
 def results(tmp_path_factory, spark):
-    """Twenty churn runs, one with a deadline beyond its end, a car that leaves the map, and a killed run with roaming clients."""
+    """Churn runs, one with a deadline beyond its end, a car that leaves, and a killed run with roaming clients."""
     folder = tmp_path_factory.mktemp("churn")
     for seed in range(1, 21):
         analyse_run(runner.run(topologies.build(churn_scenario(seed)), folder / f"s{seed}"))
