@@ -100,6 +100,7 @@ nav:
       - reference/scenario.md
       - reference/node-settings.md
       - reference/node-file.md
+      - reference/study-file.md
       - reference/fleet-file.md
       - reference/warnings.md
       - reference/filters.md

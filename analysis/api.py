@@ -6,10 +6,11 @@ import html
 import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from roamcast import diagnostics
-from roamcast.analysis.comparison import compare, groups
+from roamcast.analysis.comparison import compare, groups, repetitions
 from roamcast.analysis.comparison.confidence import estimate
 from roamcast.analysis.definitions.registry import BY_KEY, require_metric
 from roamcast.analysis.errors import AnalysisError, file_errors
@@ -180,7 +181,7 @@ class Results:
         runs = self.runs
         for name, value in {**values, **keys}.items():
             [key] = groups.resolve_keys(self.runs, name)
-            present = [groups.spellings(run.value(key)) for run in runs]
+            present = [_selecting_texts(run, key) for run in runs]
             is_one_value = any(texts[0].startswith("[") or groups.format_value(value) in texts for texts in present)
             is_choice = isinstance(value, set) or (isinstance(value, list | tuple | range) and not is_one_value)
             wanted = sorted(map(groups.format_value, value if is_choice else [value]))
@@ -236,18 +237,21 @@ class Results:
     def delivery(self, by: Keys = (), metrics: Keys = ("ratio", "ratio_all")) -> pd.DataFrame:
         """Return the delivery ratios, with a row for each combination of the keys `by` (default: each setting).
 
-        Each metric has a mean over seeds, and a 95 % interval from `METRIC_low` to `METRIC_high`. If a row covers
-        several settings, the runs of each seed are averaged first, and the column `runs` exceeds `seeds`.
+        Each metric has a mean over seeds, and a 95 % interval from `METRIC_low` to `METRIC_high`. If `by` leaves
+        out a key that lists input files, those files are the `repetitions` instead. No other key may be left out.
         """
         import pandas as pd
 
-        keys = groups.resolve_keys(self.runs, by) or groups.factors(self.runs)
+        keys = groups.resolve_keys(self.runs, by)
+        runs = repetitions.pool_files(self.runs, keys)
+        keys = keys or groups.factors(runs)
+        repetitions.refuse_averaging(runs, keys, "add {key} to `by=`, or choose one of its values with where()")
         rows = []
-        parts = groups.group_runs(self.runs, keys)
+        parts = groups.group_runs(runs, keys)
         values = {key: groups.values_of([group.runs[0] for group in parts], key) for key in keys}
         for index, group in enumerate(parts):
             row = {column_name(key): values[key][index] for key in keys}
-            row |= {"runs": len(group.runs), "seeds": len(group.seeds)}
+            row |= {"runs": len(group.runs), "repetitions": len(group.repetitions)}
             for metric in [metrics] if isinstance(metrics, str) else metrics:
                 form = require_metric(metric).form
                 mean = estimate(group.values(metric).values())
@@ -315,10 +319,12 @@ class Results:
 
         Args:
             by: Compare each value of these keys with the first, separately for each combination of the other keys.
-                By default, a study's worlds or labels are compared, or else every setting with the first.
+                If a key that is left out lists three or more input files, those are the repetitions. By default, a
+                study's worlds, labels or protocols are compared, or else every setting with the first.
             other: Compare these runs with `other` instead, as before and after a change of the code.
                 `before.compare(after)` means the same.
-            metrics: The metrics to test, or `"all"`. By default, a few main ones and those of plug-ins.
+            metrics: The metrics to test, or `"all"`. By default, a few main ones, those that the keys are about, and
+                those of plug-ins.
         """
         from roamcast.analysis.report.comparison import ComparisonReport
 
@@ -328,13 +334,30 @@ class Results:
         if other is None:
             if self.failed and not groups.factors(self.runs):  # the other setting is probably among the failed runs
                 raise AnalysisError(self.failed[0])
-            pairs, warnings = compare.pair_by(self.runs, groups.resolve_keys(self.runs, by))
+            keys = groups.resolve_keys(self.runs, by)
+            pairs, warnings = compare.pair_by(repetitions.pool_files(self.runs, keys), keys)
+            comparisons = compare.compare(pairs, metrics)
+            tested = [row.metric.key for row in comparisons[0].rows]
+            warnings += repetitions.check_seeds([group for pair in pairs for group in pair], tested)
             return ComparisonReport(
-                compare.compare(pairs, metrics), warnings + self.warnings, line_styles.of_runs(self._loaded)
+                comparisons, warnings + self.warnings, line_styles.of_runs(self._loaded), self.failed
             )
         both = Results(self.runs + other.runs, self.failed + other.failed)
         comparisons = compare.compare([compare.pair_sides(self.runs, other.runs)], metrics)
         return ComparisonReport(comparisons, both.warnings, line_styles.of_runs(self._loaded + other._loaded))
+
+    def write_report(self, path: str | Path, warnings: Sequence[str] = ()) -> None:
+        """Write one HTML report of all runs, as `sweep` does. It shows `warnings` beside those of the runs."""
+        from roamcast.analysis.report import combined
+
+        given = [Diagnostic("mixed-runs", "", text) for text in warnings]
+        if groups.factors(self.runs):
+            comparison = self.compare()
+            replace(comparison, diagnostics=[*given, *comparison.diagnostics]).save(path)
+        else:
+            summary = self.summary()
+            summary.diagnostics = [*given, *summary.diagnostics]
+            combined.write_runs(summary, self.runs, self.failed, Path(path))
 
     def plot(
         self,
@@ -358,7 +381,8 @@ class Results:
             metric: The metric on the y axis, or several for a panel each. By default, delivery ratio, delay and routing
                 load; with `over` or `ax`, only the delivery ratio.
             x: A key, or a measured metric such as `host_churn`. By default, the numeric key with the most values.
-            by: The keys that make the lines; any remaining keys are averaged. By default, all other keys that vary.
+            by: The keys that make the lines. By default, all other keys that vary. If `x` or `by` is given, and another
+                key lists three or more input files, the intervals are over those files. No other key is averaged.
             over: Instead of `x`, bin each run's deliveries by `time`, `speed`, `distance` or `change`. Needs Spark.
                 Over time, the metrics include `goodput`, `latency_mean` and `jitter`.
             against: The label of a line, or a value of `x`. The figure then shows paired differences from it.
@@ -380,13 +404,17 @@ class Results:
 
     def charts(self, metric: Keys = (), *, panels: str | None = None, **options: Any) -> list[Chart]:
         """Return the data of each panel that `plot` draws. `options` are those of `chart`."""
-        parts = groups.group_runs(self.runs, groups.resolve_keys(self.runs, panels or ()))
+        from roamcast.analysis.report import key_labels
+
+        panel_keys = groups.resolve_keys(self.runs, panels or ())
+        parts = groups.group_runs(self.runs, panel_keys)
         metrics = [metric] if isinstance(metric, str) else metric
         if not metrics and not options.get("over"):
             metrics = [key for key in PLOTTED_METRICS if all(part.values(key) for part in parts)]
         selections = {part.label: self._select(part.runs) if panels else self for part in parts}
+        titles = key_labels.group_names(self.runs, panel_keys)
         return [
-            replace(selection.chart(key, **options), panel=label)
+            replace(selection.chart(key, **options), panel=titles[label])
             for key in dict.fromkeys(metrics or ["ratio"])
             for label, selection in selections.items()
         ]
@@ -402,18 +430,18 @@ class Results:
     ) -> Chart:
         """Return the data of one panel; see `plot`. Its attribute `points` is a pandas DataFrame."""
         from roamcast.analysis.metrics.bins import AXIS_LABELS
-        from roamcast.analysis.report import axes
+        from roamcast.analysis.report import axes, points
 
         keys = groups.resolve_keys(self.runs, by)
         styles = line_styles.of_runs(self._loaded)
         if over is None:
-            return axes.chart_runs(self.runs, metric, x, keys, against, styles)
+            return points.require_legible(axes.chart_runs(self.runs, metric, x, keys, against, styles))
         if over not in AXIS_LABELS or x is not None:
             raise AnalysisError(f"over: give one of {', '.join(AXIS_LABELS)}, and no x")
         if over not in self._bins:
             query = f"SELECT * FROM delivery_bins WHERE dimension = '{over}'"
             self._bins[over] = self._query(lambda views: views.sql(query).toPandas())
-        return axes.chart_bins(self.runs, self._bins[over], metric, over, keys, against, styles)
+        return points.require_legible(axes.chart_bins(self.runs, self._bins[over], metric, over, keys, against, styles))
 
     def _select(self, runs: Sequence[RunSummary], failed: Sequence[str] = ()) -> Results:
         selection = Results(runs, failed, *self._deployment)
@@ -432,6 +460,12 @@ class Results:
             self._views = Views(spark, self.runs)
         with running_jobs(spark):
             return action(self._views)
+
+
+def _selecting_texts(run: RunSummary, key: str) -> list[str]:
+    """Return the values of a key that select a run. A file's name does so, and the name of its family too."""
+    files = [run.files[key]] if key in run.files else []
+    return [*files, *groups.spellings(run.value(key))]
 
 
 def _distinct_runs(sources: Mapping[AnyPath, Sequence[RunSummary]]) -> list[RunSummary]:

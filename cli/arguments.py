@@ -73,8 +73,8 @@ def assignments(texts: Iterable[str], example: str, given: Mapping[str, object] 
             raise UserError(f"--set: {error}") from None
         except ValueError:
             raise UserError(
-                f"--set {key}: found {json.dumps(value)}; give a value as written in a scenario: 3, true, [1, 2], a "
-                "word, or a text in quotes ('\"a text\"')"
+                f"--set {key}: found {json.dumps(value)}; give a value as written in a scenario, such as 3, true, "
+                "[1, 2] or a text"
             ) from None
     if has_secret(values):
         raise UserError(

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 from collections.abc import Sequence
-from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from roamcast.cli import spark_options
@@ -55,9 +54,11 @@ def load(args: SelectionArguments, paths: Sequence[str]) -> Results:
         key, equals, value = condition.partition("=")
         if not equals:
             raise UserError(f'--where: found "{condition}"; give KEY=VALUE, such as churn.uptime=60')
-        with suppress(ValueError):  # a label needs no quotes
-            value = format_value(parse_value(value))
-        wanted.setdefault(key, set()).add(value)
+        texts = wanted.setdefault(key, set())
+        try:
+            texts.add(format_value(parse_value(value)))
+        except ValueError:  # a label may begin with a bracket
+            texts.add(value)
     if args.master or args.remote:
         spark_options.check(args)
     return analysis.analyse(paths, reports=False, notify=info, master=args.master, remote=args.remote).where(wanted)

@@ -74,7 +74,7 @@ def load(path: Path, values: Sequence[str] = (), options: Mapping[str, object] =
         raise UserError(f"--set {duplicate}: found its value twice; give it once")
     try:
         if examples.locate(path).is_file() and study.is_study(path):
-            raise UserError(f"{path}: a study, not a scenario; `roamcast sweep {path}` checks and runs it")
+            raise UserError(f"{path}: a study, not a scenario; `roamcast sweep {path}` runs it")
         scenario = topologies.load(path, overrides)
         runner.check(scenario)
     except topologies.ScenarioError as error:

@@ -92,6 +92,7 @@ def run(
         world=scenario.run.world,
         now=run.now,
         warnings=[asdict(warning) for warning in warnings(scenario)],
+        **_input_manifest(scenario),
         **_movement_manifest(scenario, movement),
     )
     outcome = rundir.FAILED
@@ -141,6 +142,18 @@ def run_command(*arguments: str) -> str:
     variables = [variable for _, variable, _ in (PARTS, plugins.MODELS, METRIC_PLUGINS) if os.environ.get(variable)]
     assignments = [f"{variable}={shlex.quote(os.environ[variable])}" for variable in variables]
     return " ".join([*assignments, shlex.join(["roamcast", "run", *arguments])])
+
+
+def _input_manifest(scenario: Scenario) -> dict[str, object]:
+    """Return the user's own values of the keys in which the run's scenario.toml refers to its copies of the inputs."""
+    names = scenario.file_names
+    as_written = dict(names.parameters)
+    if isinstance(scenario.mobility, Trace | PluginModel):
+        table = scenario.mobility.model_dump(mode="json", exclude_none=True, exclude={"parameters"})
+        as_written |= {f"mobility.{key}": value for key, value in table.items()}
+    if isinstance(scenario.mobility, Trace):  # for a scenario that was not read from a file
+        as_written["mobility.trace"] = Path(scenario.mobility.trace).name
+    return {"as_written": as_written | dict(names.written), "input_files": dict(names.filled)}
 
 
 def _movement_manifest(scenario: Scenario, movement: mobility.Movement) -> dict[str, object]:

@@ -1,7 +1,7 @@
 """Test whether groups of runs differ in their metrics.
 
-Groups with the same seeds get a paired t-test, in which movement and workload cancel out. Other groups get Welch's
-test. Holm's correction covers all metrics of all comparisons that are made together.
+Groups with the same repetitions get a paired t-test, in which movement and workload cancel out. Other groups get
+Welch's test. Holm's correction covers all metrics of all comparisons that are made together.
 """
 
 from __future__ import annotations
@@ -22,6 +22,7 @@ from roamcast.analysis.comparison.groups import (
     partition,
     varying_keys,
 )
+from roamcast.analysis.comparison.relevant_metrics import MAIN_METRICS, following_keys
 from roamcast.analysis.definitions.registry import BUILTIN_METRICS, Metric, require_metric, with_counters
 from roamcast.analysis.errors import AnalysisError
 from roamcast.diagnostics import Diagnostic
@@ -35,16 +36,6 @@ CONSTANT = "constant"
 UNTESTED = "-"
 RELATIVE_MARGIN = 0.05  # Two means are similar if their difference is confidently below this share of the baseline.
 SHARE_MARGIN = 0.01  # The margin for a metric that is itself a share is one percentage point.
-# Each further test weakens the others, through Holm's correction.
-MAIN_METRICS = (
-    "ratio",
-    "bound",
-    "latency_mean",
-    "latency_p95",
-    "airtime_per_delivery",
-    "routing_load",
-    "bytes_per_delivery",
-)
 Pair = tuple[RunGroup, RunGroup]
 
 
@@ -82,8 +73,8 @@ class Comparison:
 
     @property
     def test(self) -> str | None:
-        """The name of the test, or None if a group has only one seed."""
-        if min(len(self.left.seeds), len(self.right.seeds)) < 2:
+        """The name of the test, or None if a group has only one repetition."""
+        if min(len(self.left.repetitions), len(self.right.repetitions)) < 2:
             return None
         return "paired t" if self.paired else "Welch t"
 
@@ -95,13 +86,23 @@ class Comparison:
 
 
 def _default_keys(runs: Runs) -> list[str]:
-    """Return the key to compare at each point of a study's grid: the world, or else the label, or none."""
-    others = factors(runs, ["run.world"])
-    if others and all(len(partition(point, ["run.world"])) > 1 for point in partition(runs, others)):
+    """Return the keys to compare at each point of a study's grid: the world, the label, the protocol, or none."""
+    if _varies_at_every_point(runs, ["run.world"]):
         return ["run.world"]
     if all(run.has_label for run in runs) and len(partition(runs, ["label"])) > 1 and factors(runs, ["label"]):
         return ["label"]
-    return []
+    protocols = [key for key in factors(runs) if _selects_protocol(runs, key)]
+    return protocols if _varies_at_every_point(runs, protocols) else []
+
+
+def _selects_protocol(runs: Runs, key: str) -> bool:
+    is_choice = all(isinstance(run.value(key), str | bool | None) for run in runs)
+    return is_choice and key.startswith(("node.", "middleware."))
+
+
+def _varies_at_every_point(runs: Runs, keys: Sequence[str]) -> bool:
+    others = factors(runs, keys)
+    return bool(others) and all(len(partition(point, keys)) > 1 for point in partition(runs, others))
 
 
 def pair_by(runs: Runs, by: Sequence[str] = ()) -> tuple[list[Pair], list[Diagnostic]]:
@@ -158,9 +159,10 @@ def compare(pairs: Sequence[Pair], keys: Sequence[str] = ()) -> list[Comparison]
     metrics = _select_metrics(RunGroup("", [run for pair in pairs for group in pair for run in group.runs]), keys)
     comparisons = []
     for left, right in pairs:
-        shared = set(left.seeds) & set(right.seeds)
-        # The settings of a study have the same seeds, except for failed runs.
-        paired = shared == {*left.seeds, *right.seeds} or (bool(left.runs[0].setting) and len(shared) > 1)
+        shared = set(left.repetitions) & set(right.repetitions)
+        is_complete = shared == {*left.repetitions, *right.repetitions}
+        # The settings of a study have the same repetitions, except for failed runs.
+        paired = is_complete or (bool(left.runs[0].setting) and len(shared) > 1)
         comparisons.append(Comparison(left, right, paired, list(_differences(left, right, paired, metrics))))
     p_values = holm([row.difference.p for comparison in comparisons for row in comparison.rows])
     test_count = sum(not math.isnan(p) for p in p_values)
@@ -185,10 +187,9 @@ def _select_metrics(group: RunGroup, keys: Sequence[str]) -> list[Metric]:
     ]
     if keys:
         return list({metric.key: metric for metric in (compared if "all" in keys else []) + named}.values())
-    main = set(MAIN_METRICS)
-    if any(group.values("host_churn").values()):
-        main.add("ratio_all")
-    return [metric for metric in compared if metric.key in main or metric not in BUILTIN_METRICS]
+    main = [metric for metric in compared if metric.key in MAIN_METRICS]
+    of_plugins = [metric for metric in compared if metric not in BUILTIN_METRICS]
+    return [*main, *map(require_metric, following_keys(group.runs)), *of_plugins]
 
 
 def _differences(

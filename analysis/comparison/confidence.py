@@ -1,4 +1,4 @@
-"""Confidence intervals and t-tests over seeds, and Holm's correction for multiple tests."""
+"""Confidence intervals and t-tests over repetitions, and Holm's correction for multiple tests."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ import numpy as np
 
 CONFIDENCE = 0.95
 _TOLERANCE = 1e-9  # relative spread below which values count as equal
+Repetition = int | str  # a seed, or the name of an input file
 
 
 class Estimate(NamedTuple):
@@ -54,10 +55,15 @@ class Difference(NamedTuple):
     is_constant: bool = False  # without variance, there is no test
 
 
-def difference(left: Mapping[int, float], right: Mapping[int, float], paired: bool) -> Difference:
-    """Return right minus left, for values by seed: a paired t-test over the shared seeds, or else Welch's test."""
-    seeds = sorted(left.keys() & right.keys()) if paired else []
-    a, b = ([side[seed] for seed in (seeds if paired else side)] for side in (left, right))
+def difference(left: Mapping[Repetition, float], right: Mapping[Repetition, float], paired: bool) -> Difference:
+    """Return right minus left, for values by repetition: a paired t-test over the shared ones, or else Welch's test."""
+    if paired:
+        shared = sorted(left.keys() & right.keys())
+        a = [left[repetition] for repetition in shared]
+        b = [right[repetition] for repetition in shared]
+    else:
+        a = list(left.values())
+        b = list(right.values())
     if not a or not b:
         return Difference(math.nan, math.nan, math.nan, math.nan)
     samples = [np.subtract(b, a)] if paired else [np.array(a), np.array(b)]

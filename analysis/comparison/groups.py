@@ -9,6 +9,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 
+from roamcast.analysis.comparison.confidence import Repetition
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io.catalog import RunSummary
 from roamcast.analysis.io.schema import column_name
@@ -41,13 +42,18 @@ class RunGroup:
     def seeds(self) -> list[int]:
         return list(dict.fromkeys(run.seed for run in self.runs))
 
-    def values(self, metric: str) -> dict[int, float]:
-        """Return a metric by seed, without NaN. Runs that share a seed are not independent, and are averaged."""
+    @property
+    def repetitions(self) -> list[Repetition]:
+        """The seeds, or the input files if those are the repetitions."""
+        return list(dict.fromkeys(run.repetition for run in self.runs))
+
+    def values(self, metric: str) -> dict[Repetition, float]:
+        """Return a metric by repetition, without NaN. The runs of one repetition are not independent, and averaged."""
         samples = defaultdict(list)
         for run in self.runs:
             if not math.isnan(value := run.metrics.get(metric, math.nan)):
-                samples[run.seed].append(value)
-        return {seed: math.fsum(values) / len(values) for seed, values in samples.items()}
+                samples[run.repetition].append(value)
+        return {repetition: math.fsum(values) / len(values) for repetition, values in samples.items()}
 
 
 def resolve_keys(runs: Runs, names: str | Iterable[str]) -> list[str]:
@@ -79,8 +85,9 @@ def partition(runs: Runs, keys: Sequence[str]) -> list[list[RunSummary]]:
 
 
 def varying_keys(runs: Runs) -> list[str]:
-    """Return the keys that can affect a metric and have several values."""
-    keys = [key for key in _all_keys(runs) if not key.startswith(IGNORED_KEYS)]
+    """Return the keys that can affect a metric and have several values, except those that vary within a setting."""
+    ignored = frozenset.intersection(*{run.repetition_keys for run in runs}) if runs else frozenset()
+    keys = [key for key in _all_keys(runs) if not key.startswith(IGNORED_KEYS) and key not in ignored]
     keys.sort(key=lambda key: (key not in LEADING_KEYS, key.startswith(HASH_KEYS)))
     return [key for key in keys if any(run.value(key) != runs[0].value(key) for run in runs)]
 
@@ -104,7 +111,7 @@ def group_runs(runs: Runs, keys: Sequence[str]) -> list[RunGroup]:
     parts = partition(runs, keys)
     if not keys:
         return [RunGroup("", part) for part in parts]
-    described = [", ".join(_describe(part[0], key, runs) for key in keys) for part in parts]
+    described = [", ".join(describe_value(part[0], key, runs) for key in keys) for part in parts]
     candidates = (
         [{run.value("label") for run in part} for part in parts],
         [{run.setting for run in part} for part in parts],
@@ -176,7 +183,8 @@ def _all_keys(runs: Runs) -> list[str]:
     return list(dict.fromkeys(key for run in runs for key in run.keys))
 
 
-def _describe(run: RunSummary, key: str, runs: Runs) -> str:
+def describe_value(run: RunSummary, key: str, runs: Runs) -> str:
+    """Return a short text that tells a run's value of a key from those of the other `runs`."""
     value = run.value(key)
     section = key.partition(".")[0]
     name = key.rpartition(".")[2]

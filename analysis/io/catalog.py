@@ -15,6 +15,7 @@ from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path, expand
 from roamcast.analysis.io.schema import TABLES
 from roamcast.analysis.io.warehouse import REPORT_FILE, RunTables, Warehouse, is_warehouse, read_table
 from roamcast.diagnostics import Diagnostic
+from roamcast.topologies.scenario.file_names import placeholders
 
 MAX_DEPTH = 3  # of the search for runs, as in runs/PROTOCOL/RATE/SEED
 
@@ -36,9 +37,17 @@ class RunSummary:
     tables: RunTables | None = None  # None if only a study's runs.parquet is available
     path: AnyPath | None = None  # the run directory, unless a sweep discarded it
     report: AnyPath | None = None
+    files: Mapping[str, str] = field(default_factory=dict, repr=False)  # its input files; `keys` has their families
+    repetition_keys: frozenset[str] = field(default=frozenset(), repr=False)  # vary within a setting, as a seed does
+    pooled_files: str = field(default="", repr=False)  # set if files are the repetitions (comparison/repetitions.py)
 
     def __str__(self) -> str:
         return str(self.path) if self.path and not self.setting else f"{self.setting or self.name}, seed {self.seed}"
+
+    @property
+    def repetition(self) -> int | str:
+        """The name of the independent sample to which the run belongs. It pairs the runs of different settings."""
+        return self.pooled_files or self.seed
 
     @property
     def has_label(self) -> bool:
@@ -106,12 +115,16 @@ def read_run(tables: RunTables) -> RunSummary | None:
     if (marker := tables.marker()) is None:
         return None
     summary = marker["summary"]
+    provenance = marker.get("provenance", {})
+    files = marker.get("input_files", {})
+    # Earlier keys are preferred for labels, and a file's name says more than the keys that were read from the file.
+    leading = {key: value for key, value in provenance.items() if key in files or "." not in key}
     return RunSummary(
         run_id=tables.run_id,
         name=summary["scenario"],
         seed=summary["seed"],
         # A run that was cut short measured another window than its scenario asks for.
-        keys=flatten(marker["scenario"]) | {"run.window": summary["window"]} | marker.get("provenance", {}),
+        keys=leading | flatten(marker["scenario"]) | {"run.window": summary["window"]} | provenance,
         metrics={key: math.nan if value is None else value for key, value in summary["numbers"].items()},
         setting=marker["setting"],
         title=summary["title"],
@@ -120,13 +133,15 @@ def read_run(tables: RunTables) -> RunSummary | None:
         invalid_because=tuple(summary["invalid_because"]),
         tables=tables,
         path=as_path(marker["path"]),
+        files=files,
     )
 
 
 def read_warehouse(root: AnyPath) -> list[RunSummary]:
     """Return the committed runs of a warehouse, ordered by setting, scenario name and seed."""
     runs = filter(None, map(read_run, Warehouse(root).partitions()))
-    return sorted(runs, key=lambda run: (run.setting, run.name, run.seed, str(run.path)))
+    ordered = sorted(runs, key=lambda run: (run.setting, run.name, run.seed, str(run.path)))
+    return _with_repetition_keys([run for run in ordered if run.setting]) + [run for run in ordered if not run.setting]
 
 
 def read_study(folder: AnyPath) -> tuple[list[RunSummary], list[str]]:
@@ -139,18 +154,40 @@ def read_study(folder: AnyPath) -> tuple[list[RunSummary], list[str]]:
         if row.failed:
             failed.append(f"{description}: {row.failed}")
         elif row.run_id and (run := read_run(warehouse.partition(row.run_id))):
-            # The study's keys come first. Its table stores lists as text.
-            scalars = {key: value for key, value in row.values.items() if not isinstance(run.keys.get(key), list)}
             is_kept = run.path is not None and run.path.name == row.run_id
             path = folder / study_table.RUN_DIRECTORIES / row.run_id if is_kept else None
             report = path / REPORT_FILE if path and (path / REPORT_FILE).is_file() else None
-            keys = {**row.values, **run.keys, **scalars}
-            runs.append(replace(run, setting=row.setting, keys=keys, path=path, report=report))
+            runs.append(replace(_with_study_values(run, row), path=path, report=report))
         else:
             run = RunSummary(f"{folder}: {description}", folder.name, row.seed, row.values, row.numbers, row.setting)
             warnings = [Diagnostic("recording-problem", "", line) for line in row.notes.splitlines()]
             runs.append(replace(run, diagnostics=warnings))
-    return runs, failed
+    return _with_repetition_keys(runs), failed
+
+
+def _with_study_values(run: RunSummary, row: study_table.Row) -> RunSummary:
+    """Return the run under its study's label and file names, with the study's keys before the others."""
+    keys = {**row.values, **run.keys}
+    files = dict(run.files)
+    for key, value in row.values.items():
+        if key in files:  # a run is reused after its file was renamed
+            files[key] = value
+        is_family = key in files and placeholders(run.keys[key])
+        is_encoded = isinstance(value, str) and not isinstance(run.keys.get(key), str | None)  # such as a list
+        if not is_family and not is_encoded:
+            keys[key] = value
+    return replace(run, setting=row.setting, keys=keys, files=files)
+
+
+def _with_repetition_keys(runs: Sequence[RunSummary]) -> list[RunSummary]:
+    """Mark the keys that differ between the seeds of a study's setting, such as the flows of each seed's own file."""
+    first_runs: dict[tuple[str, str], RunSummary] = {}
+    differing: set[str] = set()
+    for run in runs:
+        first = first_runs.setdefault((run.name, run.setting), run)
+        if run.files != first.files or not run.tables:
+            differing.update(key for key in {*run.keys, *first.keys} if run.keys.get(key) != first.keys.get(key))
+    return [replace(run, repetition_keys=frozenset(differing)) for run in runs]
 
 
 def partitions(runs: Sequence[RunSummary], table: str) -> list[RunTables]:

@@ -126,8 +126,11 @@ def _key_array(values: list[Any]) -> pa.Array:
 
 def _csv(rows: Iterable[Iterable[object]]) -> str:
     text = io.StringIO()
-    csv.writer(text, lineterminator="\n").writerows(
-        [json.dumps(cell).removesuffix(".0") if isinstance(cell, bool | float) else cell for cell in row]
-        for row in rows
-    )
+    csv.writer(text, lineterminator="\n").writerows(map(_csv_cell, row) for row in rows)
     return text.getvalue()
+
+
+def _csv_cell(value: object) -> object:
+    if isinstance(value, float):
+        return repr(value).removesuffix(".0")
+    return json.dumps(value) if isinstance(value, bool) else value

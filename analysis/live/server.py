@@ -1,4 +1,4 @@
-"""A local web server for a list of runs, their reports and live maps. It serves no other file."""
+"""A local web server for a list of studies and runs, their reports and live maps. It serves no other file."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 from urllib.parse import quote, unquote, urlsplit
 
 from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.io.catalog import is_study
 from roamcast.analysis.io.run import Run, read
 from roamcast.analysis.io.warehouse import run_tables
 from roamcast.analysis.live.run import follow_run, is_running
@@ -50,6 +51,19 @@ class RunEntry(NamedTuple):
     link: str = ""  # to the live map or the report, if there is one
     command: str = ""  # writes the report, if there is none
     is_live: bool = False
+
+
+class StudyEntry(NamedTuple):
+    """A row in the list of studies."""
+
+    name: str  # the path within the served folder
+    link: str
+    written: str  # UTC
+
+    @classmethod
+    def read(cls, folder: Path, name: str) -> StudyEntry:
+        written = datetime.fromtimestamp((folder / name / _REPORT).stat().st_mtime, UTC)
+        return cls(name, quote(f"/{name}/{_REPORT}"), f"{written:%Y-%m-%d %H:%M}")
 
 
 class ReportServer(ThreadingTCPServer):
@@ -109,9 +123,15 @@ class _Handler(BaseHTTPRequestHandler):
         run, _, page = path[1:].rpartition("/")
         if page in (_LIVE_PAGE, _LIVE_DATA) and run in find_runs(folder):
             self._serve_live(_live_map(folder / run, (folder / run / "scenario.toml").stat().st_mtime_ns), page)
+        elif path == "/" and _is_finished_study(folder, folder):
+            self._send((folder / _REPORT).read_bytes())
         elif path == "/":
-            self._send(render_page("runs.html", folder=str(folder), runs=list_runs(folder)).encode(errors="replace"))
-        elif path in {f"/{name}/{_REPORT}" for name in find_runs(folder)} and _is_servable(folder / path[1:], folder):
+            studies = [StudyEntry.read(folder, name) for name in find_studies(folder)]
+            html = render_page("runs.html", folder=str(folder), runs=list_runs(folder), studies=studies)
+            self._send(html.encode(errors="replace"))
+        elif page == _REPORT and run in [*find_runs(folder), *find_studies(folder)]:
+            if not _is_servable(folder / path[1:], folder):
+                raise AnalysisError("There is no such report; the list of runs is at /")
             self._send((folder / path[1:]).read_bytes())
         else:
             self.send_error(HTTPStatus.NOT_FOUND, explain="There is no such report; the list of runs is at /")
@@ -153,8 +173,30 @@ def find_runs(folder: Path) -> list[str]:
         *folder.glob("*/scenario.toml"),
         *folder.glob("*/*/scenario.toml"),
         *folder.glob("*/runs/*/scenario.toml"),
+        *folder.glob("*/*/runs/*/scenario.toml"),
     ]
     return [path.parent.relative_to(folder).as_posix() for path in scenarios if _is_servable(path, folder)]
+
+
+def find_studies(folder: Path) -> list[str]:
+    """Return the relative paths of the studies with a report, in a folder and in its subfolders."""
+    candidates = [path.parent for pattern in ("*", "*/*") for path in sorted(folder.glob(f"{pattern}/{_REPORT}"))]
+    return [path.relative_to(folder).as_posix() for path in candidates if _is_finished_study(path, folder)]
+
+
+def describe_content(folder: Path) -> str:
+    """Return the kind of a folder's content, as in "3 runs in"."""
+    if _is_finished_study(folder, folder):
+        return "the report of"
+    runs = len(find_runs(folder))
+    studies = len(find_studies(folder))
+    if not studies:
+        return f"{runs} runs in"
+    return f"{studies} {'study' if studies == 1 else 'studies'} and {runs} recorded runs in"
+
+
+def _is_finished_study(path: Path, folder: Path) -> bool:
+    return is_study(path) and _is_servable(path / _REPORT, folder)
 
 
 def list_runs(folder: Path) -> list[RunEntry]:

@@ -15,7 +15,7 @@ from roamcast.analysis.delivery.event import EVENT_FIELDS
 from roamcast.analysis.errors import file_errors
 from roamcast.analysis.io import ingest, splits, warehouse
 from roamcast.analysis.io.filesystem import PathLike, write_atomic
-from roamcast.analysis.io.provenance import provenance
+from roamcast.analysis.io.provenance import as_written, input_files, provenance, user_scenario
 from roamcast.analysis.io.run import Run, read
 from roamcast.analysis.io.schema import arrow_schema, column_name
 from roamcast.analysis.io.warehouse import RunTables
@@ -87,7 +87,8 @@ def commit_result(
         path=str(run.path.resolve()),
         inputs=inputs,
         setting=setting,
-        scenario=run.scenario,
+        scenario=user_scenario(run),
+        input_files=input_files(run),
         provenance=provenance(run),
         version=run.manifest.get("roamcast"),
         commit=run.manifest.get("commit"),
@@ -131,7 +132,8 @@ def _runs_row(run: Run, setting: str, summary: Mapping[str, Any]) -> pa.Table:
     }
     metrics = {key: pa.array([value], pa.float64()) for key, value in summary["numbers"].items()}
     window = {"run_window": [list(run.window)]}  # shorter than the scenario's if the run was cut short
-    return pa.table(fixed | dict(_scenario_columns(run.scenario)) | window | metrics)
+    keys = dict(_scenario_columns(user_scenario(run) | as_written(run) | input_files(run)))
+    return pa.table(fixed | keys | fixed | window | metrics)
 
 
 def _scenario_columns(table: Mapping[str, Any], prefix: str = "") -> Iterator[tuple[str, pa.Array]]:

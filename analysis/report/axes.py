@@ -8,46 +8,49 @@ from dataclasses import replace
 
 import pandas as pd
 
+from roamcast.analysis.comparison import repetitions
 from roamcast.analysis.comparison.groups import Runs, factors, group_runs, partition, resolve_keys
 from roamcast.analysis.definitions.registry import BY_KEY, find_metric
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.metrics.bins import AXIS_LABELS
+from roamcast.analysis.report import key_labels
 from roamcast.analysis.report.line_styles import LineStyle, RunStyles, shared_style
 from roamcast.analysis.report.points import Chart, summarize
-from roamcast.topologies import Scenario
-from roamcast.topologies.scenario.errors import describe_key
 
-# The usual names of keys whose last part is too terse for an axis.
-_AXIS_NAMES = {
-    "mobility.pause": "pause time",
-    "mobility.maxpause": "maximum pause time",
-    "mobility.maxspeed": "maximum speed",
-    "hosts.count": "hosts",
-    "workload.subscriptions": "filters per subscriber",
-}
+_AVERAGING_REMEDY = "add {key} to `by=`, give it to `panels=`, or choose one of its values with `where=`"
 
 
 def chart_runs(
     runs: Runs, metric: str, x: str | None, by: Sequence[str], against: str | None, styles: RunStyles
 ) -> Chart:
     """Return a metric against `x`, which is a scenario key or a measured metric. Raises AnalysisError."""
-    frame = pd.DataFrame([run.metrics for run in runs]).assign(seed=[run.seed for run in runs])
     position = x if x and find_metric(x) else None
-    xlabel = None
+    if not x and not by:
+        runs = repetitions.pool_files(runs, ())
     keys = _x_keys(runs, x, by)
+    if x or by:
+        runs = repetitions.pool_files(runs, [*keys, *by])
+    frame = pd.DataFrame([run.metrics for run in runs]).assign(seed=[run.repetition for run in runs])
+    xlabel = None
     name = keys[0] if len(keys) == 1 else "setting"
     if position is None and (axis := _numeric_axis(runs, name)):
         frame[name], xlabel = axis
+        unbounded = [run for run in runs if run.value(name) == math.inf]
+        x_names: dict[object, str] = {math.inf: key_labels.value_text(run, name, runs) for run in unbounded}
     else:
+        x_names = dict(key_labels.group_names(runs, keys).items())
         frame[name] = [label or runs[0].name for label in _labels(runs, keys)]
     lines = by or _line_keys(runs, keys)
+    repetitions.refuse_averaging(runs, [*keys, *lines], _AVERAGING_REMEDY)
     frame["line"] = _labels(runs, lines)
     chart = summarize(
         frame, metric, x=name, by="line" if lines else (), against=against, position=position, xlabel=xlabel
     )
     return replace(
         chart,
-        averaged=factors(runs, [*keys, *lines]),
+        repetitions=repetitions.describe(runs),
+        names={**x_names, **key_labels.group_names(runs, lines)},
+        warnings=list(repetitions.check_seeds(group_runs(runs, [*keys, *lines]), [metric])),
         styles=_styles(runs, keys, styles) | _styles(runs, lines, styles),
     )
 
@@ -60,12 +63,19 @@ def chart_bins(
         raise AnalysisError(f"{metric}: not available over {over}; give one of {', '.join(metrics)}")
     if bins["low"].isna().all():
         raise AnalysisError(f"{over}: no expected delivery of these runs has a value for it; choose another dimension")
+    runs = repetitions.pool_files(runs, by)
     lines = by or _line_keys(runs, ())
-    frame = pd.DataFrame([(run.run_id, run.seed) for run in runs], columns=["run_id", "seed"])
+    repetitions.refuse_averaging(runs, lines, _AVERAGING_REMEDY)
+    frame = pd.DataFrame([(run.run_id, run.repetition) for run in runs], columns=["run_id", "seed"])
     frame = frame.assign(line=_labels(runs, lines)).merge(bins)
     frame[over] = pd.Categorical(frame["bin"], bins.sort_values("low")["bin"].unique(), ordered=True)
     chart = summarize(frame, metric, x=over, by="line" if lines else (), against=against, xlabel=AXIS_LABELS[over])
-    return replace(chart, averaged=factors(runs, lines), styles=_styles(runs, lines, styles))
+    return replace(
+        chart,
+        repetitions=repetitions.describe(runs),
+        names=key_labels.group_names(runs, lines),
+        styles=_styles(runs, lines, styles),
+    )
 
 
 def _x_keys(runs: Runs, x: str | None, by: Sequence[str]) -> list[str]:
@@ -107,8 +117,8 @@ def _numeric_axis(runs: Runs, key: str) -> tuple[list[float], str] | None:
         return None
     lows = [low for low, _ in pairs]
     highs = [high for _, high in pairs]
-    name = _AXIS_NAMES.get(key) or key.rpartition(".")[2].replace("_", " ")
-    unit = describe_key(key, Scenario)[0]
+    name = key_labels.name_of(key)
+    unit = key_labels.unit_of(key)
     is_area = name == "area"  # a width and a height
     if lows == highs:
         positions = lows

@@ -23,8 +23,9 @@ from matplotlib.backends.backend_svg import FigureCanvasSVG
 from matplotlib.figure import Figure
 from matplotlib.ticker import MaxNLocator, PercentFormatter
 
-from roamcast.analysis.comparison.confidence import estimate
-from roamcast.analysis.report.line_styles import BLACK, LineStyle
+from roamcast.analysis.comparison.confidence import Repetition, estimate
+from roamcast.analysis.report import points
+from roamcast.analysis.report.line_styles import BLACK, LineStyle, distinguish
 from roamcast.analysis.report.text import format_seconds
 
 WIDTH = 5.4  # inches
@@ -243,35 +244,44 @@ def delivery_of_runs(
         return _export(axes, "Delivery ratio by time of publication, for each run", data)
 
 
-def losses_of_runs(groups: Mapping[str, Mapping[str, pd.Series]], styles: Mapping[str, LineStyle]) -> Chart:
-    """Draw a dot for each run and loss cause, and each group's mean, from the lost pairs by group, run and cause."""
-    counts = pd.DataFrame({name: pairs for runs in groups.values() for name, pairs in runs.items()}).fillna(0)
+def losses_of_runs(runs: Mapping[str, pd.Series]) -> Chart:
+    """Draw a dot for each run and loss cause, and their mean, from the lost pairs by run and cause."""
+    counts = pd.DataFrame(runs).fillna(0)
     counts = counts.loc[counts.sum(axis=1).sort_values(ascending=False).index].astype(int)
     reasons = [name.replace("_", " ") for name in counts.index]
     with _axes("pairs not delivered in time, one dot per run", rows=reasons) as axes:
-        for index, (group, runs) in enumerate(groups.items()):
-            color = _color(styles[group])
-            ys = np.arange(len(counts)) + 0.5 * (index - (len(groups) - 1) / 2) / len(groups)
-            values = counts[list(runs)].to_numpy()
-            dots = axes.plot(values, ys, styles[group].marker, color=color, markersize=4, alpha=0.6)
-            dots[0].set_label(group or "run")
-            axes.plot(
-                values.mean(axis=1), ys, "|", color=color, markersize=18, mew=2.5, label=None if group else "mean"
-            )
+        rows = np.arange(len(counts))
+        dots = axes.plot(counts.to_numpy(), rows, "o", color=INK, markersize=4, alpha=0.6)
+        dots[0].set_label("run")
+        axes.plot(counts.mean(axis=1).to_numpy(), rows, "|", color=INK, markersize=18, mew=2.5, label="mean")
         axes.set_xlim(left=0)
         _legend(axes)
         return _export(axes, "Pairs not delivered in time, by reason, for each run", counts.reset_index(names="reason"))
 
 
+def metric_against_key(chart: points.Chart) -> Chart:
+    """Draw the lines of a chart with their 95 % intervals, as a paper's figure has them."""
+    from roamcast.analysis.report import figures
+
+    styles = distinguish({line: chart.styles.get(line) for line in chart.points["line"]})
+    styles = {line: style._replace(color=_color(style)) for line, style in styles.items()}
+    with _axes(chart.xlabel, chart.metric.name) as axes:
+        figures.draw_metric([axes], [chart], styles, figures.Appearance())
+        if any(styles):
+            _legend(axes)
+        data = chart.points.rename(columns={"x": chart.x})
+        return _export(axes, f"{chart.metric.name} against {chart.xlabel}, for {', '.join(styles) or 'all runs'}", data)
+
+
 def metric_of_runs(
-    name: str, form: str, groups: Mapping[str, Mapping[int, float]], styles: Mapping[str, LineStyle]
+    name: str, form: str, groups: Mapping[str, Mapping[Repetition, float]], styles: Mapping[str, LineStyle]
 ) -> Chart:
-    """Draw a dot for each run, and each group's mean with its 95 % interval, from the values by group and seed."""
+    """Draw a dot for each repetition, and each group's mean with its 95 % interval, from the values by group."""
     rows = [(group, seed, value) for group, runs in groups.items() for seed, value in runs.items()]
-    data = pd.DataFrame(rows, columns=["side", "seed", "value"])
+    data = pd.DataFrame(rows, columns=["setting", "repetition", "value"])
     time_unit = (1000, " (ms)") if data["value"].max() < 1 else (1, " (s)")
     factor, unit = {"share": (100, " (%)"), "seconds": time_unit}.get(form, (1, ""))
-    with _axes(name + unit, rows=[group or "runs" for group in groups], height=1.5 + 0.4 * len(groups)) as axes:
+    with _axes(name + unit, rows=[group or "runs" for group in groups], height=1.2 + 0.36 * len(groups)) as axes:
         for y, (group, runs) in enumerate(groups.items()):
             color = _color(styles[group])
             mean = estimate(runs.values())

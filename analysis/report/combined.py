@@ -1,4 +1,4 @@
-"""The HTML report of several runs: the seeds of one setting, or a comparison of settings."""
+"""The HTML report of several runs: its page, and the content for the seeds of one setting."""
 
 from __future__ import annotations
 
@@ -10,14 +10,13 @@ from urllib.parse import quote
 
 import pandas as pd
 
-from roamcast.analysis.comparison.compare import Comparison
 from roamcast.analysis.comparison.groups import RunGroup
 from roamcast.analysis.definitions.reasons import REASONS
-from roamcast.analysis.definitions.registry import BY_KEY, SAFETY, with_counters
+from roamcast.analysis.definitions.registry import BY_KEY, SAFETY, Metric, with_counters
 from roamcast.analysis.errors import file_errors
 from roamcast.analysis.io.catalog import RunSummary
 from roamcast.analysis.metrics import aggregate
-from roamcast.analysis.report import charts, comparison_table, line_styles, means
+from roamcast.analysis.report import charts, line_styles, means
 from roamcast.analysis.report.page import format_cell, render_page
 from roamcast.analysis.report.text import Summary, format_estimate
 from roamcast.diagnostics import Diagnostic
@@ -26,15 +25,33 @@ LISTED = ("ratio", "bound", "ratio_to_bound", "latency_median", "latency_p95", "
 PLOTTED = ("ratio", "latency_median", "bytes_per_delivery", "outage_median")
 
 
-class _Table(NamedTuple):
+class Table(NamedTuple):
     title: str
     header: list[str]
-    rows: list[list[str]]
+    blocks: list[list[list[str]]]  # of rows
     footnotes: list[str]
+    label_columns: int = 1
 
 
-def write_runs(summary: Summary, runs: Sequence[RunSummary], path: Path) -> None:
-    """Write the report of runs that differ only in their seed. Raises AnalysisError."""
+class Figure(NamedTuple):
+    heading: str
+    key: str  # ends the names of its downloads
+    chart: charts.Chart
+    caption: str = ""
+
+
+class Page(NamedTuple):
+    """The content of the report above its list of runs."""
+
+    title: str
+    subtitle: str
+    figures: list[Figure]
+    table: Table
+    losses: Table | None = None
+
+
+def write_runs(summary: Summary, runs: Sequence[RunSummary], failed: Sequence[str], path: Path) -> None:
+    """Write the report of runs that differ only in their seed, and name the `failed` ones. Raises AnalysisError."""
     rows = [
         [
             f"{metric.section}: {metric.label}",
@@ -45,35 +62,31 @@ def write_runs(summary: Summary, runs: Sequence[RunSummary], path: Path) -> None
         if metric.key in summary and (mean := summary.estimate(metric.key)).runs
     ]
     footnote = "Means have 95 % confidence intervals (Student's t) over the seeds that have a value."
-    table = _Table("All metrics", ["metric", "mean", *(f"seed {seed}" for seed in summary.seeds)], rows, [footnote])
-    _write(path, summary.title, [RunGroup("", runs)], table, summary.diagnostics, line_styles.of_runs(runs))
+    table = Table("All metrics", ["metric", "mean", *(f"seed {seed}" for seed in summary.seeds)], [rows], [footnote])
+    groups = [RunGroup("", runs)]
+    styles = line_styles.of_runs(runs)
+    figures = []
+    for metric in map(BY_KEY.__getitem__, PLOTTED):
+        if groups[0].values(metric.key):
+            figures.append(Figure(metric.name.capitalize(), metric.key, metric_by_group(metric, groups, styles)))
+    figures += delivery_over_time(groups, styles)
+    figures += _losses(runs)
+    title, _, subtitle = summary.title.partition(": ")
+    write_page(Page(title, subtitle, figures, table), groups, summary.diagnostics, failed, path)
 
 
-def write_comparison(
-    comparisons: Sequence[Comparison], diagnostics: Sequence[Diagnostic], styles: line_styles.RunStyles, path: Path
+def write_page(
+    page: Page, groups: Sequence[RunGroup], diagnostics: Sequence[Diagnostic], failed: Sequence[str], path: Path
 ) -> None:
-    """Write the report of a comparison. Raises AnalysisError."""
-    groups = [setting.group for block in comparison_table.blocks(comparisons) for setting in block]
-    table = comparison_table.build(comparisons)
-    rows = [[row.label, *map(str, row.cells)] for block in table.blocks for row in block]
-    title = f"{groups[0].runs[0].name}: {' | '.join(group.label for group in groups)}"
-    _write(path, title, groups, _Table(table.title, ["", *table.headings], rows, table.notes), diagnostics, styles)
-
-
-def _write(
-    path: Path,
-    title: str,
-    groups: list[RunGroup],
-    table: _Table,
-    diagnostics: Sequence[Diagnostic],
-    styles: line_styles.RunStyles,
-) -> None:
+    """Write a page with the warnings and a list of the groups' runs. Raises AnalysisError."""
     metrics = [BY_KEY[key] for key in LISTED if any(group.values(key) for group in groups)]
     runs = [
         {
             "name": run.path.name if run.path else run.run_id,
             "label": group.label,
             "seed": run.seed,
+            "files": ", ".join(run.files.values()),
+            "is_recorded": run.path is not None,
             "link": quote(os.path.relpath(run.report, path.parent)) if isinstance(run.report, Path) else "",
             "cells": [format_cell(run.metrics.get(metric.key), metric.form) for metric in metrics],
             "is_unsafe": any(run.metrics.get(key, 0) > 0 for key in SAFETY),
@@ -82,48 +95,65 @@ def _write(
         for group in groups
         for run in group.runs
     ]
-    page = render_page(
+    text = render_page(
         "combined.html",
-        title=title,
+        page=page,
         stem=path.stem,
         runs=runs,
         metrics=metrics,
-        table=table,
-        warnings=[item for item in diagnostics if item.level == "warning"],
+        failed=failed,
+        warnings=[item for item in diagnostics if item.level == "warning" and not _is_about_failures(item)],
         infos=[item for item in diagnostics if item.level == "info"],
         invalid=[f"{run}: {reason}" for group in groups for run in group.runs for reason in run.invalid_because],
         correct=not any(run["is_unsafe"] for run in runs),
-        charts=list(_draw_charts(groups, styles)),
         has_groups=len(groups) > 1,
+        has_files=len({run["files"] for run in runs}) > 1,
     )
-    means.write_text(path, page)
+    means.write_text(path, text)
 
 
-def _draw_charts(groups: list[RunGroup], run_styles: line_styles.RunStyles) -> Iterator[tuple[str, str, charts.Chart]]:
-    """Yield the title, key and drawing of each chart that has data."""
-    styles = line_styles.distinguish(
-        {group.label: line_styles.shared_style(group.runs, run_styles) for group in groups}
-    )
-    for key in PLOTTED:
-        metric = BY_KEY[key]
-        values = {group.label: group.values(key) for group in groups}
-        if any(values.values()):
-            yield metric.name.capitalize(), key, charts.metric_of_runs(metric.name, metric.form, values, styles)
+def metric_by_group(metric: Metric, groups: Sequence[RunGroup], styles: line_styles.RunStyles) -> charts.Chart:
+    """Draw a metric with a row for each group."""
+    values = {group.label: group.values(metric.key) for group in groups}
+    return charts.metric_of_runs(metric.name, metric.form, values, _group_styles(groups, styles))
+
+
+def delivery_over_time(groups: Sequence[RunGroup], styles: line_styles.RunStyles) -> Iterator[Figure]:
+    """Yield the figure of delivery by time of publication, if the runs have tables."""
     windows = [t for group in groups for run in group.runs for t in run.keys.get("run.window", (0.0,))]
     window = min(windows), max(windows)  # gives all runs the same bins
     bins: dict[str, dict[str, pd.DataFrame]] = {}
-    losses: dict[str, dict[str, pd.Series]] = {}
     for group in groups:
-        for run in group.runs:
-            name = f"{group.label} seed {run.seed}".strip() if len(group.seeds) == len(group.runs) else run.run_id
-            lost = pd.Series({reason: run.metrics.get(f"lost_{reason}", 0) for reason in REASONS})
-            losses.setdefault(group.label, {})[name] = lost[lost > 0]
+        for name, run in _named_runs(group).items():
             if len(counts := _count_by_time(run, window)):
                 bins.setdefault(group.label, {})[name] = counts
     if bins:
-        yield "Delivery over time", "delivery", charts.delivery_of_runs(bins, aggregate.bin_width(window), styles)
-    if any(len(lost) for runs in losses.values() for lost in runs.values()):
-        yield "Why pairs were lost", "losses", charts.losses_of_runs(losses, styles)
+        chart = charts.delivery_of_runs(bins, aggregate.bin_width(window), _group_styles(groups, styles))
+        yield Figure("Delivery over time", "delivery", chart)
+
+
+def _losses(runs: Sequence[RunSummary]) -> Iterator[Figure]:
+    losses = {}
+    for name, run in _named_runs(RunGroup("", runs)).items():
+        lost = pd.Series({reason: run.metrics.get(f"lost_{reason}", 0) for reason in REASONS})
+        losses[name] = lost[lost > 0]
+    if any(map(len, losses.values())):
+        yield Figure("Why events were lost", "losses", charts.losses_of_runs(losses))
+
+
+def _named_runs(group: RunGroup) -> dict[str, RunSummary]:
+    if len(group.seeds) < len(group.runs):
+        return {run.run_id: run for run in group.runs}
+    return {f"{group.label} seed {run.seed}".strip(): run for run in group.runs}
+
+
+def _group_styles(groups: Sequence[RunGroup], styles: line_styles.RunStyles) -> dict[str, line_styles.LineStyle]:
+    return line_styles.distinguish({group.label: line_styles.shared_style(group.runs, styles) for group in groups})
+
+
+def _is_about_failures(diagnostic: Diagnostic) -> bool:
+    """Return whether a warning only summarizes the failed runs, which the page lists."""
+    return diagnostic.code == "excluded-runs" and not diagnostic.key
 
 
 def _count_by_time(run: RunSummary, window: tuple[float, float]) -> pd.DataFrame:

@@ -33,6 +33,7 @@ class ComparisonReport:
     comparisons: Sequence[Comparison]
     diagnostics: Sequence[Diagnostic]
     styles: RunStyles
+    failed: Sequence[str] = ()  # a line for each run that is left out
 
     def __repr__(self) -> str:
         width = shutil.get_terminal_size((PIPE_WIDTH, 0)).columns
@@ -75,9 +76,9 @@ class ComparisonReport:
         """Write a .json, .csv, .tex or .html file. Raises AnalysisError."""
         means.check_name(path := Path(path), FORMATS)
         if path.suffix == ".html":
-            from roamcast.analysis.report import combined
+            from roamcast.analysis.report import study_report
 
-            combined.write_comparison(self.comparisons, self.diagnostics, self.styles, path)
+            study_report.write(self.comparisons, self.diagnostics, self.styles, self.failed, path)
         elif path.suffix == ".tex":
             means.write_text(path, self.to_latex())
         elif path.suffix == ".json":
@@ -93,7 +94,7 @@ class ComparisonReport:
         for block in comparison_table.blocks(self.comparisons):
             for setting in block:
                 group = setting.group
-                row = {"setting": group.label, "baseline": block[0].group.label, "seeds": len(group.seeds)}
+                row = {"setting": group.label, "baseline": block[0].group.label, "repetitions": len(group.repetitions)}
                 for metric in metrics:
                     row |= _columns(setting, metric)
                 rows.append(row)
@@ -132,7 +133,12 @@ def _describe(comparison: Comparison) -> dict[str, Any]:
         for name, side in (("left", comparison.left), ("right", comparison.right))
     }
     numbers = [_record(row) for row in comparison.rows]
-    return {**sides, "settings": comparison.settings, "test": comparison.test, "numbers": numbers}
+    settings = {key: list(map(_json_value, values)) for key, values in comparison.settings.items()}
+    return {**sides, "settings": settings, "test": comparison.test, "numbers": numbers}
+
+
+def _json_value(value: object) -> object:
+    return "inf" if value == math.inf else value
 
 
 def _record(row: MetricDifference) -> dict[str, Any]:

@@ -8,21 +8,27 @@ from collections.abc import Iterator, Sequence
 from itertools import zip_longest
 from typing import NamedTuple
 
-from roamcast.analysis.comparison import compare
+from roamcast.analysis.comparison import compare, repetitions
 from roamcast.analysis.comparison.compare import Comparison, MetricDifference
 from roamcast.analysis.comparison.confidence import estimate
-from roamcast.analysis.comparison.groups import HASH_KEYS, RunGroup
+from roamcast.analysis.comparison.groups import HASH_KEYS, RunGroup, partition
 from roamcast.analysis.definitions.registry import FORMS, Metric
+from roamcast.analysis.report import key_labels
 from roamcast.analysis.report.text import OBSERVED_BOUND, align, format_mean, has_observed_bound
 from roamcast.topologies.scenario.errors import one_line
 
 MAX_KEYS = 6  # The notes name this many of the keys in which settings differ.
+MAX_LISTED_SEEDS = 6  # A longer range of seeds is given by its ends.
 MAX_COLUMNS = 12  # More metrics than this become the rows of the table, and the settings its columns.
+MAX_KEY_COLUMNS = 4  # If more keys distinguish the settings, their labels name the rows instead.
 MIN_HEADING_WIDTH = 10  # Headings wrap at their column's width, but not below this many characters.
 LATEX_HEADING_WIDTH = 16  # Headings in LaTeX wrap at this many characters.
 _MARKS = {  # The symbol and the legend of each verdict.
     compare.DIFFERS: ("*", "differs significantly"),
-    compare.INCONCLUSIVE: ("?", "inconclusive: after the correction, the interval is too wide to tell; run more seeds"),
+    compare.INCONCLUSIVE: (
+        "?",
+        "inconclusive: after the correction, the interval is too wide to tell; add repetitions",
+    ),
     compare.SIMILAR: (
         "~",
         f"similar: within {100 * compare.RELATIVE_MARGIN:g} % (percentages: {100 * compare.SHARE_MARGIN:g} point)",
@@ -62,6 +68,7 @@ class Cell(NamedTuple):
 class Row(NamedTuple):
     label: str
     cells: Sequence[Cell]
+    values: Sequence[str] = ()  # under the table's `key_headings`
 
 
 class Table(NamedTuple):
@@ -71,6 +78,23 @@ class Table(NamedTuple):
     headings: list[str]  # of the columns after the labels
     blocks: list[list[Row]]
     notes: list[str]
+    key_headings: Sequence[str] = ()  # of the columns that can replace the labels
+
+    def label_headings(self) -> list[str]:
+        """Return the headings of the columns that name the rows in print."""
+        return list(self.key_headings) or [""]
+
+    def labelled_rows(self, block: Sequence[Row]) -> Iterator[tuple[list[str], Sequence[Cell]]]:
+        """Yield the names and cells of a block's rows. A leading value that repeats the row above is left blank."""
+        above: Sequence[str] = ()
+        for row in block:
+            names = list(row.values or [row.label])
+            for index, value in enumerate(above[: len(names) - 1]):
+                if names[index] != value:
+                    break
+                names[index] = ""
+            above = row.values
+            yield [""] * (len(self.label_headings()) - len(names)) + names, row.cells
 
 
 def blocks(comparisons: Sequence[Comparison]) -> list[list[Setting]]:
@@ -93,17 +117,32 @@ def build(comparisons: Sequence[Comparison]) -> Table:
     groups = [setting.group for block in settings for setting in block]
     columns = [_Column(metric, groups) for metric in metrics(comparisons)]
     headings = [column.heading for column in columns]
-    rows = [
-        [Row(setting.group.label, [column.mean(setting) for column in columns]) for setting in block]
-        for block in settings
-    ]
+    runs = [run for group in groups for run in group.runs]
+    keys = _key_columns(settings)
+
+    def row(setting: Setting) -> Row:
+        values = [key_labels.value_text(setting.group.runs[0], key, runs) for key in keys]
+        return Row(setting.group.label, [column.mean(setting) for column in columns], values)
+
+    rows = [list(map(row, block)) for block in settings]
     if len(comparisons) == 1:
         rows[0].append(Row("difference", [column.difference(settings[0][1]) for column in columns]))
     if len(columns) > MAX_COLUMNS:
-        labels, cells = zip(*(row for block in rows for row in block), strict=True)
+        labels, cells, _ = zip(*(row for block in rows for row in block), strict=True)
         rows = [list(map(Row, headings, zip(*cells, strict=True)))]
         headings = list(labels)
-    return Table(_title(groups), headings, rows, list(_notes(comparisons)))
+        keys = []
+    return Table(title(groups), headings, rows, list(_notes(comparisons)), list(map(key_labels.heading, keys)))
+
+
+def _key_columns(settings: Sequence[Sequence[Setting]]) -> list[str]:
+    """Return the keys whose values name the settings, those that are equal within a block first, or no keys."""
+    first_runs = [[setting.group.runs[0] for setting in block] for block in settings]
+    runs = [run for block in first_runs for run in block]
+    keys = key_labels.distinguishing_keys(runs)
+    if len(keys) > MAX_KEY_COLUMNS or len(partition(runs, keys)) < len(runs):
+        return []
+    return sorted(keys, key=lambda key: any(len(partition(block, [key])) > 1 for block in first_runs))
 
 
 def as_text(table: Table, width: int) -> str:
@@ -129,10 +168,13 @@ def as_latex(table: Table) -> str:
         return value + mark + (rf" {{\scriptsize {interval}}}" if interval else "")
 
     lines = [r"% Needs \usepackage{booktabs}", *(f"% {one_line(line)}" for line in (table.title, *table.notes))]
-    lines += [rf"\begin{{tabular}}{{l{'r' * len(table.headings)}}}", r"\toprule"]
-    lines.append(" & ".join(["", *map(heading, table.headings)]) + r" \\")
+    label_headings = table.label_headings()
+    lines += [rf"\begin{{tabular}}{{{'l' * len(label_headings)}{'r' * len(table.headings)}}}", r"\toprule"]
+    lines.append(" & ".join([*map(escape, label_headings), *map(heading, table.headings)]) + r" \\")
     for block in table.blocks:
-        lines += [r"\midrule", *(" & ".join([escape(row.label), *map(cell, row.cells)]) + r" \\" for row in block)]
+        lines.append(r"\midrule")
+        for names, cells in table.labelled_rows(block):
+            lines.append(" & ".join([*map(escape, names), *map(cell, cells)]) + r" \\")
     return "\n".join([*lines, r"\bottomrule", r"\end{tabular}", ""])
 
 
@@ -155,7 +197,7 @@ class _Column:
             return Cell("-")
         text = format_mean(mean, self._metric.form, lambda value: self._number(value, mean.mean))
         value, _, interval = text.partition(" ")
-        interval = (interval if mean.runs > 1 else "") + _coverage(mean.runs, len(setting.group.seeds))
+        interval = (interval if mean.runs > 1 else "") + _coverage(mean.runs, len(setting.group.repetitions))
         row = setting.difference(self._metric)
         return Cell(value, interval.strip(), _MARKS[row.verdict][0] if row and row.verdict in _MARKS else "")
 
@@ -183,12 +225,30 @@ def _coverage(runs: int, total: int) -> str:
     return f" ({runs} of {total} runs)" if runs < total else ""
 
 
-def _title(groups: Sequence[RunGroup]) -> str:
+def title(groups: Sequence[RunGroup]) -> str:
+    """Return the name of the runs, and a description of their repetitions."""
     names = ", ".join(dict.fromkeys(group.runs[0].name for group in groups))
-    seeds = dict.fromkeys(", ".join(map(str, sorted(group.seeds))) for group in groups)
-    if all(len(group.seeds) == 1 for group in groups):
-        return f"{names}: seed {' | '.join(seeds)}"
-    return f"{names}: means with 95 % confidence intervals over the seeds {' | '.join(seeds)}"
+    runs = [run for group in groups for run in group.runs]
+    seeds = " | ".join(dict.fromkeys(format_seeds(group.seeds) for group in groups))
+    if all(len(group.repetitions) == 1 for group in groups):
+        return f"{names}: seed {seeds}"
+    over = f"the seeds {seeds}"
+    if runs[0].pooled_files:
+        counts = " | ".join(dict.fromkeys(str(len(group.repetitions)) for group in groups))
+        over = f"the {counts} {repetitions.describe(runs)}"
+        if len(groups[0].seeds) > 1 and len(groups[0].runs) > len(groups[0].repetitions):
+            over += f", each averaged over the seeds {seeds}"
+    elif keys := repetitions.files_by_seed(runs):
+        over += f", each with its own {' and '.join(keys)}"
+    return f"{names}: means with 95 % confidence intervals over {over}"
+
+
+def format_seeds(seeds: Sequence[int]) -> str:
+    """Return the seeds in ascending order, or the two ends of a long range."""
+    ordered = sorted(seeds)
+    if len(ordered) > MAX_LISTED_SEEDS and ordered[-1] - ordered[0] == len(ordered) - 1:
+        return f"{ordered[0]} to {ordered[-1]}"
+    return ", ".join(map(str, ordered))
 
 
 def _notes(comparisons: Sequence[Comparison]) -> Iterator[str]:
@@ -208,7 +268,8 @@ def _notes(comparisons: Sequence[Comparison]) -> Iterator[str]:
     verdicts = {row.verdict for comparison in comparisons for row in comparison.rows}
     yield from (f"  {mark} {legend}" for verdict, (mark, legend) in _MARKS.items() if verdict in verdicts)
     unpaired = [set(one.left.seeds) & set(one.right.seeds) for one in comparisons if not one.paired]
-    if unpaired and len(shared := sorted(set.intersection(*unpaired))) > 1:
+    is_pooled = comparisons[0].left.runs[0].pooled_files
+    if unpaired and not is_pooled and len(shared := sorted(set.intersection(*unpaired))) > 1:
         yield f"The settings share the seeds {', '.join(map(str, shared))}: compare only these for a paired test."
 
 
@@ -221,7 +282,7 @@ def _text_lines(table: Table, stacked: bool) -> list[str]:
     body: list[list[str]] = []
     for block in table.blocks:
         body += [[""] * (len(table.headings) + 1)] if body else []
-        for label, cells in block:
+        for label, cells, _ in block:
             texts = [cell.value if stacked else f"{cell.value} {cell.interval}".strip() for cell in cells]
             body.append([label, *(f"{text} {cell.mark:1}" for text, cell in zip(texts, cells, strict=True))])
             if stacked and any(cell.interval for cell in cells):

@@ -31,6 +31,8 @@ COLUMN_WIDTH = 3.5  # inches
 PAGE_WIDTH = 7.16  # inches
 MAX_COLUMNS = 3
 MIN_TICK_GAP = 0.09  # of the axis; closer values of x do not get a tick each
+# An infinite value of x is drawn this share of the other values' span to their right.
+INFINITY_GAP = 0.4
 LOG_X_SPAN = 8  # the ratio of the largest value to the smallest, from which an axis is logarithmic by default
 LOG_Y_SPAN = 30
 LABEL_WIDTH = 24  # characters
@@ -95,7 +97,7 @@ def draw(charts: Sequence[Chart], appearance: Appearance = Appearance(), ax: Axe
     if ax is not None:
         if len(charts) > 1:
             raise AnalysisError(f"ax: found {len(charts)} panels for one Axes; give one metric, and no `panels=`")
-        _draw_metric([ax], charts, styles, appearance)
+        draw_metric([ax], charts, styles, appearance)
         if appearance.title:
             ax.set_title(appearance.title)
         if any(styles):
@@ -119,7 +121,7 @@ def draw(charts: Sequence[Chart], appearance: Appearance = Appearance(), ax: Axe
                 for index, chart in enumerate(charts)
                 if chart.metric.key == metric
             }
-            _draw_metric(list(panels), list(panels.values()), styles, appearance)
+            draw_metric(list(panels), list(panels.values()), styles, appearance)
         if len({tuple(chart.points["x"].unique()) for chart in charts}) == 1 and not is_ordered(charts[0].points["x"]):
             for index, axes in enumerate(figure.axes):  # a row of dot plots names its categories once
                 axes.tick_params(labelleft=index % columns == 0)
@@ -179,7 +181,7 @@ def _render(figure: Figure, suffix: str, dpi: int = 300) -> bytes:
     return buffer.getvalue()
 
 
-def _draw_metric(
+def draw_metric(
     panels: Sequence[Axes], charts: Sequence[Chart], styles: Mapping[str, LineStyle], appearance: Appearance
 ) -> None:
     """Draw the charts of one metric, with the same unit, scale and limits."""
@@ -195,7 +197,7 @@ def _draw_metric(
         points[["mean", "low", "high"]] *= factor
         if is_ordered(points["x"]):
             axis = "y"
-            _draw_lines(axes, points, styles, appearance.xscale, is_measured=find_metric(chart.x) is not None)
+            _draw_lines(axes, points, styles, chart, appearance.xscale)
             axes.set_xlabel(appearance.xlabel or chart.xlabel)
         else:
             axis = "x"
@@ -220,7 +222,8 @@ def _unit(chart: Chart, means: pd.Series) -> tuple[float, str]:
         unit = "ms"
     if metric.form == "share" and chart.against is not None:
         unit = "points"
-    name = metric.name if chart.against is None else f"{metric.name}, difference from {chart.against}"
+    baseline = chart.names.get(chart.against, chart.against)
+    name = metric.name if chart.against is None else f"{metric.name}, difference from {baseline}"
     return factor, textwrap.fill(f"{name} ({unit.strip()})" if unit else name, 30)
 
 
@@ -263,29 +266,54 @@ def _limits(axes: Axes, name: str, values: pd.DataFrame, is_share: bool, include
 
 
 def _draw_lines(
-    axes: Axes, points: pd.DataFrame, styles: Mapping[str, LineStyle], xscale: str | None, is_measured: bool
+    axes: Axes, points: pd.DataFrame, styles: Mapping[str, LineStyle], chart: Chart, xscale: str | None
 ) -> None:
+    is_measured = find_metric(chart.x) is not None
     is_categorical = isinstance(points["x"].dtype, pd.CategoricalDtype)
     positions = (points["x"].cat.codes if is_categorical else points["x"]).astype(float)
-    ticks = np.unique(positions)
-    is_geometric = not is_measured and _spans(positions, LOG_X_SPAN) and _spans(pd.Series(np.diff(ticks)), 3)
+    finite = positions[positions < math.inf]
+    steps = pd.Series(np.diff(np.unique(finite)))
+    is_geometric = not is_measured and _spans(finite, LOG_X_SPAN) and _spans(steps, 3)
     if not is_categorical and (xscale == "log" or (xscale is None and is_geometric)):
-        _set_log_scale(axes, "x", positions)
+        _set_log_scale(axes, "x", finite)
+    tick_names = {}
+    if len(finite) < len(positions):
+        infinity = _mark_infinity(axes, finite)
+        positions = positions.replace(math.inf, infinity)
+        tick_names[infinity] = chart.names.get(math.inf, "inf")
+    ticks = np.unique(positions)
     scale = axes.xaxis.get_transform()
     span = np.ptp(scale.transform(ticks))
     lines = points.assign(x=positions).groupby("line", sort=False)
     for index, (label, line) in enumerate(lines):
         line = line.sort_values("x")
+        name = chart.names.get(label, label)
         shift = (index - (len(lines) - 1) / 2) * 0.012 * span  # keeps the error bars of different lines apart
         xs = scale.inverted().transform(scale.transform(line["x"].to_numpy()) + shift)
-        axes.errorbar(xs, line["mean"], _errors(line), label=label, **styles[label]._asdict(), **_ERROR_BARS)
+        axes.errorbar(xs, line["mean"], _errors(line), label=name, **styles[label]._asdict(), **_ERROR_BARS)
     if is_categorical:
         names = list(map(str, points["x"].cat.categories))
         axes.set_xticks(range(len(names)), names, rotation=35, ha="right", rotation_mode="anchor")
-    elif not is_measured and (np.diff(scale.transform(ticks)) >= MIN_TICK_GAP * span).all():
-        axes.set_xticks(ticks, [f"{tick:g}" for tick in ticks])
-        axes.set_xticks([], minor=True)
-    axes.margins(x=0.06)
+    elif not is_measured:
+        is_spread = (np.diff(scale.transform(ticks)) >= MIN_TICK_GAP * span).all()
+        if tick_names and not is_spread:
+            round_ticks = [tick for tick in axes.get_xticks() if finite.min() <= tick <= finite.max()]
+            ticks = np.array([*round_ticks, *tick_names])
+        if tick_names or is_spread:
+            axes.set_xticks(ticks, [tick_names.get(tick, f"{tick:g}") for tick in ticks])
+            axes.set_xticks([], minor=True)
+    axes.margins(x=0.1 if tick_names else 0.06)
+
+
+def _mark_infinity(axes: Axes, finite: pd.Series) -> float:
+    """Return the place for an infinite value of x, right of the `finite` ones, and mark the break in the axis."""
+    scale = axes.xaxis.get_transform()
+    low, high = scale.transform([finite.min(), finite.max()]) if len(finite) else (0.0, 0.0)
+    step = INFINITY_GAP * (high - low) or 1.0
+    gap, place = scale.inverted().transform([high + step / 2, high + step])
+    color = axes.spines["bottom"].get_edgecolor()
+    axes.text(gap, 0, "//", ha="center", va="center", color=color, transform=axes.get_xaxis_transform())
+    return float(place)
 
 
 def _draw_dots(axes: Axes, points: pd.DataFrame, styles: Mapping[str, LineStyle], chart: Chart) -> None:
@@ -295,21 +323,23 @@ def _draw_dots(axes: Axes, points: pd.DataFrame, styles: Mapping[str, LineStyle]
     points = points.assign(y=rows + 0.7 * (offsets - (len(lines) - 1) / 2) / len(lines))
     for name, dots in points.groupby("line" if any(lines) else "x", sort=False):
         style = (styles[name] if any(lines) else chart.styles.get(name) or styles[""])._replace(linestyle="")
-        axes.errorbar(dots["mean"], dots["y"], xerr=_errors(dots), label=name, **style._asdict(), **_ERROR_BARS)
-    axes.set_yticks(range(len(values)), _row_labels(points, chart.x))
+        label = chart.names.get(name, name)
+        axes.errorbar(dots["mean"], dots["y"], xerr=_errors(dots), label=label, **style._asdict(), **_ERROR_BARS)
+    axes.set_yticks(range(len(values)), _row_labels(chart))
     axes.set_ylim(len(values) - 0.5, -0.5)
     axes.grid(axis="y", visible=False)
 
 
-def _row_labels(points: pd.DataFrame, column: str) -> list[str]:
-    return [textwrap.fill(value_label(column, value), LABEL_WIDTH) for value in points["x"].unique()]
+def _row_labels(chart: Chart) -> list[str]:
+    names = [chart.names.get(value) or value_label(chart.x, value) for value in chart.points["x"].unique()]
+    return [textwrap.fill(name, LABEL_WIDTH) for name in names]
 
 
 def _height(chart: Chart, columns: int) -> float:
     """Return the height of a panel, in inches."""
     if is_ordered(chart.points["x"]):
         return 2.5 if columns < MAX_COLUMNS else 2.2
-    labels = _row_labels(chart.points, chart.x)
+    labels = _row_labels(chart)
     return 0.7 + len(labels) * (
         0.1 + 0.12 * max(len(set(chart.points["line"])), *(label.count("\n") + 1 for label in labels))
     )

@@ -1,4 +1,4 @@
-"""The points of a figure: a metric's means over seeds, or its paired differences, with 95 % confidence intervals."""
+"""The points of a figure: a metric's means over repetitions, or its paired differences, with 95 % intervals."""
 
 from __future__ import annotations
 
@@ -11,15 +11,16 @@ import numpy as np
 import pandas as pd
 from pandas.api.types import is_any_real_numeric_dtype
 
-from roamcast.analysis.comparison.confidence import difference, estimate
+from roamcast.analysis.comparison.confidence import Repetition, difference, estimate
 from roamcast.analysis.definitions.messages import enumerate_briefly
 from roamcast.analysis.definitions.registry import UNITS, Metric, find_metric, require_metric
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.report.line_styles import LineStyle
+from roamcast.diagnostics import Diagnostic
 
 MAX_LINES = 8
 MAX_CATEGORIES = 30
-_Samples = dict[tuple[str, Any], dict[int, float]]  # (line, x) -> seed -> value
+_Samples = dict[tuple[str, Any], dict[Repetition, float]]  # (line, x) -> repetition -> value
 
 
 @dataclass(frozen=True)
@@ -32,7 +33,9 @@ class Chart:
         x: The name of the column on the x axis.
         against: The baseline if the means are differences, otherwise None.
         missing: Labels of the points for which no run has a value.
-        averaged: The scenario keys whose values were averaged within each point.
+        repetitions: The plural noun for the samples of each point, such as "seeds".
+        names: The text to print for a line or a value of x, if it is not the value itself.
+        warnings: Reasons to doubt the intervals.
         styles: For each line, and each row of a dot plot, the style of its protocol if it has just one.
         panel: The label of the runs, if a key divides the figure into panels.
     """
@@ -43,7 +46,9 @@ class Chart:
     xlabel: str
     against: str | None
     missing: list[str]
-    averaged: Sequence[str] = ()
+    repetitions: str = "seeds"
+    names: Mapping[Any, str] = field(default_factory=dict)
+    warnings: Sequence[Diagnostic] = ()
     styles: Mapping[str, LineStyle | None] = field(default_factory=dict)
     panel: str = ""
 
@@ -61,8 +66,8 @@ def summarize(
     """Return the mean of a metric over seeds, for each value of `x` and each line.
 
     Args:
-        runs: A row per run, or per run and bin, with the column `seed` and those named below. Rows that share a
-            point and a seed are averaged first, because they are not independent samples.
+        runs: A row per run, or per run and bin, with the column `seed`, which names the repetition, and those named
+            below. Rows that share a point and a repetition are averaged first, because they are not independent.
         metric: The column to plot, which is a metric's key.
         x: A column. Numbers and ordered categories give lines, and other values give a dot plot.
         by: The columns whose values make a line each.
@@ -71,7 +76,7 @@ def summarize(
         xlabel: By default, the name of `position` or `x`.
 
     Raises:
-        AnalysisError: A name is unknown, no run has a value, or there are too many lines.
+        AnalysisError: A name is unknown, or no run has a value.
     """
     by = [by] if isinstance(by, str) else list(by)
     definition = require_metric(metric)
@@ -90,7 +95,8 @@ def summarize(
         points["x"] = [estimate(measured[point].values()).mean for point in zip(points["line"], points["x"])]
         if points["x"].isna().any():
             raise AnalysisError(f"{position}: some settings have no value for this metric; choose another one")
-    _check_size(points, metric)
+    if points.empty:
+        raise AnalysisError(f"{metric}: no point has a value; a difference needs two settings with the same seeds")
     return Chart(definition, points, position or x, xlabel or _axis_label(position or x), against, missing)
 
 
@@ -128,9 +134,9 @@ def _differences(samples: _Samples, against: str) -> list[tuple[Any, ...]]:
     return rows
 
 
-def _check_size(points: pd.DataFrame, metric: str) -> None:
-    if points.empty:
-        raise AnalysisError(f"{metric}: no point has a value; a difference needs two settings with the same seeds")
+def require_legible(chart: Chart) -> Chart:
+    """Return the chart. Raises AnalysisError if it has too many lines or rows for one panel."""
+    points = chart.points
     categories = 0 if is_ordered(points["x"]) else points["x"].nunique()
     for count, limit, noun in (
         (points["line"].nunique(), MAX_LINES, "lines"),
@@ -141,6 +147,7 @@ def _check_size(points: pd.DataFrame, metric: str) -> None:
                 f"found {count} {noun} for one figure; at most {limit} are legible: give a key to `panels=`, "
                 "or choose another x axis or fewer runs"
             )
+    return chart
 
 
 def is_ordered(values: pd.Series) -> bool:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Iterator, Mapping
 from typing import Any
 
 from roamcast.node.schema import config
+from roamcast.topologies.scenario.file_names import NO_CHURN
 
 _VARIANTS = ("preset", "reconcile", "recovery", "carry", "optimize")  # keys of [node], named unless at their default
 _TABLE_PAYLOAD = re.compile(r"workload\.(flows|publish)(\[\d+\])?\.payload(\.\w+)?")
@@ -40,7 +42,9 @@ def _payload(keys: Mapping[str, Any]) -> Iterator[str]:
 
 
 def _churn(keys: Mapping[str, Any]) -> Iterator[str]:
-    if "churn.trace" in keys:
+    if keys.get("churn.trace") == NO_CHURN or keys.get("churn.uptime") == math.inf:
+        yield "no churn"
+    elif "churn.trace" in keys:
         yield "churn from a trace"
     elif "churn.uptime" in keys and "churn.downtime" in keys:
         yield f"churn {keys['churn.uptime']:g} s up, {keys['churn.downtime']:g} s down"

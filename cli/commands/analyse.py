@@ -88,8 +88,8 @@ def run(args: Arguments) -> int:
     return code
 
 
-def print_results(results: Results, full: bool) -> int:
-    """Print the metrics of each setting, the warnings and the failed runs. Return the exit code."""
+def print_results(results: Results, full: bool, report: Path | None = None) -> int:
+    """Print each setting's metrics, the warnings, the failed runs and the `report` of all. Return the exit code."""
     settings = results.settings()
     print()
     if len(settings) == 1 or full:
@@ -101,7 +101,9 @@ def print_results(results: Results, full: bool) -> int:
         print(f"{len(results)} runs in {len(settings)} settings: means with 95% confidence intervals")
         print(results.overview().to_string(index=False), end="\n\n", flush=True)
         _print_warnings([item for item in results.warnings if item.code != "excluded-runs"], full)
-    if reports := [run.report for run in results.runs if run.report]:
+    if report and len(results) > 1:
+        print(f"Report: {report}")
+    elif reports := [run.report for run in results.runs if run.report]:
         print(f"Report: {reports[0]}" + (f" (and {len(reports) - 1} more)" if reports[1:] else ""))
     for failure in results.failed:
         print_error(f"failed: {failure}")
@@ -126,14 +128,8 @@ def _print_warnings(warnings: Sequence[object], full: bool) -> None:
 def _export(results: Results, path: Path) -> None:
     from roamcast.analysis.report import means
 
-    settings = results.settings()
     if path.suffix != ".html":
-        means.write({label: runs.summary() for label, runs in settings.items()}, path)
+        means.write({label: runs.summary() for label, runs in results.settings().items()}, path)
         return
-    if len(settings) > 1:
-        results.compare().save(path)
-    else:
-        from roamcast.analysis.report import combined
-
-        combined.write_runs(results.summary(), results.runs, path)
+    results.write_report(path)
     print(f"Combined report: {path}")

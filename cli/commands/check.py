@@ -1,16 +1,17 @@
-"""`roamcast check`: validate and summarize scenarios without running them."""
+"""`roamcast check`: validate and summarize scenarios and studies without running them."""
 
 from __future__ import annotations
 
 import argparse
 from pathlib import Path
 
-from roamcast.cli import scenarios
-from roamcast.cli.console import warn
+from roamcast.cli import scenarios, studies
+from roamcast.cli.arguments import assignments
+from roamcast.cli.console import escape, warn
 from roamcast.cli.errors import UserError
 from roamcast.errors import RoamcastError
 
-HELP = "check scenarios without running them"
+HELP = "check scenarios and studies without running them"
 
 
 class Arguments(argparse.Namespace):
@@ -20,7 +21,9 @@ class Arguments(argparse.Namespace):
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("scenarios", type=Path, nargs="+", metavar="SCENARIO", help="a TOML file, or an example's name")
+    parser.add_argument(
+        "scenarios", type=Path, nargs="+", metavar="FILE", help="a scenario or a study, or an example's name"
+    )
     scenarios.add_world(parser)
     scenarios.add_set(parser)
 
@@ -29,12 +32,29 @@ def run(args: Arguments) -> int:
     problems = []
     for path in args.scenarios:
         try:
-            _check(path, args)
+            if studies.is_study(path):
+                _check_study(path, args)
+            else:
+                _check(path, args)
         except RoamcastError as error:
             problems.append(str(error))
     if problems:
         raise UserError("\n".join(problems))
     return 0
+
+
+def _check_study(path: Path, args: Arguments) -> None:
+    overrides = assignments(args.values, "radio.range=250", {"run.world": args.world} if args.world else {})
+    study = studies.load(path, overrides=overrides)
+    print(f"{path}: OK: {studies.describe_size(study)}")
+    for setting in study.settings[: scenarios.MAX_LINES]:
+        size = f"{len(setting.scenario.names)} hosts, {setting.scenario.run.duration:g} s"
+        print(escape(f"{path}: {setting.label}: {size} in {setting.scenario.run.world}"))
+    if more := len(study.settings[scenarios.MAX_LINES :]):
+        print(f"{path}: and {more} more settings")
+    commands = [line for setting in study.settings for line in scenarios.describe_commands(setting.scenario)]
+    for command in dict.fromkeys(commands):
+        print(f"{path}: {command}; `roamcast sweep` starts it only with --allow-commands")
 
 
 def _check(path: Path, args: Arguments) -> None:

@@ -26,7 +26,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         action="append",
         default=[],
         metavar="KEY",
-        help="metric to test, or `all`; may be repeated (default: a few main ones, and those of plug-ins)",
+        help="metric to test, or `all`; may be repeated (default: a few main ones, those that the "
+        "keys are about, and those of plug-ins)",
     )
     grouping = parser.add_mutually_exclusive_group()
     grouping.add_argument(
@@ -34,8 +35,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         action="append",
         default=[],
         metavar="KEY",
-        help="compare the values of this scenario key, while the other keys stay equal; may be repeated "
-        "(default: a study's worlds or labels, or else every setting with the first)",
+        help="compare the values of this scenario key, while the other keys stay equal and listed input files are "
+        "repetitions; may be repeated (default: a study's worlds, labels or protocols, or else every setting with the "
+        "first)",
     )
     grouping.add_argument(
         "--with",

@@ -95,6 +95,7 @@ def run(args: Arguments) -> int:
     suffix = (f"-over-{args.over}" if args.over else "") + ("-difference" if args.against else "")
     results = load(args, args.paths)
     charts = results.charts(args.metric, x=args.x, by=args.by, over=args.over, against=args.against, panels=args.panels)
+    warnings = [*results.warnings, *dict.fromkeys(warning for chart in charts for warning in chart.warnings)]
     ylabels = figures.by_metric(charts, "ylabel", args.ylabel)
     yscales = figures.by_metric(charts, "yscale", args.yscale)
     appearance = figures.Appearance(args.title, args.xlabel, args.xscale, ylabels, yscales)
@@ -102,7 +103,7 @@ def run(args: Arguments) -> int:
     if len(panels) > 1:
         panels["panels"] = charts
     files = {
-        name: figures.export(group, folder / f"figure-{name}{suffix}", results.warnings, appearance)
+        name: figures.export(group, folder / f"figure-{name}{suffix}", warnings, appearance)
         for name, group in panels.items()
     }
     figures.write_files({path: content for contents in files.values() for path, content in contents.items()})
@@ -110,19 +111,19 @@ def run(args: Arguments) -> int:
         seeds = [count for chart in group for count in chart.points["runs"]]
         print(
             f"{'all panels' if name == 'panels' else group[0].metric.name}: {len(seeds)} points, "
-            f"{' to '.join(map(str, sorted({min(seeds), max(seeds)})))} seeds each, "
+            f"{' to '.join(map(str, sorted({min(seeds), max(seeds)})))} {group[0].repetitions} each, "
             f"bars are 95 % intervals: {', '.join(map(str, files[name]))}"
         )
     for note in dict.fromkeys(note for chart in charts for note in _notes(chart)):
         print(f"note: {note}")
-    for warning in results.warnings:
+    for warning in warnings:
         warn(warning)
     return 0
 
 
 def _notes(chart: Chart) -> Iterator[str]:
-    if chart.averaged:
-        yield f"each point averages the values of {', '.join(chart.averaged)}; --where selects one"
+    if chart.repetitions != "seeds":
+        yield f"the intervals are over the {chart.repetitions}; give that key to --x or --by to draw each file"
     if chart.missing:
         yield f"not drawn because there is no value of {chart.metric.key}: {'; '.join(chart.missing)}"
     if chart.points["runs"].min() == 1:

@@ -156,12 +156,8 @@ def _refuse_with(mode: str, args: Arguments, *names: str) -> None:
             raise UserError(f"--{option}: found together with {mode}, which does not support it; leave one out")
 
 
-def _load(args: Arguments, seed: int | None) -> Scenario:
-    """Load the scenario with the options applied, and print its trace's summary and its warnings."""
-    from roamcast.cli.compiler import automatic
-    from roamcast.emulation import overview, runner
-    from roamcast.topologies.scenario import summary
-
+def _read(args: Arguments, seed: int | None) -> Scenario:
+    """Return the scenario with the options applied."""
     options = {
         "run.world": args.world,
         "run.seed": seed,
@@ -171,7 +167,16 @@ def _load(args: Arguments, seed: int | None) -> Scenario:
         "mininet.cli": args.cli or None,
     }
     given = {key: value for key, value in options.items() if value is not None}
-    scenario = scenarios.load(args.scenario, args.values, given)
+    return scenarios.load(args.scenario, args.values, given)
+
+
+def _load(args: Arguments, seed: int | None) -> Scenario:
+    """Load the scenario with the options applied, and print its trace's summary and its warnings."""
+    from roamcast.cli.compiler import automatic
+    from roamcast.emulation import overview, runner
+    from roamcast.topologies.scenario import summary
+
+    scenario = _read(args, seed)
     if scenario.run.world == "sim":
         _refuse_with("world sim", args, "virtual_time", "watch")
     elif args.measure:
@@ -233,7 +238,7 @@ def _run_seeds(args: Arguments, text: str) -> int:
     from roamcast import api
     from roamcast.cli.compiler import automatic
     from roamcast.emulation import rundir
-    from roamcast.topologies.scenario.study import parse_seeds
+    from roamcast.topologies.scenario.study import of_scenario, parse_seeds
 
     if args.no_analysis:
         raise UserError("--no-analysis: found together with --seeds, which analyses each run as it ends; leave it out")
@@ -243,13 +248,13 @@ def _run_seeds(args: Arguments, text: str) -> int:
     except ValueError as error:
         raise UserError(f"--seeds: {error}") from None
     scenario = _load(args, seeds[0])
+    study = of_scenario(lambda seed: _read(args, seed), text)
     out = args.out or rundir.default_path(scenario.run.name)
     seconds = automatic.run_time([scenario]) if spark_options.is_local(args) else 0
     with progress.for_runs(raw(sys.stderr)) as report:
-        results = api.run(
-            scenario,
+        results = api.run_seeds(
+            study,
             out,
-            seeds=seeds,
             jobs=args.jobs,
             progress=automatic.building_first(report, seconds, args.jobs),
             allow_commands=args.allow_commands,
@@ -260,7 +265,7 @@ def _run_seeds(args: Arguments, text: str) -> int:
     print(f"The run is in {out}" if len(results) == 1 else f"{len(results)} runs are in {out}")
     if (kept := sum(1 for _ in Path(out).glob("runs/*/manifest.json"))) > len(results):
         print(f"The folder holds {kept} runs. The results cover only the seeds {text}; give all seeds to combine them.")
-    return print_results(results, args.full)
+    return print_results(results, args.full, results.report)
 
 
 def _run_once(args: Arguments) -> int:

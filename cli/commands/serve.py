@@ -1,4 +1,4 @@
-"""`roamcast serve`: serve a folder of runs, a live map or the tutorial notebook on localhost."""
+"""`roamcast serve`: serve a folder of runs, a study, a live map or the tutorial notebook on localhost."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ from roamcast.cli.errors import UserError
 if TYPE_CHECKING:
     from roamcast.analysis.live.snapshot import LiveMap
 
-HELP = "show runs, a live map of a run or a fleet, or the tutorial notebook in a local browser"
+HELP = "show runs, a study, a live map of a run or a fleet, or the tutorial notebook in a local browser"
 PORT = 8470
 TUTORIAL = Path(__file__).parents[2] / "analysis" / "tutorial.ipynb"
 COPY = Path("roamcast-tutorial.ipynb")
 
 
 class Arguments(argparse.Namespace):
-    folder: Path
+    folder: Path | None
     port: int
     notebook: list[str] | None
 
@@ -39,9 +39,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "folder",
         type=Path,
         nargs="?",
-        default=Path("runs"),
         metavar="PATH",
-        help="a folder of runs, a run in progress, or a fleet file (default: runs)",
+        help="a study, a folder of runs or studies, a run in progress, or a fleet file (default: runs and studies)",
     )
     content.add_argument(
         "--notebook",
@@ -60,14 +59,15 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: Arguments) -> int:
     if args.notebook is not None:
         _open_notebook(args.notebook if args.port == PORT else [f"--port={args.port}", *args.notebook])
-    from roamcast.analysis.live.server import HOST, ReportServer, find_runs
+    from roamcast.analysis.live.server import HOST, ReportServer, describe_content
 
+    args.folder = args.folder or _default_folder()
     with ExitStack() as resources:
         is_fleet = args.folder.suffix == ".toml" and not args.folder.is_dir()
         content = resources.enter_context(_watch_fleet(args.folder)) if is_fleet else args.folder
         httpd = resources.enter_context(ReportServer(content, args.port))
         try:
-            shown = f"{len(find_runs(args.folder))} runs in" if isinstance(httpd.content, Path) else "live map of"
+            shown = describe_content(args.folder) if isinstance(httpd.content, Path) else "live map of"
             print(f"{shown} {args.folder}: http://{HOST}:{httpd.port}/ (Ctrl-C to stop)", flush=True)
             httpd.serve_forever()
         except KeyboardInterrupt:
@@ -75,6 +75,14 @@ def run(args: Arguments) -> int:
         except OSError as error:
             raise UserError(f"{args.folder}: cannot be read: {error.strerror}") from None
     return 0
+
+
+def _default_folder() -> Path:
+    """Return the folder that holds the default outputs of `run` and `sweep`."""
+    existing = [folder for folder in (Path("runs"), Path("studies")) if folder.is_dir()]
+    if len(existing) == 2:
+        return Path()
+    return existing[0] if existing else Path("runs")
 
 
 def _open_notebook(options: list[str]) -> NoReturn:

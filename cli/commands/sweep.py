@@ -8,17 +8,17 @@ import sys
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal
 
-from roamcast.cli import scenarios, spark_options
+from roamcast.cli import scenarios, spark_options, studies
 from roamcast.cli.arguments import add_verbosity, integer
 from roamcast.cli.console import escape, hint, info, raw, warn
 from roamcast.cli.errors import FAILED
 from roamcast.cli.progress import for_runs
 
 if TYPE_CHECKING:
-    from roamcast.emulation.experiments.studies.study import Outcome
+    from roamcast.emulation.experiments.studies.study import SweepResults
     from roamcast.topologies.scenario.study import Study
 
-HELP = "run a study: every setting with every seed, into one table of metrics"
+HELP = "run a study: every setting with every seed, into one table and one report"
 MAX_JOBS = 4096
 MAX_PRINTED = 5  # messages of each kind
 
@@ -41,7 +41,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "study",
         type=Path,
         metavar="STUDY",
-        help="a TOML file, or an example's name such as park-beacons (docs/how-to/simulate/sweeps.md)",
+        help="a TOML file, or an example's name such as park-beacons (docs/reference/study-file.md)",
     )
     parser.add_argument(
         "--out",
@@ -76,10 +76,10 @@ def run(args: Arguments) -> int:
     from roamcast import api
     from roamcast.cli.compiler import automatic
 
-    study = _load(args.study, args.keep)
+    study = studies.load(args.study, args.keep)
     scenarios.prepare(args.study, [setting.scenario for setting in study.settings], args.allow_commands)
     spark_options.check(args)
-    info(f"{study.name}: {_describe_size(study)} ...")
+    info(f"{study.name}: {studies.describe_size(study)} ...")
     seconds = automatic.run_time(setting.scenario for setting in study.settings) if spark_options.is_local(args) else 0
     with for_runs(raw(sys.stderr)) as progress:
         results = api.sweep(
@@ -93,36 +93,15 @@ def run(args: Arguments) -> int:
             master=args.master,
             remote=args.remote,
         )
-    return _print_outcome(study, results.outcome, results.folder)
+    return _print_outcome(study, results)
 
 
-def _load(path: Path, keep: str) -> Study:
-    """Load and validate a study, and print its warnings. Raises RoamcastError."""
-    from roamcast.emulation.experiments.studies.study import check, side_effects
-    from roamcast.topologies.scenario import study
-
-    loaded = study.load(path)
-    for summary in dict.fromkeys(filter(None, (setting.scenario.trace_summary() for setting in loaded.settings))):
-        info(escape(summary))
-    for warning in check(loaded, keep):
-        warn(warning)
-    for note in side_effects(loaded):
-        info(note)
-    return loaded
-
-
-def _describe_size(study: Study) -> str:
-    settings = f"{len(study.settings)} setting{'s' if len(study.settings) > 1 else ''}"
-    return (
-        f"{settings}, {'up to ' if study.stop else ''}{len(study.seeds)} seed{'s' * (len(study.seeds) != 1)} each: "
-        f"{'at most ' if study.stop else ''}{study.runs:,} runs"
-    )
-
-
-def _print_outcome(study: Study, outcome: Outcome, out: Path) -> int:
+def _print_outcome(study: Study, results: SweepResults) -> int:
     from roamcast.analysis.definitions.registry import SAFETY
     from roamcast.emulation.experiments.studies.study import ineffective_keys
 
+    outcome = results.outcome
+    out = results.folder
     failed = [row for row in outcome.table.rows if row.failed]
     other = f", {outcome.other_code} of them because the code has changed" if outcome.other_code else ""
     print(f"{outcome.done} runs done{other}; {outcome.reused} results reused")
@@ -150,7 +129,9 @@ def _print_outcome(study: Study, outcome: Outcome, out: Path) -> int:
     for warning in ineffective_keys(outcome.table):
         warn(warning)
     print(f"Table: {out / 'runs.parquet'}, {out / 'runs.csv'} ({len(outcome.table.rows)} rows; columns.csv has units)")
-    hint(f"Draw it: roamcast plot {out}")
+    if results.runs:
+        print(f"Report: {results.report}")
+        hint(f"For a paper: roamcast plot {out}, and roamcast compare {out} --out table.tex")
     return FAILED if failed or unsafe else 0
 
 

@@ -33,6 +33,7 @@ from roamcast.node.host.settings import RADIO_KEYS, TOP_LEVEL_KEYS
 from roamcast.node.schema import config, record_values
 from roamcast.node.schema.key import Key
 from roamcast.node.strategies.mesh.forwarding import MeshForwarding
+from roamcast.topologies.scenario import study
 from roamcast.topologies.scenario.schema import churn, faults, groups, obstacles, radio, run, workload, worlds
 from roamcast.topologies.scenario.schema.middleware import Middleware
 from roamcast.topologies.scenario.schema.mobility import NoPositions, PluginModel, Static, Trace
@@ -388,6 +389,8 @@ GENERATORS = {
     "prophet-pyproject": lambda: _excerpt("pyproject.toml"),
     "prophet-study": lambda: _excerpt("study.toml"),
     "scenario": _scenario,
+    "study-file": lambda: [_keys(study.StudyFile)],
+    "study-stop": lambda: [_keys(study.Stop)],
     "mqtt-settings": lambda: [_keys(mqtt.MqttSettings)],
     "zenoh-settings": lambda: [_keys(zenoh.ZenohSettings)],
     "node-basic-keys": lambda: _node_keys({name: key for name, key in config.keys().items() if key.basic}),

@@ -8,6 +8,7 @@ import sys
 import threading
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
@@ -50,9 +51,7 @@ class Scenario:
 
     def __init__(self, base: FilePath | None = None, values: Mapping[str, Any] = {}, /, **sections: Any) -> None:
         self._path = Path(Path(base or "scenario").name)
-        self._layers = [] if base is None else loader.read_layers(_locate(base))
-        for path, tables in self._layers:
-            loader.make_paths_absolute(tables, path)
+        self._layers = [] if base is None else _read_layers(_locate(base))
         self._override({**values, **sections})
 
     def replace(self, values: Mapping[str, Any] = {}, /, **sections: Any) -> Scenario:
@@ -112,21 +111,17 @@ def run(
     Raises:
         RoamcastError: The scenario is invalid, `out` cannot be used, the world cannot start, or the analysis failed.
     """
-    resolved = _resolve(scenario)
     versions.require()
     if seeds is None:
+        resolved = _resolve(scenario)
         if resolved.run.world == "sim" and spark is None:
             start_spark(master, remote)
         path = record(resolved, out, allow_commands=allow_commands, virtual_time=virtual_time)
         return analysis.analyse(path, spark=spark, master=master, remote=remote)
-    study = studies.of_scenario(resolved, _seeds_text(seeds))
-    if study.runs > MAX_KEPT_SEEDS:
-        advice = f"give at most {MAX_KEPT_SEEDS:,}, or use a sweep, which keeps only tables"
-        raise ScenarioError([f"seeds: found {study.runs:,} runs, each with a run directory; {advice}"])
-    results = sweep(
+    study = studies.of_scenario(partial(_resolve, scenario), _seeds_text(seeds))
+    return run_seeds(
         study,
-        out or rundir.default_path(study.name),
-        keep="captures" if resolved.run.capture else "records",
+        out,
         jobs=jobs,
         progress=progress,
         allow_commands=allow_commands,
@@ -135,6 +130,15 @@ def run(
         master=master,
         remote=remote,
     )
+
+
+def run_seeds(study: studies.Study, out: FilePath | None, **options: Any) -> SweepResults:
+    """Sweep a study of one setting, and keep its run directories. `options` and the errors are those of `sweep`."""
+    if study.runs > MAX_KEPT_SEEDS:
+        advice = f"give at most {MAX_KEPT_SEEDS:,}, or use a sweep, which keeps only tables"
+        raise ScenarioError([f"seeds: found {study.runs:,} runs, each with a run directory; {advice}"])
+    keep: Literal["captures", "records"] = "captures" if study.settings[0].scenario.run.capture else "records"
+    results = sweep(study, out or rundir.default_path(study.name), keep=keep, **options)
     if not results.runs:
         raise analysis.AnalysisError(f"every run failed; {results.failed[0]}")
     return results
@@ -212,11 +216,12 @@ def sweep(
     if not isinstance(study, studies.Study):
         given = {"grid": grid, "settings": settings, "seeds": None if seeds is None else _seeds_text(seeds)}
         tables = _plain({key: value for key, value in given.items() if value is not None})
-        if not isinstance(study, Scenario) and studies.is_study(path := _locate(study)):
+        if isinstance(study, Scenario):
+            study = studies.build(study._path, tables, study._layers)
+        elif studies.is_study(path := _locate(study)):
             study = studies.build(path, loader.read(path) | tables)
         else:
-            base = study if isinstance(study, Scenario) else Scenario(study)
-            study = studies.build(base._path, tables | {"base": base._path.name}, base._layers)
+            study = studies.build(Path(path.name), tables, _read_layers(path))
         sweeps.check(study, keep)
         for note in sweeps.side_effects(study):
             print(note, file=sys.stderr)
@@ -245,10 +250,19 @@ def _refuse_commands(scenario: topologies.Scenario) -> None:
         raise ScenarioError(["the scenario starts programs; read them, and pass allow_commands=True if you trust them"])
 
 
-def _resolve(scenario: Scenario | topologies.Scenario | FilePath) -> topologies.Scenario:
+def _resolve(scenario: Scenario | topologies.Scenario | FilePath, seed: int | None = None) -> topologies.Scenario:
     if isinstance(scenario, topologies.Scenario):
         return scenario
-    return (scenario if isinstance(scenario, Scenario) else Scenario(scenario))._resolved
+    values = {} if seed is None else {"run.seed": seed}
+    return (scenario.replace(values) if isinstance(scenario, Scenario) else Scenario(scenario, values))._resolved
+
+
+def _read_layers(file: Path) -> list[tuple[Path, dict[str, Any]]]:
+    """Return the layers of a scenario with absolute paths, because overrides are relative to the current folder."""
+    layers = loader.read_layers(file)
+    for path, tables in layers:
+        loader.make_paths_absolute(tables, path)
+    return layers
 
 
 def _locate(name: FilePath) -> Path:

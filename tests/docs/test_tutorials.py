@@ -31,7 +31,8 @@ def test_informed_leaves_out_the_hosts_that_strawman_involves(tmp_path):
 
 def test_a_trace_becomes_a_figure(tmp_path):
     list(pages.follow(with_two_seeds("trace-to-figure"), tmp_path))
-    assert (tmp_path / "studies/range/figure-ratio_to_bound.pdf").is_file()
+    assert (tmp_path / "studies/speed/figure-ratio.pdf").is_file()
+    assert "maximum speed (m/s) & strategy &" in (tmp_path / "table.tex").read_text()
 
 
 def test_sql_gives_the_printed_delivery_ratio_under_churn(tmp_path):

@@ -70,9 +70,20 @@ def duplicate_key(values: Iterable[tuple[str, Any]]) -> str | None:
 
 
 def parse_value(text: str) -> Any:
-    """Parse a TOML value. A single word needs no quotes. Raises ValueError, also for `True` and `NaN`."""
-    if re.fullmatch(r"[A-Za-z_][\w./-]*", text, re.ASCII) and text.lower() not in ("true", "false", "inf", "nan"):
+    """Parse a TOML value. Any other text, such as `802.11g` or `node,up,down`, is a string and needs no quotes.
+
+    Raises ValueError for a malformed list, table or quoted string, and for `True` and `NaN`.
+    """
+    try:
+        return _parse_toml_value(text)
+    except ValueError:
+        is_toml = text.startswith(("[", '"', "'")) or (text.startswith("{") and "=" in text)
+        if is_toml or not text.isprintable() or text.lower() in ("", "true", "false", "inf", "nan"):
+            raise
         return text
+
+
+def _parse_toml_value(text: str) -> Any:
     tables = tomllib.loads(f"value = {text}")  # its errors are ValueErrors
     if tables.keys() != {"value"}:
         raise ValueError(text)

@@ -14,18 +14,14 @@ from pydantic import TypeAdapter, ValidationError
 
 from roamcast.mobility import TraceError
 from roamcast.mobility.io.detect import format_of
-from roamcast.topologies.scenario import defaults, examples, inheritance
+from roamcast.topologies.scenario import defaults, examples, file_names, inheritance
 from roamcast.topologies.scenario.errors import InputError, ScenarioError, format_problem, from_validation, show
 from roamcast.topologies.scenario.groups import inherit_area, subtables
 from roamcast.topologies.scenario.inputs import ns2_traffic
-from roamcast.topologies.scenario.keys import (
-    MAX_KEY_PARTS,
-    PATH_KEYS,
-    Tables,
-    split_key,
-)
+from roamcast.topologies.scenario.keys import MAX_KEY_PARTS, Tables
 from roamcast.topologies.scenario.scenario import Scenario, read_trace
 from roamcast.topologies.scenario.schema.aliases import Aliases
+from roamcast.topologies.scenario.schema.run import Run
 from roamcast.topologies.scenario.validation.scenario import find_obstacle_problems, find_problems
 
 MAX_BYTES = 12 << 20  # 100,000 positions take 10 MiB in a run's scenario.toml
@@ -48,19 +44,53 @@ def load(path: str | Path, overrides: Mapping[str, Any] = {}) -> Scenario:
 
 
 def extend(
-    path: Path, files: Sequence[tuple[Path, Tables]], values: Mapping[str, Any], source: str = "override"
+    path: Path,
+    files: Sequence[tuple[Path, Tables]],
+    values: Mapping[str, Any],
+    source: str = "override",
+    placeholders: Mapping[str, Any] = {},
 ) -> Scenario:
     """Return the scenario of the layers `files`, overridden by `values`. Raises ScenarioError.
 
-    Paths in `values` are relative to `path`, and errors in their keys name `source`.
+    Paths in `values` are relative to `path`, and errors in their keys name `source`. `placeholders` has the values,
+    besides the seed, that file names may contain.
     """
-    layers = [(path, inheritance.override_layer(values, inheritance.merge_layers(files), source)), *files]
+    layers = with_overrides(path, files, values, source)
+    tables, names = merge_and_name_files(layers, placeholders)
     try:
-        scenario = build(inheritance.merge_layers(layers), path)
+        scenario = build(tables, path)
     except ScenarioError as error:
         raise inheritance.locate_problems(error, layers) from None
     scenario.set_replaced_lists(inheritance.replaced_lists(files))
+    scenario.set_file_names(names)
     return scenario
+
+
+def with_overrides(
+    path: Path, files: Sequence[tuple[Path, Tables]], values: Mapping[str, Any], source: str
+) -> list[tuple[Path, Tables]]:
+    """Return the layers `files` below a new one with `values`, as for `extend`. Raises ScenarioError."""
+    return [(path, inheritance.override_layer(values, inheritance.merge_layers(files), source)), *files]
+
+
+def merge_and_name_files(
+    layers: Sequence[tuple[Path, Tables]], placeholders: Mapping[str, Any]
+) -> tuple[Tables, file_names.FileNames]:
+    """Return the merged tables, with the placeholders of their file names filled, and those names.
+
+    Raises ScenarioError, but reads no input file.
+    """
+    tables = inheritance.merge_layers(layers)
+    owners = {}
+    for path, layer in reversed(layers):
+        for key, table, last in file_names.path_values(layer):
+            # The paths of a shipped example were made absolute, whereas overrides are relative to the user's folder.
+            owners[key] = examples.locate(path) if Path(table[last]).is_absolute() else path
+    run = tables.get("run")
+    seed = Run.model_fields["seed"].default
+    if isinstance(run, dict):
+        seed = run.get("seed", seed)
+    return tables, file_names.resolve(tables, owners, {**placeholders, file_names.SEED: seed})
 
 
 def build(tables: dict[str, Any], path: Path = Path("scenario"), replaced_lists: Sequence[str] = ()) -> Scenario:
@@ -266,9 +296,5 @@ def _resolve_base(child: Path, base: object) -> Path:
 
 def make_paths_absolute(tables: Tables, path: Path) -> None:
     """Resolve the paths in `tables`, which are relative to the file `path`, in place."""
-    for *sections, key in map(split_key, PATH_KEYS):
-        table: object = tables
-        for section in sections:
-            table = table.get(section) if isinstance(table, dict) else None
-        if isinstance(table, dict) and isinstance(table.get(key), str):
-            table[key] = str(path.parent.absolute() / table[key])
+    for _, table, key in file_names.path_values(tables):
+        table[key] = str(path.parent.absolute() / table[key])

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache
 from pathlib import Path
@@ -14,6 +15,7 @@ from roamcast import mobility
 from roamcast.mobility import LinkTable, Movement
 from roamcast.mobility.io.tables.links import LINKS
 from roamcast.node.schema import config, secret
+from roamcast.topologies.scenario.file_names import FileNames
 from roamcast.topologies.scenario.groups import combine, followers
 from roamcast.topologies.scenario.hosts import Naming
 from roamcast.topologies.scenario.inheritance import merge
@@ -61,6 +63,7 @@ class Scenario(Section):
     generated: bool = Field(False, description="set by a run, whose copy lists all defaults: they count as not given")
     _replaced_lists: tuple[str, ...] = PrivateAttr(())
     _traffic_file: TrafficFile | None = PrivateAttr(None)
+    _file_names: FileNames = PrivateAttr(FileNames())
 
     def __eq__(self, other: object) -> bool:
         """Compare the keys only, whichever files they came from."""
@@ -82,6 +85,15 @@ class Scenario(Section):
 
     def set_traffic_file(self, file: TrafficFile | None) -> None:
         self._traffic_file = file
+
+    @property
+    def file_names(self) -> FileNames:
+        """The names of the input files as the user wrote them. The keys themselves hold absolute paths."""
+        return self._file_names
+
+    def set_file_names(self, names: FileNames) -> None:
+        """Store `file_names`, which only the loader knows."""
+        self._file_names = names
 
     @property
     def names(self) -> list[str]:
@@ -182,7 +194,7 @@ class Scenario(Section):
     @property
     def churning_hosts(self) -> list[int]:
         """The hosts that [churn] takes down and restarts."""
-        if self.churn is None:
+        if self.churn is None or self.churn.uptime == math.inf:
             return []
         scripted = {fault.host for fault in self.faults if isinstance(fault, HostFault)}
         return sorted(set(self.churn.hosts or range(len(self.names))) - scripted)
@@ -287,6 +299,8 @@ class Scenario(Section):
         tables["hosts"].update(tables["hosts"].pop("each"))
         if flows := tables["workload"].pop("flows"):  # `--set` and studies can name the keys of a single table
             tables["workload"]["flows"] = flows if flows[1:] else flows[0]
+        if self.churn is not None and self.churn.uptime is not None:  # JSON has no infinity
+            tables["churn"]["uptime"] = self.churn.uptime
         if isinstance(self.mobility, PluginModel):  # JSON has no dates
             tables["mobility"]["parameters"] = self.mobility.parameters
         tables["node"]["secret"] = secret.redacted(self.node.secret)
@@ -350,6 +364,6 @@ def _file_stamps(trace: str) -> tuple[object, ...] | None:
         return None
 
 
-@lru_cache(maxsize=4)
+@lru_cache(maxsize=16)
 def _read_cached(trace: str, format: str, options: tuple[tuple[str, object], ...], stamp: object) -> mobility.Movement:
     return mobility.read(trace, format, **dict(options))

@@ -1,10 +1,12 @@
 """A study: one scenario in several settings, each with the same seeds. Reads the study file and checks every run of it.
 
-base = "park-12.toml"                   # the scenario, relative to the study's file
+base = "park-12.toml"                   # a scenario, which any of a scenario's keys in this file override
 seeds = "1-10"
+mobility.trace = "scen-{speed}-{seed}"  # a family of files (file_names.py)
 
 [grid]                                  # every combination of these values, for each [[settings]] table if any
 node.hello_interval = [0.5, 1.0, 2.0, 4.0]
+speed = [1, 10, 20]                     # a parameter, which only chooses files
 
 [stop]                                  # no more seeds once the interval of a metric is narrow in every setting
 metric = "ratio"
@@ -13,29 +15,33 @@ half_width = 0.01
 
 from __future__ import annotations
 
+import difflib
 import itertools
 import json
 import math
 import re
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from pydantic import Field, ValidationError
 
 from roamcast.node.schema import secret
-from roamcast.topologies.scenario import examples, loader
-from roamcast.topologies.scenario.errors import ScenarioError, from_validation, show
+from roamcast.topologies.scenario import examples, file_names, inheritance, loader
+from roamcast.topologies.scenario.errors import ScenarioError, describe_key, from_validation, show
+from roamcast.topologies.scenario.file_names import MissingFileError
 from roamcast.topologies.scenario.keys import (
+    PATH_KEYS,
     duplicate_key,
     flatten,
     has_secret,
     split_key,
 )
-from roamcast.topologies.scenario.loader import extend
 from roamcast.topologies.scenario.scenario import Scenario
 from roamcast.topologies.scenario.schema.base import Section
+from roamcast.topologies.scenario.schema.mobility import Trace
 
 MAX_SETTINGS = 1_000  # each is checked before the first run
 MAX_SEEDS = 1_000_000  # seeds in one list
@@ -52,6 +58,8 @@ RESERVED = {  # keys that a setting cannot have, with the reason
     ),
 }
 TABLES = ("grid", "settings", "seeds", "stop")  # a file with one of these is a study
+# A parameter has the unit of the key of the same name in one of these tables.
+PARAMETER_SECTIONS = ("mobility", "radio", "churn", "workload")
 Layers = Sequence[tuple[Path, dict[str, Any]]]  # a scenario's file and its bases
 
 
@@ -66,10 +74,12 @@ class Stop(Section):
 
 
 class StudyFile(Section):
-    """The keys of a study file."""
+    """The keys of a study file. It may also contain a scenario's keys, which hold for all settings."""
 
-    base: str = Field(min_length=1, description="the scenario: a path relative to this file, or an example's name")
-    seeds: Any = Field(description='seeds of each setting, such as "1-30"')
+    base: str | None = Field(
+        None, min_length=1, description="a scenario to start from: a path relative to this file, or an example's name"
+    )
+    seeds: Any = Field(description='the seeds of each setting, such as `"1-30"`, `"1,4,10-12"` or `[1, 2, 3]`')
     grid: dict[str, Any] | None = Field(None, description="lists of values by key: every combination is a setting")
     settings: list[dict[str, Any]] | None = Field(
         None, description="one table of values per setting, with an optional `label`; each runs the whole grid"
@@ -82,7 +92,17 @@ class Setting(NamedTuple):
 
     label: str
     values: Mapping[str, Any]  # dotted key -> value, as it is written
-    scenario: Scenario  # complete; each run replaces its seed
+    scenario: Scenario  # of the first seed
+    by_seed: Mapping[int, Scenario] = {}  # empty unless each seed has its own input files
+
+    def scenario_of(self, seed: int) -> Scenario:
+        """Return the scenario with the input files of a seed. The caller sets run.seed."""
+        return self.by_seed.get(seed, self.scenario)
+
+    @property
+    def scenarios(self) -> list[Scenario]:
+        """The scenario of each set of input files."""
+        return list(self.by_seed.values()) or [self.scenario]
 
 
 class Study(NamedTuple):
@@ -100,30 +120,39 @@ class Study(NamedTuple):
         """The number of runs, unless the stopping rule ends the study early."""
         return len(self.settings) * len(self.seeds)
 
+    @property
+    def parameters(self) -> list[str]:
+        """The `keys` that only choose input files."""
+        return [key for key in self.keys if any(key in one.scenario.file_names.parameters for one in self.settings)]
+
 
 def is_study(path: Path) -> bool:
     """Return whether a TOML file is a study and not a scenario. Raises ScenarioError if it cannot be read."""
     return not loader.read(examples.locate(path)).keys().isdisjoint(TABLES)
 
 
-def load(path: str | Path) -> Study:
-    """Read a study and check all its settings. Raises ScenarioError with every problem found, one line each."""
+def load(path: str | Path, overrides: Mapping[str, Any] = {}) -> Study:
+    """Read a study and check all its runs. Raises ScenarioError with every problem found, one line each.
+
+    `overrides` are values by dotted key for all settings.
+    """
     file = examples.locate(path)
-    return build(file, loader.read(file))
+    return build(file, loader.read(file), overrides=overrides)
 
 
-def build(path: Path, tables: dict[str, Any], base: Layers | None = None) -> Study:
+def build(path: Path, tables: dict[str, Any], base: Layers = (), overrides: Mapping[str, Any] = {}) -> Study:
     """Return the study of `tables`, as `load` does. If given, `base` replaces the files of the base scenario."""
     if not any(name in tables for name in TABLES):
         raise ScenarioError(
             [
                 f"{path}: found no seeds, no grid and no settings; "
-                "give a study (docs/how-to/simulate/sweeps.md), not a scenario; "
+                "give a study (docs/reference/study-file.md), not a scenario; "
                 "to repeat a scenario, give `roamcast run` several seeds"
             ]
         )
+    shared = {name: table for name, table in tables.items() if name in Scenario.model_fields}
     try:
-        file = StudyFile.model_validate(tables)
+        file = StudyFile.model_validate({name: value for name, value in tables.items() if name not in shared})
     except ValidationError as error:
         problems, _, more = from_validation(path, error, StudyFile)
         raise ScenarioError(problems, more) from None
@@ -133,20 +162,32 @@ def build(path: Path, tables: dict[str, Any], base: Layers | None = None) -> Stu
         raise ScenarioError.at(
             path, "stop.least", f"{file.stop.least} with {len(seeds)} seeds", "give as many seeds or more"
         )
-    return Study(
-        path,
-        path.stem,
-        tuple(dict.fromkeys(key for _, values in settings for key in values)),
-        tuple(_build_settings(path, base or loader.read_bases(path, file.base), settings, seeds[0])),
-        seeds,
-        file.stop,
-    )
+    if file.base is not None and not base:
+        base = loader.read_bases(path, file.base)
+    if not base and not shared:
+        raise ScenarioError.at(path, "base", "nothing", "give a scenario's file, or the scenario's keys in this file")
+    layers = [(path, shared), *base]
+    if overrides:
+        layers = loader.with_overrides(path, layers, overrides, "override")
+    keys = tuple(dict.fromkeys(key for _, values in settings for key in values))
+    builder = _SettingBuilder(path, layers, keys, seeds)
+    return Study(path, path.stem, keys, tuple(builder.build_all(settings)), seeds, file.stop)
 
 
-def of_scenario(scenario: Scenario, seeds: str) -> Study:
-    """Return the study whose only setting is the scenario, without a label. Raises ScenarioError for bad seeds."""
-    path = Path(scenario.run.name)
-    return Study(path, scenario.run.name, (), (Setting("", {}, scenario),), _read_seeds(path, seeds), None)
+def of_scenario(scenario_of: Callable[[int], Scenario], seeds: str) -> Study:
+    """Return the study of one setting without a label, given its scenario by seed. Raises ScenarioError."""
+    numbers = _read_seeds(Path("scenario"), seeds)
+    setting = _setting("", {}, scenario_of, numbers)
+    name = setting.scenario.run.name
+    return Study(Path(name), name, (), (setting,), numbers, None)
+
+
+def describe(key: str) -> tuple[str, str]:
+    """Return the unit and the description of a study's key, which may be a parameter. Either may be empty."""
+    if "." in key:
+        return describe_key(key, Scenario)
+    units = [describe_key(f"{section}.{key}", Scenario)[0] for section in PARAMETER_SECTIONS]
+    return next(filter(None, units), ""), "a parameter in the names of the input files"
 
 
 def parse_seeds(text: str) -> tuple[int, ...]:
@@ -189,8 +230,6 @@ def _read_seeds(path: Path, given: object) -> tuple[int, ...]:
 
 def _expand_settings(path: Path, file: StudyFile, seed_count: int) -> list[tuple[str, dict[str, Any]]]:
     """Return (label, values) for each setting. Raises ScenarioError."""
-    if file.grid is None and file.settings is None:
-        raise ScenarioError([f"{path}: found no grid and no settings; give [grid], tables [[settings]], or both"])
     try:
         for key in itertools.chain(file.grid or (), *(file.settings or ())):
             split_key(key)
@@ -218,7 +257,11 @@ def _expand_settings(path: Path, file: StudyFile, seed_count: int) -> list[tuple
         hint = f'give "" or "{secret.PLACEHOLDER}", because a study\'s table shows its values'
         raise ScenarioError.at(path, "node.secret", "a secret", hint)
     short = _short_keys(keys)
-    labelled = [(label if label is not None else _label(setting, short), setting) for label, setting in values]
+    common = [key for key, value in points[0].items() if key in PATH_KEYS and key not in varied]
+    labelled = []
+    for label, setting in values:
+        shown = {key: value for key, value in setting.items() if key not in common}
+        labelled.append((label or _label(shown, short), setting))
     duplicates = [label for label, count in Counter(label for label, _ in labelled).items() if count > 1]
     if duplicates:
         raise ScenarioError.at(
@@ -232,9 +275,12 @@ def _expand_grid(path: Path, grid: Mapping[str, Any], seed_count: int) -> list[d
     if not lists:
         raise ScenarioError.at(path, "grid", "nothing in it", "give a key of the scenario with a list of values")
     for key, value in lists.items():
-        if not isinstance(value, list):
-            raise ScenarioError.at(path, f"grid.{key}", show(value), "give a list of values, [..]")
-        if not value:
+        if key in PATH_KEYS and isinstance(value, str):
+            lists[key] = [value]
+        elif not isinstance(value, list):
+            hint = "give a list of values, [..], or move a value for all settings above [grid]"
+            raise ScenarioError.at(path, f"grid.{key}", show(value), hint)
+        elif not value:
             raise ScenarioError.at(path, f"grid.{key}", "an empty list", "give at least one value")
     _check_size(path, math.prod(map(len, lists.values())), seed_count)
     return [_unique_values(path, zip(lists, chosen, strict=True)) for chosen in itertools.product(*lists.values())]
@@ -295,22 +341,104 @@ def _label(values: Mapping[str, Any], short: Mapping[str, str]) -> str:
 
 def _label_text(value: object) -> str:
     """Return a string unchanged, and any other value as JSON."""
+    if value == math.inf:
+        return "inf"
     return value if isinstance(value, str) else json.dumps(value, ensure_ascii=False, default=str)
 
 
-def _build_settings(
-    path: Path, layers: Layers, settings: Sequence[tuple[str, dict[str, Any]]], seed: int
-) -> Iterator[Setting]:
-    """Yield each setting with its scenario. Raises ScenarioError, also for two equivalent settings."""
-    known: dict[str, str] = {}
-    for label, values in settings:
-        scenario = extend(path, layers, values | {"run.seed": seed}, str(path))
-        first = known.setdefault(scenario.model_dump_json(), label)
-        if first != label:
-            raise ScenarioError(
-                [
-                    f"{path}: found two equivalent settings, {show(first)} and {show(label)}: they make the same "
-                    "scenario; leave one out"
-                ]
-            )
-        yield Setting(label, values, scenario)
+def _setting(
+    label: str, values: Mapping[str, Any], scenario_of: Callable[[int], Scenario], seeds: Sequence[int]
+) -> Setting:
+    first = scenario_of(seeds[0])
+    if not first.file_names.per_seed:
+        return Setting(label, values, first)
+    return Setting(label, values, first, {seeds[0]: first} | {seed: scenario_of(seed) for seed in seeds[1:]})
+
+
+class _SettingBuilder:
+    """Makes the scenarios of a study's settings. All methods raise ScenarioError."""
+
+    def __init__(self, path: Path, layers: Layers, keys: Sequence[str], seeds: Sequence[int]) -> None:
+        self._path = path
+        self._layers = layers
+        self._seeds = seeds
+        self._short_keys = _short_keys(keys)
+
+    def build_all(self, settings: Sequence[tuple[str, dict[str, Any]]]) -> Iterator[Setting]:
+        """Yield a setting for each pair of a label and its values. Two equivalent settings are an error."""
+        self._check_parameters([values for _, values in settings])
+        self._check_files([values for _, values in settings])
+        known: dict[str, str] = {}
+        for label, values in settings:
+            setting = _setting(label, values, partial(self._scenario, values), self._seeds)
+            first = known.setdefault(setting.scenario.model_dump_json(), label)
+            if first != label:
+                found = f"two equivalent settings, {show(first)} and {show(label)}: they make the same scenario"
+                raise ScenarioError([f"{self._path}: found {found}; leave one out"])
+            yield setting
+
+    def _scenario(self, values: Mapping[str, Any], seed: int) -> Scenario:
+        overrides = _overrides(values, seed)
+        scenario = loader.extend(self._path, self._layers, overrides, str(self._path), self._placeholders(values))
+        scenario.set_file_names(scenario.file_names._replace(parameters=_parameters(values)))
+        return scenario
+
+    def _placeholders(self, values: Mapping[str, Any]) -> dict[str, Any]:
+        """Return the values that a file name may contain, under their keys and under the keys' last parts."""
+        return {**{self._short_keys[key]: value for key, value in values.items()}, **values}
+
+    def _layers_of(self, values: Mapping[str, Any], seed: int) -> Layers:
+        return loader.with_overrides(self._path, self._layers, _overrides(values, seed), str(self._path))
+
+    def _check_parameters(self, settings: Sequence[Mapping[str, Any]]) -> None:
+        """Refuse a key that is neither the scenario's nor part of a file name."""
+        used: dict[str, str] = {}  # the key of a file name, by placeholder
+        for values in settings:
+            tables = inheritance.merge_layers(self._layers_of(values, self._seeds[0]))
+            for key, table, last in file_names.path_values(tables):
+                used |= dict.fromkeys(file_names.placeholders(table[last]), key)
+        for key, name in self._short_keys.items():
+            is_model_key = key == f"mobility.{name}" and name not in Trace.model_fields
+            if is_model_key and "mobility.trace" in (used.get(name), used.get(key)):
+                hint = f"to choose files by it, write `{name} = [...]` without `mobility.`, and {{{name}}} in the name"
+                raise ScenarioError.at(self._path, key, "a key that a trace does not have", hint)
+        for name in dict.fromkeys(name for values in settings for name in _parameters(values)):
+            if name in ("seed", "seeds"):
+                raise ScenarioError.at(self._path, name, "a list of seeds", 'give `seeds = "1-5"` above [grid]')
+            if name not in used:
+                raise ScenarioError.at(self._path, name, "an unknown key", _unused_parameter_hint(name, used))
+
+    def _check_files(self, settings: Sequence[Mapping[str, Any]]) -> None:
+        """Name all missing members of the families of files, before any file is read."""
+        missing: dict[tuple[Path, str, Path, str], list[str]] = {}
+        for values in settings:
+            for seed in self._seeds:
+                try:
+                    _, names = loader.merge_and_name_files(self._layers_of(values, seed), self._placeholders(values))
+                except MissingFileError as error:
+                    missing.setdefault(error.family, []).extend(error.names)
+                    continue
+                if not names.per_seed:
+                    break
+        errors = [MissingFileError(*family, list(dict.fromkeys(names))) for family, names in missing.items()]
+        if errors:
+            raise ScenarioError(map(str, errors))
+
+
+def _parameters(values: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the values that are no keys of a scenario: single values under a name without a dot."""
+    return {key: value for key, value in values.items() if "." not in key and not isinstance(value, dict | list)}
+
+
+def _overrides(values: Mapping[str, Any], seed: int) -> dict[str, Any]:
+    parameters = _parameters(values)
+    return {key: value for key, value in values.items() if key not in parameters} | {"run.seed": seed}
+
+
+def _unused_parameter_hint(name: str, used: Iterable[str]) -> str:
+    if similar := difflib.get_close_matches(name, [other for other in used if other != file_names.SEED], 1):
+        return f'did you mean "{similar[0]}", as in the file name?'
+    keys = [f"{section}.{name}" for section in (*PARAMETER_SECTIONS, "node", "run", "hosts")]
+    if known := [key for key in keys if any(describe_key(key, Scenario))]:
+        return f"give a scenario's key with its table, as {known[0]}, or use {{{name}}} in the name of an input file"
+    return f"give a scenario's key with its table, such as radio.range, or use {{{name}}} in the name of an input file"

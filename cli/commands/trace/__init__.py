@@ -24,7 +24,7 @@ ACTIONS = {
     "convert": "write a trace in another format, and print what is lost",
     "contacts": "print when each pair of hosts meets and parts, as CSV",
     "plot": "draw paths, degree, partitions and link durations as SVG, PDF and PNG",
-    "generate": "write the movement of a mobility model as a trace",
+    "generate": "write the movement of a mobility model as a trace, or as a family of traces for a study",
 }
 
 
@@ -33,7 +33,6 @@ class Arguments(generate.Arguments):
     source: Path
     format: str | None
     range: float | None
-    target: Path
     to: str | None
     sample: float | None
     out: Path
@@ -138,27 +137,46 @@ def _inspect(args: Arguments) -> None:
 
 
 def _convert(args: Arguments) -> None:
-    _write(args, _read(args), keep=args.source)
+    _write(args, _read(args), args.target, keep=args.source)
 
 
 def _generate(args: Arguments) -> None:
     if args.origin and args.range:
         raise UserError("--origin: found together with --range, but contacts have no places; leave one of them out")
-    _write(args, generate.build_movement(args))
+    family = generate.plan(args)
+    movements = [generate.build_movement(args, member) for member in family.members]  # any error comes before a file
+    if family.members[0].path == args.target:
+        _write(args, movements[0], args.target)
+        return
+    remarks = []
+    for member, movement in zip(family.members, movements, strict=True):
+        try:
+            member.path.parent.mkdir(parents=True, exist_ok=True)
+        except OSError as error:
+            raise UserError(f"{member.path.parent}: cannot be created: {error.strerror}") from None
+        remarks += [*text.warnings(movement, args.target.name), *_save(args, movement, member.path)]
+        print(f"wrote {member.path}: {movement.summary()}")
+    for remark in dict.fromkeys(remarks):
+        print(remark)
+    print(f"\nTo use the traces in a study:\n\n{generate.study_text(args, family)}")
 
 
-def _write(args: Arguments, movement: Movement, keep: Path | None = None) -> None:
+def _write(args: Arguments, movement: Movement, target: Path, keep: Path | None = None) -> None:
+    losses = _save(args, movement, target, keep)
+    for line in (*_describe(movement, keep or target), *losses):
+        print(line)
+    print(f"wrote {target}")
+
+
+def _save(args: Arguments, movement: Movement, target: Path, keep: Path | None = None) -> list[str]:
+    """Write a trace, and return a line for each thing that its format cannot hold."""
     from roamcast import mobility
 
     try:
-        losses = mobility.write(movement, args.target, args.to, step=args.sample, radius=args.range, keep=keep)
+        losses = mobility.write(movement, target, args.to, step=args.sample, radius=args.range, keep=keep)
     except mobility.TraceError as error:
         raise UserError(f"{error.path}: {text.with_output_flags(error.problem)}") from None
-    for line in _describe(movement, keep or args.target):
-        print(line)
-    for loss in losses:
-        print(f"loss: {text.with_flags(str(loss))}")
-    print(f"wrote {args.target}")
+    return [f"loss: {text.with_flags(str(loss))}" for loss in losses]
 
 
 def _contacts(args: Arguments) -> None:

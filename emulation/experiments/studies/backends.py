@@ -33,6 +33,7 @@ from roamcast.emulation.worlds.base import WorldError
 from roamcast.emulation.worlds.sim.involvement import Involvement
 from roamcast.node.schema.plugins import PluginCrash
 from roamcast.topologies import Scenario
+from roamcast.topologies.scenario.file_names import FileNames
 from roamcast.topologies.scenario.keys import split_key
 from roamcast.util.source_digest import RESULT_PACKAGES, source_digest
 
@@ -159,6 +160,7 @@ def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
     scenario = topologies.build(
         inputs.relocate(params["scenario"], root), replaced_lists=params.get("replaced_lists", ())
     )
+    scenario.set_file_names(params.get("file_names", FileNames()))
     run_id = params["run_id"]
     folder = params["folder"]
     with _scratch_folder() as scratch:

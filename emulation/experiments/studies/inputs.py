@@ -9,7 +9,8 @@ from pathlib import Path
 from typing import Any
 
 from roamcast.mobility.io.detect import files_of
-from roamcast.topologies.scenario.keys import PATH_KEYS, Tables, split_key
+from roamcast.topologies.scenario.file_names import path_values
+from roamcast.topologies.scenario.keys import Tables
 
 
 class Inputs:
@@ -56,12 +57,8 @@ def relocate(scenario: Tables, root: str) -> Tables:
 
 def _places(scenario: Tables) -> Iterator[tuple[Tables, str]]:
     """Yield the table and the key of each value that may name files."""
-    for *sections, key in map(split_key, PATH_KEYS):
-        table = scenario
-        for section in sections:
-            table = table.get(section, {})
-        if isinstance(table.get(key), str):
-            yield table, key
+    for _, table, key in path_values(scenario):
+        yield table, key
     if "parameters" in scenario["mobility"]:  # of a plug-in's model
         yield scenario["mobility"], "parameters"
 

@@ -1,8 +1,9 @@
 """Execution of a study (topologies/scenario/study.py): its runs, its stopping rule and its table.
 
-The output folder holds `study` (the name), results/ (one file per run), the warehouse tables/, the table of metrics
-(analysis/io/study_table.py) and, on request, the run directories in runs/. A run is identified by the content of its
-scenario and input files. Results from the same code and plug-ins are reused. failed/ has each failed run's scenario.
+The output folder holds `study` (the name), report.html, results/ (one file per run), the warehouse tables/, the table
+of metrics (analysis/io/study_table.py) and, on request, the run directories in runs/. A run is identified by the
+content of its scenario and input files. Results from the same code and plug-ins are reused. failed/ has each failed
+run's scenario.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ import hashlib
 import json
 import math
 import tomllib
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cache
 from pathlib import Path
@@ -25,7 +26,7 @@ from roamcast.analysis.comparison.confidence import estimate
 from roamcast.analysis.definitions.registry import BY_KEY, find_metric
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io import catalog, compaction, filesystem, study_table
-from roamcast.analysis.io.warehouse import COMMITS, Warehouse
+from roamcast.analysis.io.warehouse import COMMITS, REPORT_FILE, Warehouse
 from roamcast.emulation import runner
 from roamcast.emulation.experiments.studies import backends, engine, store
 from roamcast.emulation.experiments.studies.engine import Params, Progress, Result
@@ -35,12 +36,13 @@ from roamcast.emulation.workload.validation import WorkloadError
 from roamcast.mobility import plugins
 from roamcast.mobility.io.detect import files_of
 from roamcast.node.schema import config
-from roamcast.topologies.scenario.errors import ScenarioError, describe_key, one_line, show
+from roamcast.topologies.scenario.errors import ScenarioError, one_line, show
+from roamcast.topologies.scenario.file_names import FileNames
 from roamcast.topologies.scenario.hosts import HostError
 from roamcast.topologies.scenario.keys import split_key
 from roamcast.topologies.scenario.scenario import Scenario
 from roamcast.topologies.scenario.schema.aliases import PAIRS
-from roamcast.topologies.scenario.study import Setting, Stop, Study
+from roamcast.topologies.scenario.study import Setting, Stop, Study, describe
 from roamcast.util.atomic_write import check_destination, write_atomic
 from roamcast.util.metric_plugins import METRIC_PLUGINS
 from roamcast.util.operating_system import require_linux
@@ -50,6 +52,10 @@ if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
 KEEP = ("tables", "records", "captures")  # each includes the earlier ones
+# Each setting's first run gets a report of its own in a study of up to this many settings, if its records are kept.
+MAX_REPORTED_SETTINGS = 30
+# The tables of runs have these columns besides the metrics, so a parameter cannot have such a name.
+RESERVED_PARAMETERS = ("setting", "name", "world", "path", "study", "failed", "notes", "valid", "correct")
 OTHER_CODE = "other code made this run: the code changed during the sweep"
 
 
@@ -75,7 +81,7 @@ class Outcome(NamedTuple):
 
 
 class SweepResults(Results):
-    """The results of a sweep, with its `folder` and its `outcome`."""
+    """The results of a sweep, with its `folder`, its `outcome` and the path of its `report`."""
 
     def __init__(
         self, folder: Path, outcome: Outcome, spark: SparkSession | None, master: str | None, remote: str | None
@@ -83,20 +89,43 @@ class SweepResults(Results):
         super().__init__(*catalog.read_study(folder), spark, master, remote)
         self.folder = folder
         self.outcome = outcome
+        self.report = folder / REPORT_FILE
 
 
 def check(study: Study, keep: str = "tables") -> list[str]:
     """Validate the study beyond its schema, and return its warnings. Raises ScenarioError or TraceError."""
-    for setting in study.settings:
+    _digest.cache_clear()  # in a notebook, a trace may have changed since the previous check
+    for name in study.parameters:
+        if name in RESERVED_PARAMETERS or find_metric(name):
+            raise ScenarioError.at(study.path, name, "the name of a column of the results", "rename the parameter")
+    for scenario in (scenario for setting in study.settings for scenario in setting.scenarios):
         try:
-            runner.check(setting.scenario)
+            runner.check(scenario)
         except WorkloadError as error:
             raise ScenarioError([f"{study.path}: {line}" for line in str(error).splitlines()]) from None
     if study.stop is not None and find_metric(study.stop.metric) is None:
         matches = difflib.get_close_matches(study.stop.metric, BY_KEY, 1)
         hint = f'did you mean "{matches[0]}"?' if matches else "docs/reference/metrics.md lists them by their keys"
         raise ScenarioError.at(study.path, "stop.metric", f"{show(study.stop.metric)}, which is not a metric", hint)
-    return [*_setting_warnings(study, keep), *_strategy_warnings(study)]
+    return [*_setting_warnings(study, keep), *_strategy_warnings(study), *_identical_file_warnings(study)]
+
+
+def _identical_file_warnings(study: Study) -> Iterator[str]:
+    """Yield a warning if two seeds of a setting have the same trace, as from a generator whose own seed was fixed."""
+    warnings = []
+    for setting in study.settings:
+        names: dict[str, str] = {}  # by digest
+        for scenario in setting.scenarios:
+            if "mobility.trace" not in scenario.file_names.per_seed:
+                break
+            name = scenario.file_names.filled["mobility.trace"]
+            first = names.setdefault(_digest(_tables(scenario)["mobility"]["trace"], with_sidecars=True), name)
+            if first != name:
+                warnings.append(
+                    f"mobility.trace: {first} and {name} have the same content, so the intervals will be too narrow; "
+                    "generate each file with its own seed"
+                )
+    yield from warnings[:1]
 
 
 def _strategy_warnings(study: Study) -> Iterator[str]:
@@ -163,7 +192,7 @@ def sweep(
 
         in_guest = emulated.check_worlds(scenarios, virtual_time)
     _digest.cache_clear()  # in a notebook, a trace may have changed since the previous sweep
-    names = (study_table.NAME, "runs.csv", "columns.csv")
+    names = (study_table.NAME, "runs.csv", "columns.csv", REPORT_FILE)
     try:
         if not (out / "study").exists():
             for path in (out / name for name in names if (out / name).is_file()):
@@ -224,8 +253,8 @@ class _Sweep:
         self._code = backends.ANALYSE.code
         self._results: dict[str, dict[str, Any]] = {}
         self._done = self._reused = self._other_code = 0
+        self._inputs = Inputs(_tables(scenario) for setting in study.settings for scenario in setting.scenarios)
         self._tables = [_tables(setting.scenario) for setting in study.settings]
-        self._inputs = Inputs(self._tables)
         self._plugin_digests = {
             setting.label: _plugin_digest(tables) for setting, tables in zip(study.settings, self._tables, strict=True)
         }
@@ -255,14 +284,26 @@ class _Sweep:
             study_table.write(self._out, table)
         with stage("merge the runs' files"):
             compaction.compact(self._warehouse)
+        with stage("write the report"):
+            self._write_report(table)
         return Outcome(table, self._done, self._reused, self._other_code, count, widest)
 
     def _plan(self, seeds: Sequence[int]) -> Iterator[PlannedRun]:
         for setting, tables in zip(self._study.settings, self._tables, strict=True):
             virtual_time = setting.scenario.run.world in self._in_guest
             for seed in seeds:
-                scenario = tables | {"run": tables["run"] | {"seed": seed}}
-                yield PlannedRun(setting, seed, _key(scenario, virtual_time), scenario, virtual_time)
+                own = _tables(setting.by_seed[seed]) if setting.by_seed else tables
+                scenario = own | {"run": own["run"] | {"seed": seed}}
+                key = _key(scenario, virtual_time, setting.scenario.file_names.parameters)
+                yield PlannedRun(setting, seed, key, scenario, virtual_time)
+
+    def _write_report(self, table: study_table.Table) -> None:
+        results = Results(*catalog.read_study(self._out))
+        warnings = [*_strategy_warnings(self._study), *_identical_file_warnings(self._study), *ineffective_keys(table)]
+        if results.runs:
+            results.write_report(self._out / REPORT_FILE, [*warnings, *side_effects(self._study)])
+        else:
+            (self._out / REPORT_FILE).unlink(missing_ok=True)
 
     def _check_same_study(self) -> None:
         stored = {path.stem for path in self._folder.glob("*.json")}
@@ -351,6 +392,7 @@ class _Sweep:
 
     def _params(self, run: PlannedRun) -> dict[str, Any]:
         is_kept = self._keep != "tables"
+        is_example = run.seed == self._study.seeds[0] and len(self._study.settings) <= MAX_REPORTED_SETTINGS
         output = {
             "name": self._study.name,
             "capture": self._keep == "captures",
@@ -363,8 +405,9 @@ class _Sweep:
             "run_id": run.run_id,
             "setting": run.setting.label,
             "folder": str(self._out.resolve()) if is_kept else None,
-            "report": is_kept and self._study.runs <= MAX_DEFAULT_REPORTS,
+            "report": is_kept and (is_example or self._study.runs <= MAX_DEFAULT_REPORTS),
             "replaced_lists": run.setting.scenario.replaced_lists,
+            "file_names": run.setting.scenario_of(run.seed).file_names,
         }
 
     def _has_files(self, run: PlannedRun) -> bool:
@@ -389,20 +432,27 @@ class _Sweep:
             raise AnalysisError(f"{self._out}: to keep {self._keep}, share this folder with the workers")
 
     def _table(self, planned: Sequence[PlannedRun]) -> study_table.Table:
-        keys = [
-            study_table.Column(key, (known := describe_key(key, Scenario))[0], "", known[1]) for key in self._study.keys
-        ]
-        values = {setting.label: _values(setting.scenario, self._study.keys) for setting in self._study.settings}
+        families = [key for setting in self._study.settings for key in _families(setting.scenario.file_names)]
+        names = list(dict.fromkeys([*self._study.keys, *families]))
+        keys = []
+        for name in names:
+            unit, description = describe(name)
+            keys.append(study_table.Column(name, unit, "", description))
+        shared = {setting.label: _values(setting.scenario, names) for setting in self._study.settings}
         rows = []
         for run in planned:
             label = run.setting.label
             result = self._results[run.key]
             failure = one_line(result.get("failed", ""))
             warnings = "\n".join(map(one_line, result.get("notes", ())))
-            rows.append(
-                study_table.Row(label, values[label], run.seed, _numbers(result), failure, warnings, run.run_id)
-            )
+            values = _values(run.setting.by_seed[run.seed], names) if run.setting.by_seed else shared[label]
+            rows.append(study_table.Row(label, values, run.seed, _numbers(result), failure, warnings, run.run_id))
         return study_table.Table(keys, rows)
+
+
+def _families(names: FileNames) -> list[str]:
+    """Return the keys whose file names have placeholders."""
+    return [key for key, name in names.written.items() if names.filled[key] != name]
 
 
 def _tables(scenario: Scenario) -> dict[str, Any]:
@@ -412,8 +462,10 @@ def _tables(scenario: Scenario) -> dict[str, Any]:
     return tables
 
 
-def _key(scenario: dict[str, Any], virtual_time: bool = False) -> str:
+def _key(scenario: dict[str, Any], virtual_time: bool = False, parameters: Mapping[str, Any] = {}) -> str:
     """Return the key of a run. Input files count by their content, and plug-ins by their name."""
+    if parameters:  # two points of a study may have equal files, as when the speed is 0
+        scenario = scenario | {"parameters": parameters}
     mobility = dict(scenario["mobility"])
     workload = dict(scenario["workload"])
     if "trace" in mobility:
@@ -470,8 +522,6 @@ def _values(scenario: Scenario, keys: Sequence[str]) -> dict[str, Any]:
     """Return the values of the study's keys in one setting, including defaults."""
     tables = _tables(scenario)
     tables["hosts"].setdefault("count", len(scenario.names))  # names replace the count
-    if scenario.traffic_file is not None:
-        tables["workload"]["flows"] = scenario.traffic_file.name
     mobility = tables["mobility"]
     halves = {name: half for pair, names in PAIRS.items() for name, half in zip(names, mobility.get(pair, ()))}
     tables["mobility"] = halves | mobility  # a study may vary `maxspeed`, which a scenario keeps in `speed`
@@ -485,7 +535,8 @@ def _values(scenario: Scenario, keys: Sequence[str]) -> dict[str, Any]:
         for name in parts:
             value = value.get(name) if isinstance(value, dict) else None
         values[key] = json.loads(json.dumps(value, default=str))  # a table has no dates
-    return values
+    own = {**scenario.file_names.filled, **scenario.file_names.parameters}
+    return {key: own.get(key, value) for key, value in values.items()}
 
 
 def _numbers(result: dict[str, Any]) -> dict[str, float]:

@@ -213,7 +213,9 @@ def test_the_command_writes_latex(tmp_path):
     assert (
         here("compare", ".", "--by", "label", "--metric", "host_churn", "--out", "x.tex", cwd=tmp_path).returncode == 0
     )
-    assert (tmp_path / "x.tex").read_text().count(": uptime=") == 6
+    rows = [line.split(" & ")[:2] for line in (tmp_path / "x.tex").read_text().splitlines() if " & " in line]
+    assert rows[:4] == [["mean uptime (s)", ""], ["20", "old"], ["", "new"], ["30", "old"]]
+    assert len(rows) == 7
 
 
 def test_latex_is_escaped():
@@ -221,7 +223,7 @@ def test_latex_is_escaped():
     assert [line for line in results.compare(metrics="ratio").to_latex().splitlines() if line[0] != "%"] == [
         r"\begin{tabular}{lr}",
         r"\toprule",
-        r" & \shortstack[r]{packet delivery \\ ratio (\%)} \\",
+        r"reconciliation & \shortstack[r]{packet delivery \\ ratio (\%)} \\",
         r"\midrule",
         r"timed & 55.0 {\scriptsize [0.0, 100.0]} \\",
         r"a\_b\&c & 45.0$^{!}$ {\scriptsize [0.0, 100.0]} \\",

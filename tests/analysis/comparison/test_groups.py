@@ -39,11 +39,13 @@ def test_a_repeated_seed_is_one_sample():
     assert "same seed" in summary.warnings[0]
 
 
-def test_delivery_averages_within_a_seed_before_the_interval(tmp_path):
+def test_delivery_has_an_interval_over_seeds_and_averages_no_setting(tmp_path):
     write_grid(tmp_path)
-    row = load(tmp_path).delivery(by="churn.uptime").iloc[0]
-    assert (row.churn_uptime, row.runs, row.seeds) == (20, 6, 3)
-    assert (row.ratio, row.ratio_high) == pytest.approx((0.55, 0.55 + 4.30265 * 0.015 / 3**0.5))
+    row = load(tmp_path).where(label="old").delivery(by="churn.uptime").iloc[0]
+    assert (row.churn_uptime, row.runs, row.repetitions) == (20, 3, 3)
+    assert (row.ratio, row.ratio_high) == pytest.approx((0.54, 0.54 + 4.30265 * 0.01 / 3**0.5))
+    with pytest.raises(AnalysisError, match="node.reconcile: found several values in one mean"):
+        load(tmp_path).delivery(by="churn.uptime")
     assert len(load(tmp_path).delivery()) == 6
 
 

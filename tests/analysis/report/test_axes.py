@@ -4,7 +4,7 @@ import pandas as pd
 import pytest
 from matplotlib.figure import Figure
 
-from roamcast.analysis import Results, load
+from roamcast.analysis import AnalysisError, Results, load
 from tests.analysis.support.summaries import pause_study, samples, write_grid
 from tests.support.command import here
 
@@ -17,7 +17,8 @@ def results(tmp_path):
 
 def test_the_numeric_key_is_the_axis_and_labels_name_the_lines(results):
     chart = results.chart()
-    assert (chart.x, chart.xlabel, list(chart.points.line.unique())) == ("churn.uptime", "uptime (s)", ["old", "new"])
+    assert (chart.x, chart.xlabel) == ("churn.uptime", "mean uptime (s)")
+    assert list(chart.points.line.unique()) == ["old", "new"]
     assert list(chart.points["mean"]) == pytest.approx([0.54, 0.55, 0.58, 0.56, 0.57, 0.6])
     assert list(results.chart(against="old").points["mean"]) == pytest.approx([0.02] * 3)
     assert list(results.chart(x="host_churn").points.x) == [5, 4, 3] * 2
@@ -36,7 +37,8 @@ def test_runs_without_churn_are_drawn_at_zero_churn():
         for rate, churn in ((0, {}), (2, {"churn.uptime": 30.0}))
     ]
     assert list(Results(runs).chart(x="host_churn").points.x) == [0, 2] * 3
-    assert Results(runs).chart(x="range", by="world").averaged == ["churn.uptime"]
+    with pytest.raises(AnalysisError, match="churn.uptime: found several values in one mean"):
+        Results(runs).chart(x="range", by="world")
     assert list(Results(runs[:1]).chart().points.x) == ["park"]
 
 
@@ -119,7 +121,7 @@ def test_a_drawn_interval_has_no_negative_delays():
 
 def test_the_panels_of_a_key_share_their_axis():
     near, far = Results(pause_study()).plot("ratio", panels="range").axes
-    assert [near.get_title(), far.get_title()] == ["range=100", "range=200"]
+    assert [near.get_title(), far.get_title()] == ["range = 100 m", "range = 200 m"]
     assert near.get_ylim() == far.get_ylim()
     assert far.containers[0][0].get_ydata() == pytest.approx([51.5] * 3)
 

@@ -50,7 +50,7 @@ def seeds(tmp_path_factory):
     for path in paths:
         analyse_run(path, report=True)
     summary = load(paths).summary()
-    combined.write_runs(summary, load(paths).runs, folder / "all.html")
+    combined.write_runs(summary, load(paths).runs, [], folder / "all.html")
     return folder, summary, (folder / "all.html").read_text()
 
 
@@ -61,7 +61,7 @@ def counted(run: Path) -> pd.DataFrame:
 
 def test_the_runs_of_a_scenario_share_one_report(seeds):
     folder, summary, page = seeds
-    assert re.findall(r'<a href="([^"]+)">', page) == ["seed-1/report.html", "seed-2/report.html"]
+    assert re.findall(r'<a href="([^"#]+)">', page) == ["seed-1/report.html", "seed-2/report.html"]
     runs = cells(page, 'id="runs"')
     assert [row[:2] for row in runs] == [["seed-1", "1"], ["seed-2", "2"]]
     assert [row[2] for row in runs] == [
@@ -112,22 +112,22 @@ def test_several_settings_are_compared_in_one_report(seeds):
     runs = cells(page, 'id="runs"')
     assert [row[0] for row in runs] == ["seed-1", "seed-2", "<other>-1", "<other>-2"]
     assert "<other>" not in page
-    assert [row[1] for row in runs] == [pair.left.label] * 2 + [pair.right.label] * 2
-    numbers = {row[0]: row[1:] for row in cells(page, 'class="numbers"')}
+    assert [row[1] for row in runs] == ["backfill window = 120 s"] * 2 + ["backfill window = 0 s"] * 2
     table = comparison_table.build([pair])
-    assert [numbers[row.label] for row in table.blocks[0]] == [list(map(str, row.cells)) for row in table.blocks[0]]
+    numbers = [row[-len(table.headings) :] for row in cells(page, 'class="numbers"')]
+    assert numbers == [list(map(str, row.cells)) for row in table.blocks[0]]
     assert table.notes[1] in html.unescape(page)
     assert "%3Cother%3E-1/report.html" in page
-    assert drawn(page, "sides-ratio")["side"].nunique() == 2
+    assert drawn(page, "sides-ratio")["setting"].nunique() == 2
 
 
 def test_runs_without_tables_have_no_links_but_show_violations(seeds, tmp_path):
     folder, summary, _ = seeds
     runs = [replace(run, tables=None, path=None, report=None) for run in load(sorted(folder.glob("seed-*"))).runs]
     runs[1].metrics["twice"] = 1
-    combined.write_runs(summary, runs, tmp_path / "study.html")
+    combined.write_runs(summary, runs, [], tmp_path / "study.html")
     page = (tmp_path / "study.html").read_text()
-    assert "<a href" not in page
+    assert not re.search('<a href="[^#]', page)
     assert "Safety is violated in the runs marked below" in page
     assert [row[0].endswith("safety violated") for row in cells(page, 'id="runs"')] == [False, True]
 

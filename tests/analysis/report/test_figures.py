@@ -11,7 +11,7 @@ from scipy import stats
 
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.report import figures
-from roamcast.analysis.report.points import summarize
+from roamcast.analysis.report.points import require_legible, summarize
 
 RUNS = pd.DataFrame(
     {"reconcile": name, "pace": pace, "seed": seed, "ratio": 0.5 + 0.02 * math.sin(7 * seed + pace * len(name))}
@@ -68,7 +68,7 @@ def test_points_without_a_value_are_listed():
 )
 def test_errors(options, message):
     with pytest.raises(AnalysisError, match=message):
-        summarize(RUNS, x="pace", **options)
+        require_legible(summarize(RUNS, x="pace", **options))
 
 
 @pytest.mark.extended_after(2)

@@ -26,7 +26,7 @@ def test_a_scenario_is_found_with_its_trace_and_serves_as_a_base(name):
 def test_a_study_is_found_beside_a_folder_of_its_name(tmp_path):
     Path("park-beacons").mkdir()
     assert study.load("park-beacons").runs == 40
-    assert "`roamcast sweep park-beacons`" in here("check", "park-beacons", cwd=tmp_path).stderr
+    assert "`roamcast sweep park-beacons`" in here("run", "park-beacons", cwd=tmp_path).stderr
 
 
 def test_paths_in_overrides_are_relative_to_the_current_folder(tmp_path):

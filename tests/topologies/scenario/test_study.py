@@ -101,7 +101,6 @@ def test_settings_may_be_listed_with_labels_and_whole_tables(tmp_path):
             'seeds = "1-3"\n[grid]\nradio.loss = 0.1',
             "mine.toml: grid.radio.loss: found 0.1; give a list of values, [..]",
         ),
-        ('seeds = "1-3"', "mine.toml: found no grid and no settings; give [grid]"),
         ('seeds = "1-3"\nsettings = []', "mine.toml: settings: found none; give a table [[settings]] for each"),
         (
             'seeds = "1-3"\n[grid]\nradio.loss = [0]\n[[settings]]\nradio.loss = 0',

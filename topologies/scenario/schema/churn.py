@@ -27,7 +27,12 @@ def _unix_time(value: object) -> object:
 class Churn(Section):
     """[churn]: each host alternates between uptime and downtime, drawn at random or read from a trace."""
 
-    uptime: Positive | None = Field(None, description="s: mean time that a host stays up; required without a trace")
+    uptime: float | None = Field(
+        None,
+        gt=0,
+        allow_inf_nan=True,
+        description="s: mean time that a host stays up, or `inf` for no churn; required without a trace",
+    )
     downtime: Positive | None = Field(None, description="s: mean time that a host stays down; required without a trace")
     distribution: Literal["exponential", "weibull", "pareto"] = Field(
         "exponential", description="the distribution of both times"
@@ -38,7 +43,9 @@ class Churn(Section):
         description="the distribution's shape, where less means a heavier tail; by default 0.5 (weibull) or 3 (pareto)",
     )
     trace: str | None = Field(
-        None, min_length=1, description="a table of sessions, outages or up/down rows, relative to the scenario"
+        None,
+        min_length=1,
+        description='a table of sessions, outages or up/down rows, relative to the scenario, or `"none"` for no churn',
     )
     columns: str | None = Field(
         None, max_length=1000, description='the trace\'s columns, such as `"time,node,state"`; `-` skips one'

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator
 
 from roamcast.mobility import TraceError
@@ -54,6 +55,8 @@ def _check_trace(scenario: Scenario, churn: Churn) -> Iterator[Finding]:
 
 
 def _check_means(scenario: Scenario, churn: Churn) -> Iterator[Finding]:
+    if churn.uptime == math.inf:
+        return
     if churn.uptime is None or churn.downtime is None:
         key = "churn.uptime" if churn.uptime is None else "churn.downtime"
         yield key, "nothing", "give the mean uptime and downtime in s, or churn.trace"

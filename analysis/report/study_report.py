@@ -1,0 +1,113 @@
+"""The HTML report of a study or a comparison: metrics against the swept key, the tests, and the reasons for losses."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from roamcast.analysis.comparison.compare import Comparison
+from roamcast.analysis.comparison.confidence import estimate
+from roamcast.analysis.comparison.groups import RunGroup, Runs, factors, partition
+from roamcast.analysis.comparison.relevant_metrics import following_keys
+from roamcast.analysis.definitions.reasons import REASONS
+from roamcast.analysis.definitions.registry import Metric, require_metric
+from roamcast.analysis.report import axes, charts, combined, comparison_table, key_labels, line_styles
+from roamcast.analysis.report.combined import Figure, Table
+from roamcast.analysis.report.page import format_cell
+from roamcast.analysis.report.points import MAX_LINES, Chart, is_ordered
+from roamcast.diagnostics import Diagnostic
+
+HEADLINE_METRICS = ("ratio", "ratio_to_bound", "latency_mean", "airtime_per_delivery")
+# The chart of delivery over time has a line for each run, and is legible with up to this many settings.
+MAX_SETTINGS_OVER_TIME = 3
+# More lines than one figure can hold are divided into figures of this many.
+LINES_PER_PART = 6
+
+
+def write(
+    comparisons: Sequence[Comparison],
+    diagnostics: Sequence[Diagnostic],
+    styles: line_styles.RunStyles,
+    failed: Sequence[str],
+    path: Path,
+) -> None:
+    """Write the report. `failed` has a line for each run that is left out. Raises AnalysisError."""
+    groups = [setting.group for block in comparison_table.blocks(comparisons) for setting in block]
+    runs = [run for group in groups for run in group.runs]
+    named = _with_printed_labels(groups, runs)
+    table = comparison_table.build(comparisons)
+    blocks = []
+    for block in table.blocks:
+        blocks.append([[*names, *map(str, cells)] for names, cells in table.labelled_rows(block)])
+    headings = table.label_headings()
+    tests = Table("Comparison", [*headings, *table.headings], blocks, table.notes, len(headings))
+    figures = list(_figures(named, runs, styles))
+    if len(named) <= MAX_SETTINGS_OVER_TIME:
+        figures += combined.delivery_over_time(named, styles)
+    name, _, repetitions = comparison_table.title(groups).rpartition(": ")
+    page = combined.Page(
+        title=name,
+        subtitle=f"{len(groups)} settings, {len(runs)} runs: {repetitions}",
+        figures=figures,
+        table=tests,
+        losses=_loss_table(named),
+    )
+    combined.write_page(page, named, diagnostics, failed, path)
+
+
+def _with_printed_labels(groups: Sequence[RunGroup], runs: Runs) -> list[RunGroup]:
+    names = key_labels.group_names(runs, key_labels.distinguishing_keys(runs))
+    return [replace(group, label=names.get(group.label, group.label)) for group in groups]
+
+
+def _figures(groups: Sequence[RunGroup], runs: Runs, styles: line_styles.RunStyles) -> Iterator[Figure]:
+    """Yield each metric against the numeric key with the most values, or else with a row for each setting."""
+    differs_in_keys = len(partition(runs, factors(runs))) == len(groups)  # unlike one setting before and after a change
+    for key in dict.fromkeys([*HEADLINE_METRICS, *following_keys(runs)]):
+        if not any(group.values(key) for group in groups):
+            continue
+        metric = require_metric(key)
+        chart = axes.chart_runs(runs, key, None, (), None, styles) if differs_in_keys else None
+        if chart is not None and is_ordered(chart.points["x"]):
+            for part, suffix in _parts(chart):
+                yield Figure(_heading(metric), key + suffix, charts.metric_against_key(part), metric.description)
+        else:
+            yield Figure(_heading(metric), key, combined.metric_by_group(metric, groups, styles), metric.description)
+
+
+def _heading(metric: Metric) -> str:
+    return metric.name[0].upper() + metric.name[1:]
+
+
+def _parts(chart: Chart) -> Iterator[tuple[Chart, str]]:
+    """Yield charts of a legible number of lines, each with the end of its file name."""
+    lines = list(chart.points["line"].unique())
+    if len(lines) <= MAX_LINES:
+        yield chart, ""
+        return
+    for number, first in enumerate(range(0, len(lines), LINES_PER_PART), 1):
+        is_shown = chart.points["line"].isin(lines[first : first + LINES_PER_PART])
+        yield replace(chart, points=chart.points[is_shown]), f"-{number}"
+
+
+def _loss_table(groups: Sequence[RunGroup]) -> Table | None:
+    """Return each setting's losses by reason, the most frequent reason first, or None if nothing was lost."""
+    shares = {reason: [_lost_share(group, reason) for group in groups] for reason in REASONS}
+    reasons = [reason for reason in shares if any(share > 0 for share in shares[reason])]
+    if not reasons:
+        return None
+    reasons.sort(key=lambda reason: -sum(share for share in shares[reason] if share > 0))
+    rows = []
+    for index, group in enumerate(groups):
+        rows.append([group.label, *(format_cell(shares[reason][index], "share") for reason in reasons)])
+    names = [reason.replace("_", " ") for reason in reasons]
+    notes = ["Each number is the mean share of the expected deliveries that did not arrive in time for this reason."]
+    notes += [f"{name}: {require_metric(f'lost_{reason}').description}" for name, reason in zip(names, reasons)]
+    return Table("Why events were lost", ["setting", *names], [rows], notes)
+
+
+def _lost_share(group: RunGroup, reason: str) -> float:
+    expected = group.values("expected")
+    lost = group.values(f"lost_{reason}")
+    return estimate(count / expected[sample] for sample, count in lost.items() if expected.get(sample)).mean

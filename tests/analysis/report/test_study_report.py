@@ -1,0 +1,69 @@
+"""The report of a study, and its labels for print."""
+
+from __future__ import annotations
+
+import io
+import json
+import math
+import re
+
+import pandas as pd
+
+from roamcast.analysis import Results
+from tests.analysis.support.summaries import samples
+
+
+def study(uptimes, protocols):
+    runs = []
+    for uptime in uptimes:
+        for index, protocol in enumerate(protocols):
+            metrics = {"ratio": 0.9 - 5 / uptime - index / 100, "host_churn": 60 / uptime, "availability": 0.9}
+            metrics |= {"normalized_cost": 100.0 + index, "expected": 200.0, "lost_late": 10.0}
+            values = [metrics | {"latency_mean": 0.01 * seed} for seed in (1, 2, 3)]
+            keys = {"churn.uptime": uptime, "node.reconcile": protocol}
+            runs += samples(values, keys, setting=f"uptime={uptime:g}, reconcile={protocol}")
+    return Results(runs, failed=["uptime=20, seed 4: the process died"])
+
+
+def figures(page):
+    found = re.findall(r'<figure data-name="report-([\w-]+)">.*?"application/json">(.*?)</script>', page, re.S)
+    return {name: pd.read_csv(io.StringIO(json.loads(text))) for name, text in found}
+
+
+def test_the_report_opens_with_the_metrics_of_its_keys_against_the_swept_key(tmp_path):
+    study([20.0, 60.0, math.inf], ["timed", "path"]).write_report(tmp_path / "report.html", ["mind the gap"])
+    page = (tmp_path / "report.html").read_text()
+    drawn = figures(page)
+    assert {"ratio", "normalized_cost", "availability"} <= set(drawn)
+    assert list(drawn["ratio"]["churn.uptime"]) == [20, 60, math.inf] * 2
+    assert ">no churn</text>" in page
+    texts = ("<figure", 'class="numbers"', "the process died", "mind the gap", 'class="losses"', 'id="runs"')
+    positions = [page.index(text) for text in texts]
+    assert positions == sorted(positions)
+    assert "<td>5.0\u00a0%</td>" in page
+
+
+def test_twelve_lines_are_divided_between_two_figures(tmp_path):
+    study([20.0, 60.0], [f"p{number}" for number in range(12)]).write_report(tmp_path / "report.html")
+    drawn = figures((tmp_path / "report.html").read_text())
+    assert [drawn[name]["line"].nunique() for name in ("ratio-1", "ratio-2")] == [6, 6]
+
+
+def test_no_churn_is_drawn_right_of_the_longest_uptime():
+    [axes] = study([20.0, 60.0, 180.0, math.inf], ["timed", "path"]).plot("ratio").axes
+    assert [label.get_text() for label in axes.get_xticklabels()] == ["20", "60", "180", "no churn"]
+    assert 180 < axes.get_xticks()[-1] < axes.get_xlim()[1] < 1000
+    assert axes.get_xlabel() == "mean uptime (s)"
+    assert axes.get_legend_handles_labels()[1] == ["timed", "path"]
+
+
+def test_protocols_are_compared_at_each_point_in_a_table_with_a_column_for_each_key():
+    table = study([20.0, math.inf], ["timed", "path"]).compare(metrics="ratio").to_latex()
+    rows = [line.split(" & ")[:2] for line in table.splitlines() if " & " in line]
+    assert rows == [
+        ["mean uptime (s)", "reconciliation"],
+        ["20", "timed"],
+        ["", "path"],
+        ["no churn", "timed"],
+        ["", "path"],
+    ]
