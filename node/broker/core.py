@@ -37,6 +37,7 @@ from roamcast.node.reconcile.strawman import Strawman
 from roamcast.node.recovery import gossip
 from roamcast.node.recovery.backfill import Backfill
 from roamcast.node.routing.advertisements import AdvertisedForwarding
+from roamcast.node.routing.constructor import create_strategy
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.location import LocationForwarding
 from roamcast.node.routing.strategy import Context, EventObserver, Strategy
@@ -181,7 +182,7 @@ class RoutingCore:
             return AdvertisedForwarding
         if config.is_active("location_tables"):
             return LocationForwarding
-        return STRATEGIES[config.strategy]
+        return partial(create_strategy, STRATEGIES[config.strategy])
 
     def _create_exchange(self, interceptor: Interceptor, order: str) -> Exchange:
         assert isinstance(self.routing, SubscriptionForwarding), "required by config.toml"

@@ -1,19 +1,23 @@
-"""Checks plug-ins before a node starts, so that a missing method gives a clear error instead of a later crash."""
+"""Checks plug-ins before a node starts, so that a mistake gives a clear error instead of a crash or a wrong result."""
 
 from __future__ import annotations
 
+import ast
 import inspect
 import random
 from collections.abc import Callable, Iterator
 from dataclasses import asdict, replace
-from difflib import get_close_matches
-from typing import Any
+from typing import Any, NamedTuple
 
 from roamcast.node.broker.broker import Broker
+from roamcast.node.broker.plugin_lint import actions, determinism, hooks, shared_state
+from roamcast.node.broker.plugin_lint.reachability import reachable_scopes
+from roamcast.node.broker.plugin_lint.source import Mistake, Source
 from roamcast.node.config import NodeConfig, implementations
 from roamcast.node.environment import Environment, Timer
 from roamcast.node.link.auth import signing
 from roamcast.node.reconcile import Reconciler
+from roamcast.node.routing.constructor import takes_context
 from roamcast.node.routing.strategy import Strategy
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.tree_strategy import TreeStrategy
@@ -21,12 +25,36 @@ from roamcast.node.schema import encryption
 from roamcast.node.schema.config import builtin_keys, keys, selected_plugins
 from roamcast.node.schema.plugins import Plugin, PluginError, describe_error
 from roamcast.node.storage.memory import Disk, MemoryStorage
-from roamcast.node.strategies.strategy import MeshStrategy, SubscriptionStrategy
+from roamcast.node.strategies.strategy import BaseStrategy, MeshStrategy, SubscriptionStrategy
 from roamcast.node.types import Address, NodeId
 
-_INTERFACES: dict[str, type] = {"strategy": Strategy, "reconcile": Reconciler}
-_RESERVED = "table", "links", "_seen", "_local", "_delivery", "_env"  # names that a strategy might reuse by accident
-_ABSTRACT = Strategy.publish, TreeStrategy.next_hops, MeshStrategy.on_event
+
+class _Kind(NamedTuple):
+    """A kind of plug-in, with the words for the remedies of its mistakes."""
+
+    interface: type
+    usual_base: str
+    initializer: str
+    constructor: str
+    services: determinism.Services
+
+
+_KINDS = {
+    "strategy": _Kind(
+        Strategy,
+        "MeshStrategy or SubscriptionStrategy, in roamcast.node.strategies.strategy",
+        "on_start",
+        "write `def on_start(self):` instead, and read settings from self.parameters",
+        determinism.Services(random="self.random", clock="self"),
+    ),
+    "reconcile": _Kind(
+        Reconciler,
+        "roamcast.node.reconcile.Reconciler",
+        "__init__",
+        "write `def __init__(self, ctx):`, and call super().__init__ in the constructor",
+        determinism.Services(random="ctx.endpoint.env.random", clock="ctx.endpoint.env"),
+    ),
+}
 
 
 def check(config: NodeConfig) -> None:
@@ -40,56 +68,60 @@ def check(config: NodeConfig) -> None:
     plugins = selected_plugins(asdict(config))
     if not plugins:
         return
-    for key, plugin in plugins.items():
-        if problem := next(_interface_errors(key, plugin), None):
-            raise PluginError(f"{plugin.source}: {plugin.name}: {problem}")
+    mistakes = [mistake for key, plugin in plugins.items() for mistake in _mistakes(key, plugin)]
+    if mistakes:
+        raise PluginError("\n".join(map(str, mistakes)))
     try:
-        broker = Broker(0, 1, replace(config, signatures=False, encryption=False), _NullEnvironment())
-        before = {name: getattr(broker.routing, name, None) for name in _RESERVED}
-        broker.start()
-        for name in (name for name in _RESERVED if getattr(broker.routing, name, None) is not before[name]):
-            raise AttributeError(f"self.{name} belongs to the base class, so choose another name")
+        Broker(0, 1, replace(config, signatures=False, encryption=False), _NullEnvironment()).start()
+    except PluginError:
+        raise
     except Exception as error:  # a plug-in may raise anything
         names = ", ".join(f"{plugin.source}: {plugin.name}" for plugin in plugins.values())
-        lacks_tables = isinstance(error, AttributeError) and "_handlers" in str(error)
-        fix = "call super().__init__ in the constructor" if lacks_tables else "fix the plug-in"
         cause = describe_error(error, [plugin.file for plugin in plugins.values()])
-        raise PluginError(f"{names}: the node cannot start ({cause}); {fix}") from None
+        raise PluginError(f"{names}: the node cannot start ({cause}); correct that line") from None
 
 
-def _interface_errors(key: str, plugin: Plugin) -> Iterator[str]:
+def _mistakes(key: str, plugin: Plugin) -> list[Mistake]:
+    """Return the mistakes in a plug-in's source, in the order of their lines."""
     cls = plugin.value
-    interface = _INTERFACES[key]
-    interface = next(
-        (base for base in (MeshStrategy, SubscriptionStrategy, TreeStrategy) if issubclass(cls, base)), interface
-    )
-    if not issubclass(cls, interface):
-        yield f"{cls.__name__} must derive from {interface.__module__}.{interface.__name__}"
+    kind = _KINDS[key]
+    source = Source(plugin)
+    if not issubclass(cls, kind.interface):
+        return [source.mistake_in("", f"{cls.__name__} must derive from {kind.usual_base}")]
     needs_base = {"tables", "exchangeable"}.intersection(keys()[key].choices[plugin.name].supplies)
     if needs_base and not issubclass(cls, SubscriptionForwarding):
-        yield f'{cls.__name__} supplies "{min(needs_base)}", so it must derive from SubscriptionStrategy'
-    for name, required in inspect.getmembers(interface):
-        if name.startswith("_") or not inspect.isroutine(required):
-            continue
-        method = getattr(cls, name, None)
-        expected = f"expected {name}({_parameters(required)}), as in {interface.__module__}.{interface.__name__}"
-        if not callable(method) or method in _ABSTRACT or getattr(method, "__isabstractmethod__", False):
-            yield f"{cls.__name__} does not define {name}; {expected}"
-            continue
-        try:
-            inspect.signature(method).bind(*inspect.signature(required).parameters)
-        except TypeError:
-            yield f"{cls.__name__}.{name} takes ({_parameters(method)}); {expected}"
-    unused = [
-        name for name in dir(interface) if name.startswith("on_") and getattr(cls, name) is getattr(interface, name)
-    ]
-    for name in sorted(set(dir(cls)) - set(dir(interface))):
-        for meant in get_close_matches(name, unused, 1, cutoff=0.95) if name.startswith("on_") else ():
-            yield f"{cls.__name__}.{name} is never called; rename it to {meant}"
+        message = f'{cls.__name__} supplies "{min(needs_base)}", so it must derive from SubscriptionStrategy'
+        return [source.mistake_in("", message)]
+    bases = (MeshStrategy, SubscriptionStrategy, TreeStrategy, kind.interface)
+    interface = next(base for base in bases if issubclass(cls, base))
+    scopes = reachable_scopes(source)
+    found = {
+        *hooks.mistakes(source, interface),
+        *_constructor_mistakes(source, kind),
+        *shared_state.mistakes(scopes, kind.initializer),
+        *determinism.mistakes(source, scopes, kind.services),
+        *actions.mistakes(source, scopes),
+    }
+    return sorted(found)
 
 
-def _parameters(method: Callable[..., Any]) -> str:
-    return ", ".join(name for name in inspect.signature(method).parameters if name != "self")
+def _constructor_mistakes(source: Source, kind: _Kind) -> Iterator[Mistake]:
+    """Yield a mistake if the node cannot call `__init__`, or if that leaves the base class uninitialized."""
+    cls: Any = source.cls
+    if not takes_context(cls):
+        if not issubclass(cls, BaseStrategy):
+            yield source.mistake_in("__init__", f"{cls.__name__} needs the node's context; {kind.constructor}")
+        return
+    constructor = source.function(cls.__init__)
+    if constructor is None:
+        return
+    try:
+        inspect.signature(cls.__init__).bind("self", "ctx")
+    except TypeError:
+        yield source.mistake_in("__init__", f"the node cannot pass these arguments to __init__; {kind.constructor}")
+        return
+    if not any(isinstance(node, ast.Attribute) and node.attr == "__init__" for node in ast.walk(constructor.node)):
+        yield source.mistake_in("__init__", f"this __init__ does not initialize its base class; {kind.constructor}")
 
 
 class _NullEnvironment(Environment):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import sys
 from collections.abc import Callable, Iterable, Sequence
 from random import Random
 from types import SimpleNamespace
@@ -13,12 +14,23 @@ from roamcast.node.environment import Timer
 from roamcast.node.routing import message_codec
 from roamcast.node.routing.strategy import Context, Strategy
 from roamcast.node.routing.subscription import SubscriptionForwarding
+from roamcast.node.schema.plugins import PluginError
 from roamcast.node.types import NodeId, Peer, SendFailure
 from roamcast.node.util.timers import PeriodicTimer
 
 MAX_NAME_BYTES = schema.bound("STRATEGY_CONTROL", "kind")
 SERVICES = ("neighbors", "position", "signal")  # the values of `uses`
 _NEIGHBOR_CALLBACKS = ("on_neighbor_up", "on_neighbor_down", "on_beacon")
+
+
+def _require_function(service: str, action: object) -> None:
+    """Raise PluginError at the line that called the service. The check of the source cannot trace every value."""
+    if not callable(action):
+        caller = sys._getframe(2)
+        raise PluginError(
+            f"{caller.f_code.co_filename}:{caller.f_lineno}: {service} needs a function to run later, but found "
+            f"{action!r}; write `lambda: ...` around the call"
+        )
 
 
 class BaseStrategy(Strategy):
@@ -42,7 +54,9 @@ class BaseStrategy(Strategy):
     counters: ClassVar[Sequence[str]] = ()
     uses: ClassVar[Sequence[str]] = ()
 
-    def __init__(self, ctx: Context) -> None:
+    def __init__(self, ctx: Context | None = None) -> None:
+        if ctx is None:  # from a plug-in's plain `__init__`, before which `create_strategy` has passed the context
+            return
         super().__init__(ctx)
         assert ctx.neighbors is not None, "these strategies need a radio"
         assert ctx.transport is not None, "these strategies need a radio"
@@ -94,10 +108,12 @@ class BaseStrategy(Strategy):
 
     def call_later(self, delay: float, action: Callable[[], None]) -> Timer:
         """Run `action` once after `delay` seconds, unless the returned timer's `cancel()` is called first."""
+        _require_function("call_later", action)
         return self._env.call_later(max(delay, 0.0), action)
 
     def call_every(self, period: float, action: Callable[[], None]) -> None:
         """Run `action` every `period` seconds, starting at a random phase. Raises ValueError unless `period` > 0."""
+        _require_function("call_every", action)
         if period <= 0:
             raise ValueError(f"found a period of {period}, expected a positive one")
         PeriodicTimer(self._env, period, action).set(self.random.random())

@@ -182,17 +182,17 @@ def test_a_run_archives_its_plugins_and_repeats_only_with_the_same_source(folder
         (
             ("def next_hops(self, event, in_link)", "def next_hops(self, event)"),
             "near.py",
-            "near.py: near: Near.next_hops takes (event); expected next_hops(event, in_link)",
+            "near.py:8: Near.next_hops takes (event); expected next_hops(event, in_link)",
         ),
         (
             ("SubscriptionStrategy)", "TreeStrategy)"),
             "near.py",
-            'near.py: near: Near supplies "tables", so it must derive from SubscriptionStrategy',
+            'near.py:8: Near supplies "tables", so it must derive from SubscriptionStrategy',
         ),
         (
             ("def abandoned", "def given_up"),
             "hasty.py",
-            "hasty.py: hasty: Hasty does not define abandoned; expected abandoned(reconfiguration_id)",
+            "hasty.py:6: Hasty does not define abandoned; expected abandoned(reconfiguration_id)",
         ),
         (("super().__init__()", "pass"), "hasty.py", "call super().__init__ in the constructor"),
         (("Hasty(Reconciler)", "Hasty"), "hasty.py", "Hasty must derive from roamcast.node.reconcile.Reconciler"),
@@ -248,7 +248,7 @@ def test_a_field_node_checks_and_loads_plugins(folder):
     assert "a plugin, whose file ROAMCAST_ROUTING_PLUGINS names" in message
     text = (folder / "near.py").read_text()
     (folder / "near.py").write_text(text.replace("(self, event, in_link)", "(self, event)"))
-    assert "near.py: near: Near.next_hops takes (event)" in refused(roamcast(folder, "node", "--config", "node.toml"))
+    assert "near.py:8: Near.next_hops takes (event)" in refused(roamcast(folder, "node", "--config", "node.toml"))
     assert not (folder / "1.journal").exists()
     (folder / "near.py").write_text(text)
     process = subprocess.Popen(

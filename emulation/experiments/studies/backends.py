@@ -31,7 +31,7 @@ from roamcast.emulation.experiments.studies.engine import INPUT_ROOT, Params, Re
 from roamcast.emulation.observe import observe
 from roamcast.emulation.worlds.base import WorldError
 from roamcast.emulation.worlds.sim.involvement import Involvement
-from roamcast.node.schema.plugins import PluginCrash
+from roamcast.node.schema.plugins import PluginCrash, PluginError
 from roamcast.topologies import Scenario
 from roamcast.topologies.scenario.keys import split_key
 from roamcast.util.source_digest import RESULT_PACKAGES, source_digest
@@ -58,7 +58,7 @@ class Backend(NamedTuple):
         try:
             with _time_limit(TIMEOUT):
                 result = self.run(params)
-        except PluginCrash as error:
+        except (PluginCrash, PluginError) as error:
             result = {"parameters": params, "failed": str(error)}
         except Exception as error:  # the other runs continue
             result = {"parameters": params, "failed": f"{type(error).__name__}: {error}"}

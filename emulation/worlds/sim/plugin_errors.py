@@ -18,7 +18,7 @@ def locate_plugin_errors(scenario: Scenario, simulation: Simulation) -> Iterator
     """Raise PluginCrash in place of an exception that has passed through a plug-in's code."""
     try:
         yield
-    except (DiskFull, MemoryError):
+    except (DiskFull, MemoryError, plugins.PluginError):
         raise
     except Exception as error:
         files = [plugin.file for plugin in config.selected_plugins(scenario.node.model_dump()).values()]

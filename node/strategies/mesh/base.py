@@ -27,7 +27,9 @@ class MeshStrategy(BaseStrategy, MeshForwarding):
         subscribers: A `Subscribers` table, empty until the strategy fills it.
     """
 
-    def __init__(self, ctx: Context) -> None:
+    def __init__(self, ctx: Context | None = None) -> None:
+        if ctx is None:  # from a plug-in's plain `__init__`, before which `create_strategy` has passed the context
+            return
         super().__init__(ctx)
         assert ctx.transport is not None
         self.subscribers = Subscribers(ctx.endpoint.limiter)

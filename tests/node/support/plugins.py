@@ -16,11 +16,14 @@ PROPHET = ROOT / "docs/examples/prophet/roamcast_prophet.py"
 
 @contextmanager
 def loaded(path):
-    """Make the strategies of a file available to `NodeConfig` and `Broker`."""
+    """Make the strategies and reconcilers of a file available to `NodeConfig` and `Broker`."""
     try:
         with patch.dict(os.environ, ROAMCAST_ROUTING_PLUGINS=str(path)):
             config.keys.cache_clear()
-            with patch.object(core, "STRATEGIES", implementations("strategy")):
+            with (
+                patch.object(core, "STRATEGIES", implementations("strategy")),
+                patch.object(core, "RECONCILERS", implementations("reconcile")),
+            ):
                 yield
     finally:
         config.keys.cache_clear()

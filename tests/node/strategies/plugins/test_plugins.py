@@ -47,7 +47,10 @@ PARTS = {"strategy": {"ping": {"part": Pinger, "doc": "", "parameters": {"size":
 
 def plugin(folder, old="", new=""):
     assert old in SOURCE
-    (folder / "ping.py").write_text(SOURCE.replace(old, new))
+    source = SOURCE.replace(old, new)
+    if "(SubscriptionStrategy)" in source:  # which has no such hook
+        source = source.replace("def on_event", "def unused")
+    (folder / "ping.py").write_text(source)
     return loaded(folder / "ping.py")
 
 
@@ -92,7 +95,8 @@ def test_invalid_values(tmp_path, parameters, error):
 @pytest.mark.parametrize(
     ("old", "new", "error"),
     [
-        ("def on_event", "def on_evnt", "does not define on_event"),
+        ("def on_event", "def on_evnt", "on_evnt is never called; rename it to on_event"),
+        ("def on_event", "def forward", "does not define on_event"),
         ("def on_neighbor_up", "def on_neighbour_up", "on_neighbour_up is never called; rename it to on_neighbor_up"),
         ("(self, sender, message)", "(self, message)", r"expected on_message\(sender, message\)"),
         ("self.log = []", "self.table = {}", "self.table belongs to the base class"),

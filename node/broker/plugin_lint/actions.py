@@ -1,0 +1,75 @@
+"""Finds an action that is called where it should be passed, as in `call_later(1, self.repeat(event))`.
+
+The action would run at once, and nothing would happen later.
+"""
+
+from __future__ import annotations
+
+import ast
+import inspect
+from collections.abc import Iterator
+
+from roamcast.node.broker.plugin_lint.scope import Instance, Scope
+from roamcast.node.broker.plugin_lint.shared_state import MUTATING_METHODS
+from roamcast.node.broker.plugin_lint.source import Mistake, Source
+
+# For each method that takes an action: the position and the name of that parameter, and how a lambda for it begins.
+_TAKES_ACTION = {
+    "call_later": (1, "action", "lambda"),
+    "call_every": (1, "action", "lambda"),
+    "send": (3, "on_failure", "lambda failure"),
+    "send_event": (4, "on_failure", "lambda failure"),
+}
+_RETURN_NO_FUNCTION = (MUTATING_METHODS - {"pop", "popleft", "setdefault"}) | {"cancel", "print"}
+# A result is traced through at most this many calls, which ends a recursion.
+_MAX_DEPTH = 5
+
+
+def mistakes(source: Source, scopes: list[Scope]) -> Iterator[Mistake]:
+    """Yield each action that is called too early, or never."""
+    for scope in scopes:
+        for node in scope.nodes:
+            if not isinstance(node, ast.Call) or not isinstance(node.func, ast.Attribute):
+                continue
+            method = node.func.attr
+            if method not in _TAKES_ACTION:
+                continue
+            position, keyword, prefix = _TAKES_ACTION[method]
+            action = _argument(node, position, keyword)
+            if isinstance(action, ast.Name):
+                action = scope.assigned_value(action)
+            if isinstance(action, ast.Call) and _is_no_function(source, scope, action):
+                call = ast.unparse(action)
+                yield scope.mistake(
+                    action, f"{call} runs at once, and {method} gets only its result; write `{prefix}: {call}`"
+                )
+            elif isinstance(action, ast.Lambda) and source.functions(scope.value(action.body)):
+                name = ast.unparse(action.body)
+                yield scope.mistake(action, f"this lambda never calls {name}; write `{prefix}: {name}(...)`")
+
+
+def _argument(call: ast.Call, position: int, name: str) -> ast.expr | None:
+    if position < len(call.args):
+        return call.args[position]
+    return next((keyword.value for keyword in call.keywords if keyword.arg == name), None)
+
+
+def _is_no_function(source: Source, scope: Scope, value: ast.expr | None, depth: int = 0) -> bool:
+    """Return whether a value is certainly not a function. A call may well return one, as `partial` does."""
+    if value is None or isinstance(value, ast.Constant | ast.Compare):
+        return True
+    if not isinstance(value, ast.Call) or depth == _MAX_DEPTH:
+        return False
+    callee = scope.value(value.func)
+    owner = scope.resolve(value.func.value) if isinstance(value.func, ast.Attribute) else None
+    if function := source.function(callee):
+        parameters = list(inspect.signature(callee).parameters)
+        body = Scope.of_function(function, {parameters[0]: owner} if owner and parameters else {})
+        if isinstance(function.node, ast.Lambda):
+            return _is_no_function(source, body, function.node.body, depth + 1)
+        results = [node.value for node in body.nodes if isinstance(node, ast.Return)]
+        return all(_is_no_function(source, body, result, depth + 1) for result in results)
+    if isinstance(owner, Instance) and inspect.isroutine(callee) and not source.functions(callee):
+        return True  # one of the node's services
+    name = ast.unparse(value.func).rpartition(".")[2]
+    return name in _RETURN_NO_FUNCTION

@@ -1,0 +1,32 @@
+"""Creates a strategy, also from a plug-in's class whose `__init__` takes no context."""
+
+from __future__ import annotations
+
+import inspect
+from typing import Any
+
+from roamcast.node.routing.strategy import Context, Strategy
+
+
+def create_strategy(cls: Any, ctx: Context) -> Strategy:
+    """Return an instance of `cls`. A plain `__init__(self)` runs after the base class has been initialized."""
+    strategy: Strategy
+    if not isinstance(cls, type) or takes_context(cls):
+        strategy = cls(ctx)
+        return strategy
+    base: Any = next(base for base in cls.__mro__ if "__init__" in vars(base) and takes_context(base))
+    plugin: Any = cls
+    strategy = plugin.__new__(plugin)
+    base.__init__(strategy, ctx)
+    plugin.__init__(strategy)
+    return strategy
+
+
+def takes_context(cls: Any) -> bool:
+    """Return whether a class's `__init__` expects an argument. An optional one counts only if it is named `ctx`."""
+    _, *parameters = inspect.signature(cls.__init__).parameters.values()
+    for parameter in parameters:
+        is_required = parameter.default is parameter.empty and parameter.kind is not parameter.VAR_KEYWORD
+        if is_required or parameter.name == "ctx":
+            return True
+    return False
