@@ -21,11 +21,11 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import tomli_w
 
 from roamcast.analysis.api import MAX_DEFAULT_REPORTS, Results
+from roamcast.analysis.comparison.confidence import estimate
+from roamcast.analysis.definitions.registry import BY_KEY, find_metric
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io import catalog, compaction, filesystem, study_table
 from roamcast.analysis.io.warehouse import COMMITS, Warehouse
-from roamcast.analysis.metrics.registry import BY_KEY, find_metric
-from roamcast.analysis.stats.confidence import estimate
 from roamcast.emulation import runner
 from roamcast.emulation.experiments.studies import backends, engine, store
 from roamcast.emulation.experiments.studies.engine import Params, Progress, Result
@@ -42,6 +42,7 @@ from roamcast.topologies.scenario.scenario import Scenario
 from roamcast.topologies.scenario.schema.aliases import PAIRS
 from roamcast.topologies.scenario.study import Setting, Stop, Study
 from roamcast.util.atomic_write import check_destination, write_atomic
+from roamcast.util.metric_plugins import METRIC_PLUGINS
 from roamcast.util.operating_system import require_linux
 from roamcast.util.stages import stage
 
@@ -448,7 +449,7 @@ def _plugins(scenario: dict[str, Any]) -> Iterator[plugins.Plugin]:
     yield from config.selected_plugins(scenario["node"]).values()
     if scenario["mobility"].get("model") == "plugin":
         yield plugins.models()[scenario["mobility"]["name"]]
-    yield from plugins.discover(plugins.METRICS)
+    yield from plugins.discover(METRIC_PLUGINS)
 
 
 def _plugin_digest(scenario: dict[str, Any]) -> str:
