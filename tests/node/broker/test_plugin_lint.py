@@ -199,6 +199,7 @@ def test_the_clock_of_the_machine_is_refused(tmp_path):
         ("TABLE = {}\ndef fill(): TABLE[1] = 2\nfill()", "", "weight = TABLE[1]\nweight += 1"),
         ("TABLE = [1]", "", "table = TABLE\ntable = list(table)\ntable.append(2)\nTABLE[:].append(2)"),
         ("TABLE = {}", "def on_start(self): self.mine = dict(TABLE)", "self.mine[1] = 2"),
+        ("LIMITS = {'hops': 3, 'delays': [1]}", "", "hops = LIMITS['hops']\nhops += 1"),
         ("seen = set()", "", "seen = set()\nseen.add(1)"),
         ("", "sent = 0\nlast = None\npath = ()", "self.sent += 1\nself.path += (1,)\nself.last = {}\nself.last[1] = 1"),
         ("", "seen = {}\ndef on_start(self): self.reset()\ndef reset(self): self.seen = {}", "self.seen[1] = 1"),
