@@ -16,7 +16,7 @@ import subprocess
 import sys
 import tempfile
 import threading
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Any, BinaryIO
 
@@ -27,7 +27,7 @@ from pyspark.sql import SparkSession
 
 from roamcast import compiled
 from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.spark import sizing, versions
+from roamcast.analysis.spark import embedded_environment, sizing, versions
 from roamcast.util.stages import PROGRESS
 
 CLASS_ARCHIVE = Path(sys.prefix, "java.jsa")  # see class_archive.py
@@ -85,9 +85,12 @@ def start(
     """
     logging.getLogger().addFilter(_is_not_interrupt)
     logging.getLogger("py4j").setLevel(logging.CRITICAL)  # it logs the errors that it raises
-    os.environ.setdefault("PYSPARK_PYTHON", sys.executable)
     sigint_handler = signal.getsignal(signal.SIGINT)
-    with tempfile.TemporaryFile() as stderr:
+    with tempfile.TemporaryFile() as stderr, ExitStack() as stack:
+        if embedded_environment.is_embedded(master):
+            stack.enter_context(embedded_environment.applied())
+        else:
+            os.environ.setdefault("PYSPARK_PYTHON", sys.executable)
         try:
             if "PYSPARK_GATEWAY_PORT" in os.environ:  # spark-submit has started and configured the JVM
                 context = SparkContext(master)

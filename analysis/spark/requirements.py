@@ -6,7 +6,7 @@ import re
 import socket
 
 from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.spark import versions
+from roamcast.analysis.spark import embedded_environment, versions
 
 CONNECT_PORT = 15002  # Spark Connect's default
 CONNECT_TIMEOUT = 5.0  # s; Spark itself would retry silently for minutes
@@ -34,7 +34,8 @@ def check(master: str | None = None, remote: str | None = None) -> None:
             "or use `remote=` for sc://HOST"
         )
     versions.require()
-    versions.check_spark_home()
+    if not embedded_environment.is_embedded(master) or embedded_environment.bundled_spark_home() is None:
+        versions.check_spark_home()
     _check_localhost()
     if master is not None and master.startswith("spark://"):
         _check_listening("Spark master", "`master=`", master.removeprefix("spark://").split(","))

@@ -135,14 +135,15 @@ def _check_device(args: Arguments) -> int:
 
 
 def _check_analysis() -> list[str]:
-    """Return the missing prerequisites of Spark."""
+    """Return the missing prerequisites of Spark or, if there are none, the error of a trial job."""
     from roamcast.analysis import AnalysisError
     from roamcast.analysis.spark import requirements
-    from roamcast.cli.bootstrap import debian, java
+    from roamcast.cli.bootstrap import debian, environment, java
     from roamcast.emulation.linux import programs
 
     problems = []
-    if java.find() is None:
+    java_home = java.find()
+    if java_home is None:
         advice = programs.APT_ADVICE + java.package() if debian.has_apt() else f"; {java.install_hint()}"
         problems.append(f"Spark needs Java {java.MIN_VERSION} or later{advice}")
     try:
@@ -151,7 +152,29 @@ def _check_analysis() -> list[str]:
         problems.append(str(error))
     except ModuleNotFoundError:
         problems.append("PySpark is not installed; in the checkout, run pip install '.[lab]'")
-    return problems
+    if problems or java_home is None:
+        return problems
+    if Path(sys.prefix) == environment.VENV and not (environment.VENV / "java").exists():
+        os.environ["JAVA_HOME"] = str(java_home)  # the launcher will link this Java before the first run
+    return _try_spark()
+
+
+def _try_spark() -> list[str]:
+    """Start Spark as `run` does, and let a worker import Roamcast. Return the error, if any."""
+    from roamcast.analysis import AnalysisError
+    from roamcast.analysis.spark import session
+
+    def import_roamcast(batches: Any) -> Any:
+        importlib.import_module("roamcast.analysis.spark.distributed")
+        return batches
+
+    try:
+        spark = session.get_session()
+        with session.running_jobs(spark, progress_interval=None):
+            spark.range(0, 1, numPartitions=1).mapInArrow(import_roamcast, "id long").collect()
+    except AnalysisError as error:
+        return [str(error)]
+    return []
 
 
 def _check_world(name: str, virtual_time: bool) -> tuple[str, list[str]]:

@@ -57,7 +57,8 @@ def test_ctrl_c_kills_a_jvm_that_is_still_starting(tmp_path):
     script.parent.mkdir()
     script.write_text("#!/bin/sh\nsleep 0.5\nkill -INT $PPID\nread -r line\necho survived\n")
     script.chmod(0o755)
-    command = [sys.executable, "-c", "from roamcast.analysis.spark import launch; launch.start()"]
+    program = "from roamcast.analysis.spark import launch; launch.start('spark://127.0.0.1:1')"
+    command = [sys.executable, "-c", program]  # only a cluster's driver obeys SPARK_HOME
     variables = VARIABLES | {"SPARK_HOME": str(tmp_path)}
     result = subprocess.run(command, env=variables, capture_output=True, text=True, timeout=600)
     assert "KeyboardInterrupt" in result.stderr

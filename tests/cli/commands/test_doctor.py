@@ -29,6 +29,7 @@ def bare_machine(tmp_path, monkeypatch):
     venv.create(tmp_path / "python", symlinks=True)
     monkeypatch.setattr("sys.executable", str(tmp_path / "python/bin/python3"))
     monkeypatch.setattr(programs, "SYSTEM_PATH", ())
+    monkeypatch.setattr(doctor, "_try_spark", list)  # this machine's Java is only a script
     monkeypatch.setattr(packages, "DEBIAN_TEMPLATE", tmp_path / "none")
     monkeypatch.setattr(installation, "FOLDER", tmp_path / "opt")
     for name, value in {
