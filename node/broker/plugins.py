@@ -78,7 +78,7 @@ def check(config: NodeConfig) -> None:
     except Exception as error:  # a plug-in may raise anything
         names = ", ".join(f"{plugin.source}: {plugin.name}" for plugin in plugins.values())
         cause = describe_error(error, [plugin.file for plugin in plugins.values()])
-        raise PluginError(f"{names}: the node cannot start ({cause}); correct that line") from None
+        raise PluginError(f"{names}: the node cannot start ({cause}); correct the plug-in") from None
 
 
 def _mistakes(key: str, plugin: Plugin) -> list[Mistake]:

@@ -5,14 +5,13 @@ from __future__ import annotations
 import ast
 import os
 import random
-import time
 from collections.abc import Iterator
 from typing import NamedTuple
 
 from roamcast.node.broker.plugin_lint.scope import Scope
 from roamcast.node.broker.plugin_lint.source import Mistake, Source
 
-_CLOCKS = (time.time, time.time_ns, time.monotonic, time.monotonic_ns, time.sleep)
+_CLOCKS = ("time", "time_ns", "monotonic", "monotonic_ns", "sleep")  # of the module `time`
 _NUMPY_CONSTRUCTORS = ("default_rng", "RandomState", "SeedSequence", "PCG64", "MT19937", "Philox", "SFC64")
 
 
@@ -40,7 +39,7 @@ def mistakes(source: Source, scopes: list[Scope], services: Services) -> Iterato
             if isinstance(node, ast.Attribute) and _is_generator(scope.value(node.value)):
                 generator = ast.unparse(node.value)
                 yield scope.mistake(node, f"all simulated hosts and runs share the generator {generator}; {remedy}")
-            elif any(scope.value(node) is clock for clock in _CLOCKS):
+            elif _is_clock(scope.value(node)):
                 yield scope.mistake(
                     node,
                     f"{ast.unparse(node)} uses the machine's clock, which a simulation does not follow; "
@@ -66,17 +65,21 @@ def _module_of(value: object) -> str:
     return str(getattr(value, "__module__", ""))
 
 
+def _is_clock(value: object) -> bool:
+    return _module_of(value) == "time" and getattr(value, "__name__", "") in _CLOCKS
+
+
 def _is_generator(value: object) -> bool:
     return isinstance(value, random.Random) or _module_of(type(value)).startswith("numpy.random")
 
 
 def _is_global_generator(value: object) -> bool:
     """Return whether a value is a function that draws from the process's generator, or from the system's."""
-    if value is random.SystemRandom or value is os.urandom:
+    name = getattr(value, "__name__", "")
+    if value is os.urandom or (_module_of(value), name) == ("random", "SystemRandom"):
         return True
     if not callable(value) or isinstance(value, type):
         return False
-    name = getattr(value, "__name__", "")
     if _is_generator(getattr(value, "__self__", None)) or _module_of(value) == "secrets":
         return True
     if _module_of(value).startswith("numpy.random"):
