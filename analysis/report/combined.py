@@ -17,18 +17,20 @@ from roamcast.analysis.errors import file_errors
 from roamcast.analysis.io.catalog import RunSummary
 from roamcast.analysis.metrics import aggregate
 from roamcast.analysis.report import charts, line_styles, means
+from roamcast.analysis.report.comparison_table import Cell
 from roamcast.analysis.report.page import format_cell, render_page
 from roamcast.analysis.report.text import Summary, format_estimate
 from roamcast.diagnostics import Diagnostic
 
 LISTED = ("ratio", "bound", "ratio_to_bound", "latency_median", "latency_p95", "hops_mean", "bytes_per_delivery")
 PLOTTED = ("ratio", "latency_median", "bytes_per_delivery", "outage_median")
+Row = Sequence[str | Cell]
 
 
 class Table(NamedTuple):
     title: str
     header: list[str]
-    blocks: list[list[list[str]]]  # of rows
+    blocks: Sequence[Sequence[Row]]
     footnotes: list[str]
     label_columns: int = 1
 

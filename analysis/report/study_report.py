@@ -13,7 +13,7 @@ from roamcast.analysis.comparison.relevant_metrics import following_keys
 from roamcast.analysis.definitions.reasons import REASONS
 from roamcast.analysis.definitions.registry import Metric, require_metric
 from roamcast.analysis.report import axes, charts, combined, comparison_table, key_labels, line_styles
-from roamcast.analysis.report.combined import Figure, Table
+from roamcast.analysis.report.combined import Figure, Row, Table
 from roamcast.analysis.report.page import format_cell
 from roamcast.analysis.report.points import MAX_LINES, Chart, is_ordered
 from roamcast.diagnostics import Diagnostic
@@ -37,9 +37,9 @@ def write(
     runs = [run for group in groups for run in group.runs]
     named = _with_printed_labels(groups, runs)
     table = comparison_table.build(comparisons)
-    blocks = []
+    blocks: list[list[Row]] = []
     for block in table.blocks:
-        blocks.append([[*names, *map(str, cells)] for names, cells in table.labelled_rows(block)])
+        blocks.append([[*names, *cells] for names, cells in table.labelled_rows(block)])
     headings = table.label_headings()
     tests = Table("Comparison", [*headings, *table.headings], blocks, table.notes, len(headings))
     figures = list(_figures(named, runs, styles))
@@ -98,7 +98,7 @@ def _loss_table(groups: Sequence[RunGroup]) -> Table | None:
     if not reasons:
         return None
     reasons.sort(key=lambda reason: -sum(share for share in shares[reason] if share > 0))
-    rows = []
+    rows: list[Row] = []
     for index, group in enumerate(groups):
         rows.append([group.label, *(format_cell(shares[reason][index], "share") for reason in reasons)])
     names = [reason.replace("_", " ") for reason in reasons]

@@ -115,7 +115,7 @@ def test_several_settings_are_compared_in_one_report(seeds):
     assert [row[1] for row in runs] == ["backfill window = 120 s"] * 2 + ["backfill window = 0 s"] * 2
     table = comparison_table.build([pair])
     numbers = [row[-len(table.headings) :] for row in cells(page, 'class="numbers"')]
-    assert numbers == [list(map(str, row.cells)) for row in table.blocks[0]]
+    assert numbers == [[cell.value + cell.mark + cell.interval for cell in row.cells] for row in table.blocks[0]]
     assert table.notes[1] in html.unescape(page)
     assert "%3Cother%3E-1/report.html" in page
     assert drawn(page, "sides-ratio")["setting"].nunique() == 2
