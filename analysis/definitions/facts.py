@@ -74,7 +74,7 @@ class Churn(NamedTuple):
 class Returns(NamedTuple):
     """Restarts of subscribers' hosts within the measurement window (metrics/returns.py)."""
 
-    count: int
+    returns: int
     wait_median: float  # s until the first delivery; this and the next are NaN if too many waits were censored
     wait_p95: float
     first_pairs: int  # published in a host's first second back, if it then stayed up until the deadline

@@ -220,7 +220,7 @@ METRICS: list[Metric] = [
     Metric("availability", "Churn", "availability", "share", NEITHER,
            of(Churn, lambda f: share(f.uptime, f.host_seconds)),
            "share of the time that hosts were up, while present in the movement"),
-    Metric("returns", "Churn", "returns", "count", NEITHER, of(Returns, lambda f: f.count),
+    Metric("returns", "Churn", "returns", "count", NEITHER, of(Returns, lambda f: f.returns),
            "times a subscriber's host came back", shown="some"),
     Metric("return_wait_median", "Churn", "wait after a return", "seconds", LOWER,
            of(Returns, lambda f: f.wait_median), "median time from a host's restart to its first event",

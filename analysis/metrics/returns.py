@@ -50,7 +50,7 @@ def return_facts(pairs: pa.Table, uptime: pd.DataFrame, window: Window) -> Retur
     seconds = np.array([wait for wait, _ in waits])
     surviving = survival(seconds, np.array([is_served for _, is_served in waits]))
     return Returns(
-        count=len(waits),
+        returns=len(waits),
         wait_median=survival_quantile(seconds, surviving, 0.5),
         wait_p95=survival_quantile(seconds, surviving, 0.95),
         first_pairs=first_pairs,

@@ -101,7 +101,8 @@ class UptimeHistory:
     def hosts_down(self, times: np.ndarray) -> np.ndarray:
         """Return how many of the hosts that ever ran were down at each time (s), although present in the movement."""
         up_or_absent = self._starts.searchsorted(times, "right") - self._ends.searchsorted(times, "left")
-        return np.maximum(len(self._incarnations) - up_or_absent, 0)  # A node may stop just after its host has left.
+        down: np.ndarray = len(self._incarnations) - up_or_absent
+        return down.clip(min=0)  # A node may stop just after its host has left, and then counts twice.
 
 
 def records_complete(run: Run) -> bool:

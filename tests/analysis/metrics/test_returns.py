@@ -42,12 +42,12 @@ def test_the_losses_after_a_return_have_a_reason_but_stay_out_of_the_ratio(resul
 
 def test_a_wait_that_the_window_cuts_short_gives_no_time(result):
     facts = return_facts(samples(result.tables.read("outcomes")), result.uptime, (6, 14))
-    assert facts.count == 1
+    assert facts.returns == 1
     assert math.isnan(facts.wait_median)
 
 
 def test_a_return_before_the_window_does_not_count(result):
-    assert return_facts(samples(result.tables.read("outcomes")), result.uptime, (13, 19)).count == 0
+    assert return_facts(samples(result.tables.read("outcomes")), result.uptime, (13, 19)).returns == 0
 
 
 @pytest.mark.extended
