@@ -101,7 +101,13 @@ def test_churn_adds_rows_to_the_brief_table_and_keeps_latency_and_bytes():
         {row[1] for row in Summary("park", [{m.key: 1.0 for m in METRICS} | {"host_churn": rate}]).brief_rows()}
         for rate in (0.0, 0.5)
     )
-    assert churning - calm == {"ratio, all subscribers", "host churn", "link churn"}
+    assert churning - calm == {
+        "ratio, all subscribers",
+        "host churn",
+        "link churn",
+        "wait after a return",
+        "ratio after a return",
+    }
     assert calm - churning == {"delivered in time"}
 
 
