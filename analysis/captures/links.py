@@ -10,10 +10,14 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
+from roamcast.node.schema.record_values import MAX_BEACON_INTERVAL
+
 SEQUENCE_MODULUS = 16  # of short beacons
 MAX_INTERVAL = 0xFFFF  # ms; a HELLO states any longer interval as this value
 MAX_JITTER = 1.2  # longest time between two beacons, in intervals
 MAX_CLOCK_OFFSET = 1.0  # s by which timestamps of one datagram may differ between captures
+# A longer silence of a sender (s) ends a period in which a receiver hears it.
+MAX_SILENCE = MAX_JITTER * MAX_BEACON_INTERVAL
 _INT = pa.int64()
 _FLOAT = pa.float64()
 SCHEMA = pa.schema(
@@ -25,6 +29,7 @@ SCHEMA = pa.schema(
         **dict.fromkeys(("signal_median", "signal_weak", "signal_min", "signal_max"), _INT),  # dBm
         "first": _INT,  # ns
         "last": _INT,
+        "periods": pa.list_(pa.list_(_INT)),  # the first and last time (ns) of each period without a long silence
         "promiscuous": pa.bool_(),  # the receiver is a sniffer, or has captured a unicast to another host
         "beacons": _INT,
         "beacons_missed": _INT,
@@ -82,15 +87,17 @@ def link_statistics(datagrams: pa.Table) -> pa.Table:
 def beacon_gaps(beacons: pa.Table) -> pa.Table:
     """Count one sender's received and missed beacons by receiver. Rows must be sorted by receiver, epoch and counter.
 
-    Short beacons are numbered modulo SEQUENCE_MODULUS. The number of wraps is exact between two HELLOs, and otherwise
-    estimated from the elapsed time. The datagram counter bounds the estimate, so a stalled sender shows no loss.
+    Where the sender's own capture covers a gap, the beacons in that capture are counted. Elsewhere the count follows
+    from the sequence numbers, which short beacons give modulo SEQUENCE_MODULUS. The number of wraps is exact between
+    two HELLOs, and otherwise estimated from the elapsed time. The datagram counter bounds the estimate, so a stalled
+    sender shows no loss.
     """
     texts = beacons["beacon"].combine_chunks().dictionary_encode()
     fields = [json.loads(text) for text in texts.dictionary.to_pylist()]
     for name in ("sequence", "interval"):
         beacons = beacons.append_column(name, pa.array([item.get(name) for item in fields], _INT).take(texts.indices))
-    hellos = _aggregate(beacons.filter(pc.field("interval") < MAX_INTERVAL), ["epoch"], interval=("interval", "max"))
-    stated = {row["epoch"]: row["interval"] / 1000 for row in hellos.to_pylist()}
+    longest = _aggregate(beacons.filter(pc.field("interval") < MAX_INTERVAL), ["epoch"], interval=("interval", "max"))
+    stated = {row["epoch"]: row["interval"] / 1000 for row in longest.to_pylist()}
 
     rows = beacons.filter(pc.field("heard"))
     receivers = rows["receiver"].combine_chunks().dictionary_encode().indices
@@ -112,6 +119,10 @@ def beacon_gaps(beacons: pa.Table) -> pa.Table:
     missed += SEQUENCE_MODULUS * np.nan_to_num(wraps).clip(0, max_wraps).astype(np.int64)
     ahead = np.where(elapsed > MAX_JITTER * interval * (missed + 1 + SEQUENCE_MODULUS / 2), elapsed, 0.0)
     _correct_by_hellos(rows, np.cumsum(~continues), missed, ambiguous)
+    is_covered, sent_between = _count_in_own_capture(beacons, rows)
+    is_covered &= continues
+    missed[is_covered] = sent_between[is_covered]
+    ambiguous &= ~is_covered
     back = np.where(elapsed < 0, -elapsed, 0.0)
     return _aggregate(
         pa.table(
@@ -135,7 +146,7 @@ def _estimate_interval(elapsed: np.ndarray, missed: np.ndarray, max_wraps: np.nd
 
 def _correct_by_hellos(rows: pa.Table, series: np.ndarray, missed: np.ndarray, ambiguous: np.ndarray) -> None:
     """Correct `missed` and `ambiguous` in place between consecutive HELLOs, which carry full sequence numbers."""
-    hellos = np.flatnonzero(rows["interval"].is_valid().to_numpy())
+    hellos = np.flatnonzero(pc.equal(rows["beacon_type"], "HELLO").to_numpy())
     first, last = hellos[:-1], hellos[1:]
     sequence = rows["sequence"].to_numpy()
     counter = rows["counter"].to_numpy()
@@ -148,6 +159,25 @@ def _correct_by_hellos(rows: pa.Table, series: np.ndarray, missed: np.ndarray, a
     ambiguous &= np.searchsorted(first, indices) == np.searchsorted(last, indices)  # outside every corrected range
 
 
+def _count_in_own_capture(beacons: pa.Table, received: pa.Table) -> tuple[np.ndarray, np.ndarray]:
+    """Describe the gap before each `received` beacon by the `beacons` of all captures.
+
+    Return whether the sender's own capture has both ends of the gap, and the number of beacons between those ends.
+    """
+    ids = _datagram_ids(received)
+    is_in_own_capture = np.isin(ids, _datagram_ids(beacons.filter(~pc.field("heard"))))
+    is_covered = is_in_own_capture & np.roll(is_in_own_capture, 1)
+    ranks = np.searchsorted(np.unique(_datagram_ids(beacons)), ids)
+    return is_covered, np.diff(ranks, prepend=0) - 1
+
+
+def _datagram_ids(datagrams: pa.Table) -> np.ndarray:
+    """Return a number per datagram that increases in the order of sending. Epochs and counters have 32 bits each."""
+    epochs = datagrams["epoch"].to_numpy().astype(np.uint64)
+    counters = datagrams["counter"].to_numpy().astype(np.uint64)
+    return np.asarray(epochs << np.uint64(32) | counters)
+
+
 def _receptions(datagrams: pa.Table) -> pa.Table:
     links = _aggregate(
         datagrams.filter(pc.field("heard")),
@@ -157,12 +187,24 @@ def _receptions(datagrams: pa.Table) -> pa.Table:
         last=("time", "max"),
         promiscuous=("promiscuous", "any"),
         signals=("signal", "list"),
+        times=("time", "list"),
     )
+    periods = [_periods(times.values.drop_null().to_numpy()) for times in links["times"]]
+    links = links.append_column("periods", pa.array(periods, SCHEMA.field("periods").type))
     signals = [values.values.drop_null().to_numpy() for values in links["signals"]]
     for name, quantile in _SIGNAL_QUANTILES.items():
         levels = [np.quantile(values, quantile, method="inverted_cdf") if len(values) else None for values in signals]
         links = links.append_column(name, pa.array(levels, _INT))
-    return links.drop_columns("signals")
+    return links.drop_columns(["signals", "times"])
+
+
+def _periods(times: np.ndarray) -> list[list[int]]:
+    """Divide times (ns) at each long silence, and return the first and last time of each part."""
+    if not len(times):
+        return []
+    times = np.sort(times)
+    starts = np.flatnonzero(np.diff(times) > MAX_SILENCE * 1e9) + 1
+    return [[int(part[0]), int(part[-1])] for part in np.split(times, starts)]
 
 
 def _counter_gaps(datagrams: pa.Table) -> pa.Table:

@@ -9,7 +9,7 @@ from collections import Counter, defaultdict
 from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import cached_property
-from itertools import combinations
+from itertools import combinations, product
 from typing import Any
 
 import pyarrow as pa
@@ -17,8 +17,10 @@ import pyarrow.compute as pc
 
 from roamcast.analysis.captures.datagrams import ENCRYPTED, TRUNCATED
 from roamcast.analysis.captures.files import CaptureSet
+from roamcast.node.schema.record_values import MAX_BEACON_INTERVAL
 
 Row = dict[str, Any]
+Periods = list[list[int]]  # as in `links.SCHEMA`
 DELIVERED = "events delivered from other hosts"
 UNRECORDED = "datagrams of a node without records"
 _HEARING = (
@@ -99,7 +101,10 @@ class CaptureSummary:
         return dict(sorted(values.items()))
 
     def _hidden_terminals(self) -> pa.Table:
-        """Return the pairs a < b that are known never to have heard each other, although a receiver heard both."""
+        """Return the pairs a < b that are known never to have heard each other, although a receiver heard both.
+
+        The receiver must have heard them at about the same time, or their frames could not have collided there.
+        """
         # Only neighbors open a channel, even if no captured beacon lists them.
         met = {
             (row["receiver"], row["sender"]) for row in self.links if row["frames"] or row["said"] or row["messages"]
@@ -108,6 +113,7 @@ class CaptureSummary:
         for row in self.links:
             if (row["frames"] or row["said"]) and row["sender"] in self.known_neighborhoods:
                 receivers[row["sender"]].add(row["receiver"])
+        periods = {(row["receiver"], row["sender"]): row["periods"] for row in self.links}
         settings = [self.distinct(column, by="sender") for column in ("cell", "authenticated", "broadcast_address")]
 
         def could_hear(a: int, b: int) -> bool:
@@ -117,14 +123,25 @@ class CaptureSummary:
                 and all(values[a] & values[b] for values in settings if a in values and b in values)
             )
 
-        rows = [
-            {"a": a, "b": b, "receivers": sorted(shared, key=lambda name: (len(name), name))}
-            for a, b in combinations(sorted(receivers), 2)
-            if (shared := receivers[a] & receivers[b])
-            and met.isdisjoint([(str(a), b), (str(b), a)])
-            and could_hear(a, b)
-        ]
+        rows = []
+        for a, b in combinations(sorted(receivers), 2):
+            if (str(a), b) in met or (str(b), a) in met:
+                continue
+            shared = [name for name in receivers[a] & receivers[b] if _may_overlap(periods[name, a], periods[name, b])]
+            if shared and could_hear(a, b):
+                rows.append({"a": a, "b": b, "receivers": sorted(shared, key=lambda name: (len(name), name))})
         return pa.Table.from_pylist(rows, _HIDDEN)
+
+
+def _may_overlap(first: Periods | None, second: Periods | None) -> bool:
+    """Return whether a receiver may have had two senders in range at once. Without its capture, that is unknown."""
+    if not first or not second:
+        return True
+    for (first_start, first_end), (second_start, second_end) in product(first, second):
+        gap = max(first_start, second_start) - min(first_end, second_end)
+        if gap <= MAX_BEACON_INTERVAL * 1e9:  # a sender may be in range for so long without being heard
+            return True
+    return False
 
 
 def select_run(table: pa.Table, captures: CaptureSet) -> pa.Table:

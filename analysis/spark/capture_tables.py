@@ -82,7 +82,8 @@ def read_frames(
 
 def read_for_summary(spark: SparkSession, sets: Sequence[CaptureSet]) -> DataFrame:
     """Return the annotated frames, with only the columns and the messages' fields that the aggregations read."""
-    schema = pa.schema([field for field in decode.SCHEMA if field.name not in ("captured", "trailer", "airtime")])
+    unused = ("captured", "trailer", "airtime", "network", "ip_protocol", "source_port", "destination_port")
+    schema = pa.schema([field for field in decode.SCHEMA if field.name not in unused])
     acknowledging = (
         spec.name for spec in wire_schema.messages().values() if any(field.name == _ACK_FIELD for field in spec.fields)
     )
@@ -187,6 +188,7 @@ def links(frames: DataFrame, has_wireless: bool = True) -> DataFrame:
         *("epoch", "counter", "broadcast", "offset", "time", "bytes", "heard", "wireless", "original", "signal"),
         f"heard AND (host IS NULL OR {for_others}) AS promiscuous",
         f"get(filter(messages, {_NEW_BEACON}), 0).fields AS beacon",
+        f"get(filter(messages, {_NEW_BEACON}), 0).type AS beacon_type",
         "flatten(messages.to) AS recipients",
     ).groupBy("run_id", "sender")
     rows = by_sender.applyInArrow(link_statistics, from_arrow_schema(LINKS))

@@ -14,6 +14,7 @@ def beacon(number: int, *, full=False, **overrides) -> dict:
     """Return a row for the beacon of second `number`, in a datagram with the same counter."""
     fields = {"sequence": number, "interval": 1000} if full else {"sequence": number % 16}
     row = {"receiver": "a", "heard": True, "epoch": 1, "counter": number, "time": number * 10**9}
+    row["beacon_type"] = "HELLO" if full else "BEAT"
     return row | {"beacon": json.dumps(fields)} | overrides
 
 
@@ -43,6 +44,22 @@ CASES = {
 def test_missed_beacons(case):
     rows, missed = CASES[case]
     assert gaps(rows) == (len(rows), missed, 0)
+
+
+def test_a_news_with_an_interval_is_not_taken_for_a_hello():
+    news = beacon(18, beacon_type="NEWS", beacon=json.dumps({"sequence": 2, "interval": 1000}), counter=180)
+    assert gaps([beacon(17, full=True, counter=170), news, beacon(19, full=True, counter=220)]) == (3, 0, 0)
+
+
+def test_the_senders_own_capture_gives_the_exact_count_whatever_the_interval():
+    own = [beacon(k, receiver="7", heard=False, epoch=epoch) for epoch in (1, 2) for k in range(1, 41) if k != 9]
+    received = [beacon(k, epoch=epoch, time=k * 10**8) for epoch in (1, 2) for k in (1, 40)]
+    assert gaps([*own, *received]) == (4, 2 * 37, 0)  # the ninth never left the sender
+
+
+def test_a_gap_that_outlasts_the_senders_own_capture_is_estimated():
+    own = [beacon(k, receiver="7", heard=False) for k in range(1, 6)]
+    assert gaps([*own, beacon(1, full=True), beacon(3), beacon(30)]) == (3, 27, 0)
 
 
 def test_gaps_without_a_known_interval_are_ambiguous():

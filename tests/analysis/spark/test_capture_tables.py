@@ -119,6 +119,8 @@ CASES = {
 }
 HIDDEN = {  # the pairs, and the diagnostic
     "chain": ([*CHAIN, hello(3)], [(0, 2), (0, 3), (1, 3), (2, 3)], ""),
+    "one after the other": (timed((0, [hello(1)]), (30, [hello(2)]), (31, [hello(3)])), [(2, 3)], ""),
+    "between two visits": (timed((0, [hello(1)]), (10, [hello(2)]), (20, [hello(1, 21)])), [], ""),
     "channel": ([*CHAIN, data(2, 2, 0)], [], ""),
     "cells": ([*CHAIN, OTHER_CELL], [(0, 2)], "02:6f:74:68:65:72 (3), 02:72:6f:6d:63:78 (0, 1, 2)"),
     "merged cells": ([hello(1), OTHER_CELL, hello(3, 2)], [(1, 3)], "ad hoc cell"),
