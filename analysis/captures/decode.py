@@ -19,6 +19,7 @@ from roamcast.analysis.captures.airtime import AMPDU_DELIMITER, DefaultRates, es
 from roamcast.analysis.captures.headers import COOKED_OUT, LINK_NAMES, LOOPBACK, MONITOR, Headers, decode_headers
 from roamcast.analysis.captures.packet import Packet
 from roamcast.analysis.captures.reassembly import Reassembler
+from roamcast.analysis.io.comments import format_comment
 from roamcast.node.schema.ieee80211 import EXTRA_HEADER_BYTES
 
 BATCH_ROWS = 5000
@@ -79,17 +80,22 @@ COLUMNS = (
     Column("target", _STR, "", "the recipient's MAC address; in cooked frames `host`, `group` or `other`"),
     Column("broadcast", _BOOL, "", "the frame is a broadcast or a multicast"),
     Column("cell", _STR, "", "the BSSID of an ad hoc data frame; null for other frames"),
-    Column("source", _STR, "", "IP address"),
-    Column("destination", _STR, "", "IP address"),
+    Column("network", _STR, "", "`ipv4`, `ipv6`, `arp`, or another EtherType in hex; null if the frame shows none"),
+    Column("source", _STR, "", "the source's IP address"),
+    Column("destination", _STR, "", "the destination's IP address"),
+    Column("ip_protocol", _INT, "", "the IP protocol's number, such as 6 for TCP, 17 for UDP or 58 for ICMPv6"),
+    Column("source_port", _INT, "", "the source's port; an IP fragment has that of the first, if that came earlier"),
+    Column("destination_port", _INT, "", "the destination's port; null if the protocol has no ports"),
     Column("sender", _INT, "", "for a valid Roamcast datagram, the node that transmitted it"),
     Column("epoch", _INT, "", "the sender's boot epoch"),
     Column("counter", _INT, "", "datagram counter; increases by one per datagram within an epoch"),
     Column("authenticated", _BOOL, "", "the datagram has an authentication tag; the tag is not verified"),
-    Column("bytes", _INT, "B", "size of the datagram (UDP payload)"),
+    Column("bytes", _INT, "B", "size of a Roamcast datagram (UDP payload)"),
     Column("messages", pa.list_(MESSAGE), "", "the datagram's [messages](../how-to/analyse/captures.md#query-frames)"),
     Column("malformed", _STR, "", "the defect, as a keyword, a colon and details; null if there is none"),
 )
 SCHEMA = pa.schema([(column.name, column.type) for column in COLUMNS])
+COMMENTS = {column.name: format_comment(column.meaning, column.unit) for column in COLUMNS}
 # The result of `read_headers`. `payload` and its original size `bytes` are null except on Roamcast's port.
 UNDECODED = pa.schema(
     [
@@ -188,7 +194,7 @@ def _find_payload(headers: Headers) -> tuple[bytes | None, int | None, str | Non
     """Return the UDP payload on Roamcast's port, its original size, and the frame's defect."""
     if headers.error:
         return None, None, headers.error
-    if headers.ports and datagrams.PORT in headers.ports:
+    if headers.payload is not None and headers.ports and datagrams.PORT in headers.ports:
         return headers.payload, headers.payload_bytes, None
     if _UDP_HEADER.search(headers.undecoded or headers.payload or b""):
         return None, None, "unread: a datagram in an aggregate or a tunnel, or behind an extension or damaged header"
@@ -230,7 +236,9 @@ def _rows(packets: Iterable[Packet], capture: str, file: str, rates: DefaultRate
             *(headers.interface or packet.interface, link, headers.kind),
             *(headers.signal, headers.rate, headers.frequency, headers.air_bytes, headers.trailer, airtime, estimate),
             *(headers.retry, headers.retries, headers.failed),
-            *(headers.station, headers.target, is_broadcast, headers.cell, headers.source, headers.destination),
+            *(headers.station, headers.target, is_broadcast, headers.cell),
+            *(headers.network, headers.source, headers.destination, headers.ip_protocol),
+            *(headers.ports or (None, None)),
             *((None, None, packet.error) if packet.error else _find_payload(headers)),
         )
         previous = headers

@@ -1,4 +1,4 @@
-"""Decode the headers of a captured frame: Ethernet, Linux cooked, or radiotap and 802.11; then IP and UDP.
+"""Decode the headers of a captured frame: Ethernet, Linux cooked, or radiotap and 802.11; then IP and the transport.
 
 Sources: radiotap.org; IEEE 802.11-2020, section 9.2; RFC 791, RFC 8200 and RFC 768.
 """
@@ -14,6 +14,7 @@ from typing import NamedTuple
 
 from roamcast.analysis.captures.airtime import Modulation, radiotap_modulation
 from roamcast.analysis.captures.reassembly import Reassembler
+from roamcast.analysis.captures.transport import UDP, Ports, read_ports, skip_ipv6_extensions
 
 ETHERNET = 1
 IEEE802_11 = 105
@@ -33,8 +34,9 @@ COOKED_KINDS = {772: LOOPBACK, 801: MONITOR, 802: MONITOR, 803: MONITOR, 824: MO
 IPV6_FRAGMENT = 44
 IPV4 = 0x0800
 IPV6 = 0x86DD
+NETWORK_NAMES = {IPV4: "ipv4", IPV6: "ipv6", 0x0806: "arp"}
+MIN_ETHER_TYPE = 0x0600  # a smaller value in this field is a length
 VLANS = (0x8100, 0x88A8)
-UDP = 17
 QUOTING = (1, 6, 58)  # ICMP, TCP and ICMPv6: a datagram in them is an error's quote, or a part of a file
 ENCRYPTED = "encrypted data"  # kinds
 RELAYED = "relayed data"  # kinds
@@ -112,9 +114,12 @@ class Headers:
     station: str | None = None  # MAC address of the transmitter
     target: str | None = None  # MAC address of the receiver
     cell: str | None = None  # BSSID of an ad hoc data frame
+    network: str | None = None  # a value of NETWORK_NAMES, or the EtherType in hex
     source: str | None = None  # IP addresses
     destination: str | None = None
-    ports: tuple[int, int] | None = None
+    ip_protocol: int | None = None  # IANA's number
+    ports: Ports | None = None
+    fragment_key: tuple[bytes, int, bytes] | None = None  # the addresses, protocol and identification of any fragment
     payload: bytes | None = None  # of UDP, as far as it was captured
     payload_bytes: int | None = None  # its original size
     undecoded: bytes = b""  # content that may hold UDP, such as an A-MSDU or a tunnel
@@ -188,6 +193,8 @@ def decode_headers(
     except _HeaderError as error:
         is_snapped = isinstance(error, _Truncated) and len(data) < length and headers.kind is not None
         headers.error = headers.error or (None if is_snapped else str(error))
+    if headers.fragment_key and reassembler:
+        headers.ports = reassembler.share_ports(headers.fragment_key, headers.ports)
     return headers
 
 
@@ -421,6 +428,8 @@ def _cooked(headers: Headers, link_type: int, length: int, data: bytes) -> None:
 
 def _network(headers: Headers, kind: int, length: int, data: bytes) -> None:
     """Decode the captured `data` of a network-layer packet of at most `length` bytes."""
+    if kind >= MIN_ETHER_TYPE:
+        headers.network = NETWORK_NAMES.get(kind) or f"{kind:#06x}"
     if kind == IPV4:
         _require(data, 20, "ip")
         _require_nonzero(data[9:], "ip")
@@ -433,25 +442,25 @@ def _network(headers: Headers, kind: int, length: int, data: bytes) -> None:
         more = bool(data[6] & 0x20)
         headers.source = f"{data[12]}.{data[13]}.{data[14]}.{data[15]}"
         headers.destination = f"{data[16]}.{data[17]}.{data[18]}.{data[19]}"
+        has_extensions = False
         is_valid = data[0] >> 4 == 4 and 20 <= header_size <= total_length
     elif kind == IPV6:
         _require(data, 40, "ip")
-        header_size = 40
         total_length = 40 + int.from_bytes(data[4:6], "big")
-        protocol = data[6]
+        protocol, header_size = skip_ipv6_extensions(data[:total_length])
+        has_extensions = header_size > 40
         addresses = data[8:40]
         offset = 0
         more = False
         identification = b""
-        if protocol == IPV6_FRAGMENT and min(total_length, len(data)) >= 48:
-            header_size = 48
-            protocol = data[40]
-            identification = data[44:48]
-            offset = int.from_bytes(data[42:44], "big") & 0xFFF8
-            more = bool(data[43] & 1)
+        if protocol == IPV6_FRAGMENT and min(total_length, len(data)) >= header_size + 8:
+            protocol, position, identification = struct.unpack_from("!BxH4s", data, header_size)
+            header_size += 8
+            offset = position & 0xFFF8
+            more = bool(position & 1)
         headers.source = str(IPv6Address(data[8:24]))
         headers.destination = str(IPv6Address(data[24:40]))
-        is_valid = data[0] >> 4 == 6
+        is_valid = data[0] >> 4 == 6 and header_size <= total_length
     else:
         headers.undecoded = data
         return
@@ -463,7 +472,14 @@ def _network(headers: Headers, kind: int, length: int, data: bytes) -> None:
         raise _HeaderError("ip: bad header checksum")
     if headers.trailer is not None:
         headers.trailer += length - total_length
-    if protocol == UDP and (offset or more):
+    headers.ip_protocol = protocol
+    if not offset:
+        headers.ports = read_ports(protocol, data[header_size:total_length])
+    if offset or more:
+        headers.fragment_key = addresses, protocol, identification
+    if has_extensions:  # nodes send none, and a routing header changes the checksum
+        headers.undecoded = data[header_size:total_length]
+    elif protocol == UDP and (offset or more):
         _require(data, total_length, "ip")
         headers.fragment = Fragment(addresses, identification, offset, more, data[header_size:total_length])
     elif protocol == UDP:

@@ -11,7 +11,7 @@ from typing import Any
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from roamcast.analysis.captures.decode import SCHEMA
+from roamcast.analysis.captures.decode import COMMENTS, SCHEMA
 from roamcast.analysis.captures.files import CaptureSet
 from roamcast.analysis.io.filesystem import remove_tree, write_atomic
 from roamcast.analysis.io.run import Run
@@ -62,6 +62,6 @@ def write_partition(batches: Iterable[pa.RecordBatch], targets: Mapping[str, Run
                 yield run_id, batch.filter(pc.equal(batch["run_id"], run_id)).select(SCHEMA.names)
 
     for run_id, pieces in groupby(by_run(), itemgetter(0)):
-        with targets[run_id].writer(TABLE, SCHEMA, part) as append:
+        with targets[run_id].writer(TABLE, SCHEMA, part, COMMENTS) as append:
             for _, batch in pieces:
                 append(pa.table(batch).cast(SCHEMA))

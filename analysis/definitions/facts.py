@@ -217,6 +217,12 @@ class Counters(NamedTuple):
     totals: Mapping[str, float]  # by name, over all hosts
 
 
+class Records(NamedTuple):
+    """The records of the kinds that `registry.of_records` names, with the columns `t`, `node` and their fields."""
+
+    by_kind: Mapping[str, pd.DataFrame]
+
+
 class Protocol(NamedTuple):
     """Counts of events that occur in normal operation."""
 

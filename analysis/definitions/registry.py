@@ -10,7 +10,7 @@ import difflib
 import math
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass, replace
-from typing import Any, Literal, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
 
 import numpy as np
 
@@ -36,6 +36,7 @@ from roamcast.analysis.definitions.facts import (
     Ordered,
     Outages,
     Protocol,
+    Records,
     Recovery,
     Repairs,
     Roaming,
@@ -49,8 +50,11 @@ from roamcast.analysis.definitions.facts import (
 )
 from roamcast.analysis.definitions.reasons import REASONS
 from roamcast.analysis.errors import AnalysisError
-from roamcast.node.schema import messages, plugins
+from roamcast.node.schema import messages, plugins, records
 from roamcast.util.metric_plugins import METRIC_PLUGINS
+
+if TYPE_CHECKING:
+    import pandas as pd
 
 F = TypeVar("F")
 Better = Literal["higher", "lower", ""]  # "": neither
@@ -91,11 +95,23 @@ class Formula(NamedTuple):
 
     facts: type
     function: Callable[[Any], float]
+    record_kind: str | None = None  # that the group Records must hold
 
 
 def of(facts: type[F], function: Callable[[F], float]) -> Formula:
     """Return the formula that applies `function` to the group of type `facts`."""
     return Formula(facts, function)
+
+
+def of_records(kind: str, function: Callable[[pd.DataFrame], float]) -> Formula:
+    """Return the formula that applies `function` to the records of one kind that were written in the measured window.
+
+    The DataFrame has the columns `t` (s), `node` and the kind's fields, and may be empty. A null number is NaN.
+    Raises ValueError for an unknown kind.
+    """
+    if kind not in records():
+        raise ValueError(f"found {kind!r}, which is not a kind of record; see the reference of records")
+    return Formula(Records, lambda facts: float(function(facts.by_kind[kind])), kind)
 
 
 @dataclass(frozen=True)
@@ -472,7 +488,7 @@ METRICS: list[Metric] = [
            "arrivals within the window at other hosts than the publisher's; the divisor of all costs", shown="never"),
     Metric("messages", "Totals", "messages", "count", LOWER, of(Sent, lambda f: f.messages),
            "sent by all nodes", shown="never"),
-    Metric("bytes", "Totals", "bytes", "count", LOWER, of(Sent, lambda f: f.bytes), "sent by all nodes",
+    Metric("bytes", "Totals", "bytes", "bytes", LOWER, of(Sent, lambda f: f.bytes), "sent by all nodes",
            shown="never"),
     Metric("links_lost", "Totals", "tree links lost", "count", NEITHER, of(Cost, lambda f: f.lost_links),
            "tree links that broke", shown="never"),
@@ -506,7 +522,9 @@ def _plugin_metrics() -> list[Metric]:
                     f"{plugin.source}: {metric.key}: found an unknown form, or a key that is taken; use one of the "
                     f"forms {', '.join(FORMS)} and another key"
                 )
-            if (group := metric.formula.facts) not in (groups := {known.formula.facts for known in BUILTIN_METRICS}):
+            group = metric.formula.facts
+            groups = {known.formula.facts for known in BUILTIN_METRICS}
+            if group not in groups and metric.formula.record_kind is None:
                 raise plugins.PluginError(
                     f"{plugin.source}: {metric.key}: found {getattr(group, '__name__', group)}, which is not a group "
                     f"of facts; give `of` one of {', '.join(sorted(known.__name__ for known in groups))}"
@@ -527,11 +545,12 @@ def _locating_errors(metric: Metric, plugin: plugins.Plugin) -> Formula:
                 f"the metric {metric.key} failed: {plugins.describe_error(error, [plugin.file])}"
             ) from error
 
-    return Formula(metric.formula.facts, compute)
+    return metric.formula._replace(function=compute)
 
 
 METRICS += _plugin_metrics()
 BY_KEY = {metric.key: metric for metric in METRICS}
+RECORD_KINDS = {metric.formula.record_kind for metric in METRICS if metric.formula.record_kind}  # of `of_records`
 UNITS = {
     "count": "",
     "number": "",
@@ -578,7 +597,7 @@ def compute_metrics(*facts: object, unknown: Collection[type] = ()) -> dict[str,
     values = {}
     counters = [COUNTER_PREFIX + name for group in facts if isinstance(group, Counters) for name in group.totals]
     for metric in (*with_counters(counters), *STREAMING_METRICS):
-        group_type, function = metric.formula
+        group_type, function, _ = metric.formula
         if group_type in groups:
             values[metric.key] = function(groups[group_type])
         elif group_type in unknown:

@@ -19,6 +19,7 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 
 from roamcast.analysis.io import records
+from roamcast.analysis.io.comments import store_comments, table_comments
 from roamcast.analysis.io.filesystem import remove_tree
 from roamcast.analysis.io.schema import TABLES
 from roamcast.analysis.io.warehouse import BATCH_ROWS, RunTables, Warehouse, table_folder
@@ -63,7 +64,9 @@ def _merge_table(runs: Sequence[RunTables], table: str, folder: Path, generation
             rows = run.with_run_id(rows)
             if rows.schema not in files:
                 file = stack.enter_context((folder / f"merged-{generation}-{len(files)}.parquet").open("xb"))
-                files[rows.schema] = _MergedFile(file, stack.enter_context(pq.ParquetWriter(file, rows.schema)))
+                writer = stack.enter_context(pq.ParquetWriter(file, rows.schema))
+                store_comments(writer, table_comments(table, rows.column_names))
+                files[rows.schema] = _MergedFile(file, writer)
             return files[rows.schema].append(rows)
 
         for run in runs:

@@ -36,6 +36,7 @@ class RecordSummary(NamedTuple):
     last_by_node: dict[int, float]  # the same by node
     nodes_without: dict[str, list[int]]  # by kind, the nodes that wrote no such record
     malformed: dict[str, int]  # invalid lines by file, including torn ones
+    defects: dict[str, int]  # as in records.ParsedLines
     torn: int  # files that end within a line
     misplaced: dict[str, int]  # by file, the skipped records of other nodes
     duplicates: dict[str, int]  # by file, the skipped lines that repeat earlier ones
@@ -92,6 +93,7 @@ def _merge(
     lines = _concat(summaries, "line_counts")
     valid = lines[lines["kind"].notna()]
     malformed = lines[lines["kind"].isna() & ~lines["misplaced"]]
+    defects = _concat(summaries, "defects")
     counts = valid.groupby("kind")["n"].sum().to_dict()
     last_times = valid.groupby("node")["t"].max().to_dict()
     nodes = sorted(last_times.keys() - {records.WORLD_NODE})
@@ -110,6 +112,7 @@ def _merge(
         last_by_node=last_times,
         nodes_without={kind: [node for node in nodes if (kind, node) not in recorded] for kind in records.schemas()},
         malformed=_count_by_file(malformed),
+        defects={} if defects.empty else defects.groupby("defect")["n"].sum().to_dict(),
         torn=sum(_is_torn(paths[owner]) for owner in set(malformed["owner"])),
         misplaced=_count_by_file(lines[lines["misplaced"]]),
         duplicates=duplicates.by_file,
@@ -129,7 +132,7 @@ def _concat(summaries: Sequence[Summaries], name: str) -> pd.DataFrame:
     if parts := [summary[name] for summary in summaries if name in summary]:
         return to_frame(pa.concat_tables(parts))
     if name in KEPT:
-        return to_frame(records.table_schema(name).empty_table().select(["t", "node", "line", *KEPT[name]]))
+        return to_frame(records.table_schema(name).empty_table())
     return pd.DataFrame()
 
 

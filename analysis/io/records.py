@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import re
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from functools import cache, reduce
 from typing import NamedTuple
@@ -52,6 +53,7 @@ class ParsedLines(NamedTuple):
     kind: np.ndarray  # str; None if the line is malformed or misplaced
     misplaced: np.ndarray  # the record is in another node's file
     tables: dict[str, pa.Table]  # the records of each known kind, with `table_schema`
+    defects: Counter[str]  # of the malformed records of known kinds, such as "repair_ended.cause is missing"
 
 
 def arrow_type(field_type: RecordType) -> pa.DataType:
@@ -94,32 +96,55 @@ def parse(lines: Lines) -> ParsedLines:
     kind[misplaced] = None
 
     tables = {}
+    defects: Counter[str] = Counter()
     encoded = pa.array(kind, pa.string()).dictionary_encode(null_encoding="encode")
     for code, name in enumerate(encoded.dictionary.to_pylist()):
         if name in schemas():
             candidates = np.flatnonzero(encoded.indices.to_numpy() == code)
-            fields, rows = _parse_fields(name, lines.text, candidates)
+            fields, rows = _parse_fields(name, lines.text, candidates, defects)
             kind[np.setdiff1d(candidates, rows, assume_unique=True)] = None
             line = pa.StructArray.from_arrays([lines.block[rows], lines.row[rows]], fields=list(LINE))
             tables[name] = pa.table([t[rows], node[rows], line, *fields], schema=table_schema(name))
-    return ParsedLines(t, node, kind, misplaced, tables)
+    return ParsedLines(t, node, kind, misplaced, tables, defects)
 
 
-def _parse_fields(kind: str, text: Sequence[bytes], candidates: np.ndarray) -> tuple[list[pa.ChunkedArray], np.ndarray]:
-    """Return the columns of the valid records among the `candidates`, and their indices in `text`."""
+def _parse_fields(
+    kind: str, text: Sequence[bytes], candidates: np.ndarray, defects: Counter[str]
+) -> tuple[list[pa.ChunkedArray], np.ndarray]:
+    """Return the columns of the valid records among the `candidates`, and their indices in `text`.
+
+    The faulty fields of the other candidates are counted in `defects`.
+    """
     schema = pa.schema([_HEADER.field("node"), *schemas()[kind]])  # a table without columns would have no rows
     tables = [schema.empty_table()]
     accepted = [candidates[:0]]
+    is_mistyped = np.zeros(len(text), dtype=bool)
+    is_mistyped[candidates] = True
     for table, rows in _read_json(text, candidates, schema):
+        is_mistyped[rows] = False
         valid = pa.repeat(True, len(rows))
         for name, field_type in record_kinds()[kind].fields.items():
             values = table[name].combine_chunks()
-            valid = pc.and_(valid, _valid_values(name, field_type, values))
+            valid_values = _valid_values(name, field_type, values)
             if name in HOST_FIELDS and kind.startswith(WORLD_KIND_PREFIXES):
-                valid = pc.and_(valid, _in_range(values, 0, MAX_HOST_ID))
+                valid_values = pc.and_(valid_values, _in_range(values, 0, MAX_HOST_ID))
+            if valid_values.false_count:
+                missing = values.filter(pc.invert(valid_values)).null_count
+                invalid = valid_values.false_count - missing
+                defects += Counter({f"{kind}.{name} is missing": missing, f"{kind}.{name} is invalid": invalid})
+            valid = pc.and_(valid, valid_values)
         tables.append(table.filter(valid))
         accepted.append(rows[valid.to_numpy(zero_copy_only=False)])
+    for row in np.flatnonzero(is_mistyped).tolist():
+        defects.update(_type_defects(kind, text[row]))
     return pa.concat_tables(tables).columns[1:], np.concatenate(accepted)
+
+
+def _type_defects(kind: str, line: bytes) -> Iterator[str]:
+    """Yield a defect for each field whose value Arrow cannot read as the field's type."""
+    for field in schemas()[kind]:
+        if not any(_read_json([line], np.array([0]), pa.schema([field]))):
+            yield f"{kind}.{field.name} has the wrong type"
 
 
 def _valid_headers(headers: pa.Table) -> np.ndarray:

@@ -12,7 +12,9 @@ from typing import NamedTuple
 
 import pyarrow as pa
 
+from roamcast.analysis.io.record_docs import field_meanings
 from roamcast.analysis.io.records import schemas, table_schema
+from roamcast.node.schema import records as record_kinds
 
 
 class Column(NamedTuple):
@@ -189,7 +191,7 @@ TABLES = {
         (
             Column("receiver", "int64", "", "the receiving host"),
             Column("sender", "int64", "", "the sending host"),
-            Column("t", "double", "s", "timestamp"),
+            Column("t", "double", "s", "time since the run's start"),
             Column("signal", "int64", "dBm", "signal strength reported by the radio"),
             Column("rate", "double", "bit/s", "data rate; null if the header has none"),
             Column("bytes", "int64", "B", "size of the 802.11 frame, including its check sequence"),
@@ -233,7 +235,7 @@ TABLES = {
     ),
 }
 RECORD_HEADER = (
-    Column("t", "double", "s", "timestamp"),
+    Column("t", "double", "s", "time since the run's start"),
     Column("node", "int64", "", "the node that wrote the record; -1: the world"),
     Column("line", "struct<block: int64, row: int64>", "", "the record's position in the file"),
 )
@@ -254,10 +256,7 @@ def column_name(key: str) -> str:
 
 def record_fields(kind: str) -> tuple[Column, ...]:
     """Return the columns of a record kind's table that follow RECORD_HEADER."""
-    return tuple(Column(field.name, str(field.type), _unit(field), "") for field in schemas()[kind])
-
-
-def _unit(field: pa.Field) -> str:
-    return {"unix_time": "s since 1970", "bytes": "B", "battery": "J"}.get(
-        field.name, "s" if field.type == pa.float64() else ""
-    )
+    units = record_kinds()[kind].units
+    meanings = field_meanings(record_kinds()[kind])
+    types = {field.name: str(field.type) for field in schemas()[kind]}
+    return tuple(Column(name, types[name], units.get(name, ""), meanings[name]) for name in types)

@@ -13,54 +13,55 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from roamcast.analysis.io.records import LINE, NO_NODE, Lines, ParsedLines
+from roamcast.analysis.io.records import LINE, NO_NODE, Lines, ParsedLines, schemas
 from roamcast.node.schema.duplicate_records import DELIVERY_KINDS, UNIQUE_KINDS
 
-# The kinds that describe the state of the network. Every record is kept, with these fields.
-KEPT = {
-    "host_up": ["host", "epoch"],
-    "host_down": ["host"],
-    "host_absent": ["seconds"],
-    "host_left": ["host"],
-    "host_association": ["host", "access_point"],
-    "node_started": ["epoch", "version"],
-    "node_stopped": ["epoch"],
-    "position": ["x", "y"],
-    "radio_up": ["from", "to"],
-    "radio_down": ["from", "to"],
-    "radio_weak": ["from", "to"],
-    "radio_strong": ["from", "to"],
-    "radio_load": ["load_max", "congested"],
-    "radio_time": ["host", "transmit", "receive", "idle", "battery"],
-    "battery_empty": ["host"],
-    "unheard": ["neighbor", "seconds"],
-    "link_gained": ["link", "neighbor"],
-    "link_lost": ["link", "neighbor", "reason"],
-    "link_activated": ["link", "held_filters"],
-    "subscriptions_released": ["link"],
-    "subscribed": ["client", "filter", "hash", "constraints"],
-    "unsubscribed": ["client", "hash"],
-    "retained": ["event", "key", "clear"],
-    "gap": ["client", "publisher", "after", "before", "reason"],
-    "mode_changed": ["cause", "neighbor"],
-    "tree_state": ["leader", "repairing", "parent"],
-    "repair_started": ["cause"],
-    "repair_ended": ["cause", "outcome", "seconds"],
-    "exchange_started": [],
-    "exchange_ended": ["initiator", "outcome", "seconds", "queued", "queued_seconds"],
-    "event_recovered": ["event", "received_from", "rounds", "seconds"],
-    "event_rejected": ["event", "received_from", "reason"],
-    "corrupted": ["fault", "what", "changes"],
-    "table_watched": [],
-    "source_changed": ["advertised", "client", "present", "hash", "constraints"],
-    "table_changed": ["advertised", "link", "client", "added", "removed", "injected"],
-    "device_attached": ["broker", "attach_sequence", "detached_seconds"],
-    "device_detached": ["broker", "attach_sequence"],
-    "device_admitted": ["attach_sequence", "seconds", "timed_out"],
-    "session_opened": ["device"],
-    "session_closed": ["device"],
-    "handoff": ["device", "events", "duplicates"],
-}
+# The kinds that describe the state of the network. Every record is kept, with all its fields.
+_STATE_KINDS = (
+    "host_up",
+    "host_down",
+    "host_absent",
+    "host_left",
+    "host_association",
+    "node_started",
+    "node_stopped",
+    "position",
+    "radio_up",
+    "radio_down",
+    "radio_weak",
+    "radio_strong",
+    "radio_load",
+    "radio_time",
+    "battery_empty",
+    "unheard",
+    "link_gained",
+    "link_lost",
+    "link_activated",
+    "subscriptions_released",
+    "subscribed",
+    "unsubscribed",
+    "retained",
+    "gap",
+    "mode_changed",
+    "tree_state",
+    "repair_started",
+    "repair_ended",
+    "exchange_started",
+    "exchange_ended",
+    "event_recovered",
+    "event_rejected",
+    "corrupted",
+    "table_watched",
+    "source_changed",
+    "table_changed",
+    "device_attached",
+    "device_detached",
+    "device_admitted",
+    "session_opened",
+    "session_closed",
+    "handoff",
+)
+KEPT = {kind: schemas()[kind].names for kind in _STATE_KINDS}
 # The kinds that are only counted: the fields to group by (besides `node`), to sum, and to take the maximum of.
 COUNTED = {
     "event_withheld": ([], [], []),
@@ -84,6 +85,8 @@ AGGREGATES = (*COUNTED, "dropped", "sequences", "last_forwarded")
 def summarize_block(lines: Lines, parsed: ParsedLines, max_gap: float) -> Iterator[tuple[str, pa.Table]]:
     """Yield the summaries of a block by name. `max_gap` is the longest normal time (s) between traffic records."""
     yield "line_counts", _count_lines(lines, parsed)
+    if parsed.defects:
+        yield "defects", pa.table({"defect": list(parsed.defects), "n": list(parsed.defects.values())})
     yield "segments", _incarnation_segments(lines, parsed)
     yield "repeat_candidates", _repeat_candidates(lines, parsed)
     rows = np.flatnonzero(parsed.kind.astype(bool))
@@ -97,7 +100,7 @@ def summarize_block(lines: Lines, parsed: ParsedLines, max_gap: float) -> Iterat
 def summarize_records(kind: str, table: pa.Table) -> Iterator[tuple[str, pa.Table]]:
     """Yield the summaries of some records of one kind. Their names are in KEPT or AGGREGATES."""
     if kind in KEPT:
-        yield kind, table.select(["t", "node", "line", *KEPT[kind]])
+        yield kind, table
     elif kind in COUNTED:
         yield kind, count_records(table, *COUNTED[kind])
     elif kind == "published":

@@ -15,7 +15,7 @@ import hashlib
 import json
 import re
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import cache, lru_cache
@@ -25,6 +25,7 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 
 from roamcast.analysis.io import records
+from roamcast.analysis.io.comments import store_comments, table_comments
 from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path, remove_tree, write_atomic
 from roamcast.analysis.io.schema import TABLES, arrow_schema
 from roamcast.analysis.io.study_table import RUN_DIRECTORIES
@@ -37,7 +38,7 @@ if TYPE_CHECKING:
 
     from roamcast.analysis.io.run import Run
 
-SCHEMA_VERSION = 19  # increment when a table or a counting rule changes, so that stored runs are analysed again
+SCHEMA_VERSION = 20  # increment when a table or a counting rule changes, so that stored runs are analysed again
 BATCH_ROWS = 50_000
 COMMITS = "_commits"
 SUMMARY_FILE = "summary.json"  # in the run directory
@@ -129,10 +130,16 @@ class RunTables:
         return pa.concat_tables(batches) if batches else _empty_table(table, columns)
 
     @contextmanager
-    def writer(self, table: str, schema: pa.Schema, part: int = 0) -> Iterator[Callable[[pa.Table], None]]:
-        """Replace one file of a table. Yield a function that appends rows."""
+    def writer(
+        self, table: str, schema: pa.Schema, part: int = 0, comments: Mapping[str, str] | None = None
+    ) -> Iterator[Callable[[pa.Table], None]]:
+        """Replace one file of a table, and yield a function that appends rows.
+
+        Only a table that schema.py does not describe needs the `comments` of its columns.
+        """
         self.folder(table).mkdir(parents=True, exist_ok=True)
         with self.file(table, part).open("wb") as file, pq.ParquetWriter(file, schema.append(RUN_ID)) as writer:
+            store_comments(writer, comments or table_comments(table, schema.names))
             yield lambda rows: writer.write_table(self.with_run_id(rows))
 
     def with_run_id(self, rows: pa.Table) -> pa.Table:

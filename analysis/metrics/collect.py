@@ -12,12 +12,14 @@ from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcast.analysis.definitions import facts, registry
+from roamcast.analysis.io.ingest import to_frame
 from roamcast.analysis.metrics import aggregate, energy, overhead, recovery
 from roamcast.analysis.network import modes, outages, roaming, tree, uptime
 from roamcast.analysis.network.timeline import within
 
 if TYPE_CHECKING:
     import pandas as pd
+    import pyarrow as pa
 
     from roamcast.analysis.delivery.safety import Violation
     from roamcast.analysis.io.run import MeasurementConfig
@@ -42,6 +44,7 @@ class Measurements(NamedTuple):
     violations: list[Violation]
     totals: Counter[str]  # EventTotals.counts
     sums: WindowSums
+    metric_records: Mapping[str, pa.Table]  # of the kinds in registry.RECORD_KINDS
 
 
 def collect_facts(measured: Measurements) -> list[object]:
@@ -74,6 +77,7 @@ def _measurements(result: RunResult) -> Measurements:
         violations=result.violations,
         totals=result.totals,
         sums=result.sums,
+        metric_records={kind: result.tables.read(kind) for kind in registry.RECORD_KINDS},
     )
 
 
@@ -148,7 +152,15 @@ def _network(measured: Measurements) -> Iterator[object]:
         yield facts.Tree(tree.count_joins(repairs, "merge"), links.elections, links.gained, seeking)
 
 
-FACTS = (_delivery, _overhead, _network)
+def _records(measured: Measurements) -> Iterator[object]:
+    by_kind = {}
+    for kind, table in measured.metric_records.items():
+        rows = within(to_frame(table.drop_columns("line")), measured.config.window)
+        by_kind[kind] = rows.sort_values(["t", "node"], kind="stable", ignore_index=True)
+    yield facts.Records(by_kind)
+
+
+FACTS = (_delivery, _overhead, _network, _records)
 
 
 def _losses(result: RunResult) -> Iterator[object]:

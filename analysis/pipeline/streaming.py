@@ -13,7 +13,7 @@ import pandas as pd
 import pyarrow as pa
 
 from roamcast.analysis.definitions.facts import LatencyParts, Modes, Repairs, Tree
-from roamcast.analysis.definitions.registry import compute_metrics
+from roamcast.analysis.definitions.registry import RECORD_KINDS, compute_metrics
 from roamcast.analysis.delivery.event import EVENT_FIELDS, Records
 from roamcast.analysis.delivery.outcomes import EventResults, evaluate_grouped
 from roamcast.analysis.delivery.state import NetworkState
@@ -64,6 +64,7 @@ class MetricsCollector:
         self._events: defaultdict[str, Records] = defaultdict(dict)
         self._rows: dict[str, list[tuple[Any, ...]]] = {kind: [] for kind in KEPT}
         self._line = 0
+        self._metric_records: dict[str, list[dict[str, Any]]] = {kind: [] for kind in RECORD_KINDS}
         self._batches: defaultdict[str, list[dict[str, Any]]] = defaultdict(list)
         self._summaries: defaultdict[str, list[pa.Table]] = defaultdict(list)
 
@@ -72,6 +73,8 @@ class MetricsCollector:
         self.counts[kind] += 1
         if kind in _EVENT_FIELDS:
             self._events[fields["event"]].setdefault(kind, []).append((t, node, *map(fields.get, _EVENT_FIELDS[kind])))
+        if kind in self._metric_records:
+            self._metric_records[kind].append({**fields, "t": t, "node": node})
         if kind in KEPT:
             self._line += 1
             self._rows[kind].append((t, node, self._line, *map(fields.get, KEPT[kind])))
@@ -152,6 +155,9 @@ class MetricsCollector:
             violations=totals.safety.violations(),
             totals=totals.counts,
             sums=self._sums,
+            metric_records={
+                kind: pa.Table.from_pylist(rows, table_schema(kind)) for kind, rows in self._metric_records.items()
+            },
         )
         pairs = outcomes.select(["in_time", "local", "node_down", "published", "bound", "delivered"]).to_pandas()
         timely = pairs[pairs["in_time"] & ~pairs["local"] & ~pairs["node_down"]]

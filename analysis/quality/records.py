@@ -28,7 +28,13 @@ def check_lines(run: Run, records: RecordSummary) -> Iterator[Diagnostic]:
         count = sum(records.malformed.values())
         torn = f", {min(records.torn, count)} of them a torn last line" if records.torn else ""
         files = enumerate_briefly(sorted(records.malformed))
-        yield Diagnostic("malformed-lines", "", f"{count} lines of the logs are not records{torn} (in {files})")
+        message = f"{count} lines of the logs are not records{torn} (in {files})"
+        hint = ""
+        if records.defects:
+            message += f": {list_counts(records.defects)}"
+        if any(defect.endswith("is missing") for defect in records.defects):
+            hint = "if you have added the field since this run, give it a type that ends in `?` in records.toml"
+        yield Diagnostic("malformed-lines", "", message, hint)
     if records.misplaced:
         files = enumerate_briefly(sorted(records.misplaced))
         message = f"{sum(records.misplaced.values())} lines are in another node's file and were left out: {files}"

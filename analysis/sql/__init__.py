@@ -1,4 +1,7 @@
-"""SQL views over the tables of many runs. Each NAME.sql defines a view, and its first line describes the view."""
+"""SQL views over the tables of many runs. Each NAME.sql defines a view, and its first line describes the view.
+
+For the lines that describe its columns, see comments.py.
+"""
 
 from pathlib import Path
 

@@ -1,4 +1,10 @@
 -- Delivery and latency metrics per run, `dimension` (time, speed, distance or change) and `bin`, as in `plot --over`. Only time has `goodput`.
+-- expected: the number of expected pairs in the bin
+-- delivered: those that were delivered in time
+-- bound: [0 to 1] the share of the pairs that a radio path could have served in time; null if radio links are unknown
+-- dimension: the quantity that is divided into bins
+-- bin: the bin's label
+-- low: [as the dimension] the bin's lower edge; null for the bin of unknown values
 WITH deliveries AS (
     SELECT *, lag(latency) IGNORE NULLS OVER (
         PARTITION BY run_id, source, node, client ORDER BY published, latency

@@ -1,4 +1,12 @@
 -- From the records: one row per event and expected client, as in `outcomes`. Events for an area and later subscribers of retained values are left out.
+-- node, client: the subscriber's host, and its client name on that host
+-- source: the publisher's host
+-- published: [s] when the event was published
+-- local: the client is on the publisher's host
+-- node_down: the subscriber's host was not up throughout
+-- delivered: [s] time of the first delivery, even a late one; null: never
+-- in_time: delivered by the deadline
+-- latency: [s] `delivered - published` for deliveries in time
 WITH events AS (
     SELECT
         run_id, event, node AS source, t AS published, attributes,

@@ -1,4 +1,8 @@
 -- From the records: when each node was `up` and went `down` (s). The end is infinite if none was recorded.
+-- node: the host
+-- epoch: the number of the node's start, counted from 1
+-- up: [s] when the node started
+-- down: [s] when it stopped; infinite if no end was recorded
 WITH world AS (
     SELECT run_id, host, line, epoch, t AS up, NULL AS down FROM host_up
     UNION ALL SELECT run_id, host, line, NULL, NULL, t FROM host_down

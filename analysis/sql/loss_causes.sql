@@ -1,4 +1,7 @@
 -- One row per run and `reason`, including zeros: the pairs `lost`, and their `share` of the expected pairs.
+-- reason: why the pairs were lost
+-- lost: the number of expected pairs lost for this reason
+-- share: [0 to 1] their share of the expected pairs
 WITH losses AS (
     SELECT run_id, reason, count(*) AS lost FROM expected_deliveries WHERE NOT in_time GROUP BY ALL
 )

@@ -1,4 +1,7 @@
 -- One row per run, with the settings (s) that decide which events count in `expected_pairs`.
+-- window_start, window_end: [s] an edge of the measured window
+-- grace: [s] how long before a publication a subscription must exist
+-- deadline: [s] how long a delivery may take
 SELECT
     run_id,
     run_window[0] AS window_start,

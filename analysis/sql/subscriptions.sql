@@ -1,4 +1,8 @@
 -- From the records: each subscription, made at `since`, known to its node until `known_until`, and wanted until `wanted_until` (s).
+-- node: the subscriber's host
+-- since: [s] when the client subscribed
+-- known_until: [s] when it unsubscribed, or its node went down
+-- wanted_until: [s] when it unsubscribed, or its host left or went down once more; infinite if neither happened
 WITH stops AS (
     SELECT run_id, host AS node, t FROM host_down UNION ALL SELECT run_id, node, t FROM node_stopped
 ),

@@ -16,6 +16,7 @@ from roamcast.analysis.io.schema import TABLES, arrow_schema
 from roamcast.analysis.spark.parquet import from_arrow, read_parquet
 from roamcast.analysis.spark.session import is_connect
 from roamcast.analysis.sql import VIEWS, functions
+from roamcast.analysis.sql.comments import add_comments
 
 CAPTURE_VIEWS = ("frames", "airtime")
 NAMES = (*TABLES, *VIEWS, "bins", *CAPTURE_VIEWS)  # besides the kinds of records
@@ -30,15 +31,21 @@ class Views:
         self._runs = runs
         self._frames: dict[str, DataFrame] = {}
         self._custom = {name.lower(): query for name, query in custom.items()}
+        self._has_comments = False  # they add a step to each plan, so only DESCRIBE gets them
 
     def replace(self, custom: Mapping[str, str]) -> Views:
         """Return these views with the user's own, as SQL by name. In a definition, its own name means the original."""
-        return Views(self.spark, self._runs, custom)
+        views = Views(self.spark, self._runs, custom)
+        views._has_comments = self._has_comments
+        return views
 
     def table(self, name: str) -> DataFrame:
         """Return a table, a view or the records of one kind. Raises AnalysisError."""
         if name not in self._frames:
-            self._frames[name] = self._build(name)
+            frame = self._build(name)
+            if self._has_comments and name not in self._custom:
+                frame = add_comments(name, frame)
+            self._frames[name] = frame
         return self._frames[name]
 
     def sql(self, query: str) -> DataFrame:
@@ -48,6 +55,10 @@ class Views:
         code = _COMMENT_OR_STRING.sub(" ", query).replace("`", "").lower().strip()
         if code.split() == ["show", "tables"]:
             return from_arrow(self.spark, self._listing())
+        if code.startswith("desc") and not self._has_comments:
+            commented = self.replace(self._custom)
+            commented._has_comments = True
+            return commented.sql(query)
         names = re.findall(r"\b(?:from|join|desc|describe|table)(?=[\s(]+(\w+))", code)
         subqueries = re.findall(r"(\w+)\s+as\s*\(", code)  # of a WITH clause; they may hide a table, or read it
         listed = re.findall(r",\s*(\w+)", code.partition("from")[2])  # joined tables, or merely columns

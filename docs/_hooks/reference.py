@@ -331,6 +331,10 @@ def _columns(rows: Iterable[tuple[str, object, str, str]]) -> str:
 
 
 def _tables() -> Iterator[str]:
+    yield (
+        "`DESCRIBE` shows each column's unit and meaning as its comment, for tables, records and views. "
+        "The Parquet files store these comments too, so `spark.read.parquet` shows them without Roamcast."
+    )
     for name, table in columns.TABLES.items():
         yield from (f"## {name}", _sentence(table.description), _columns(table.columns))
     yield from ("## frames", "One row per packet, written by `roamcast capture ingest`.", _columns(frames.COLUMNS))

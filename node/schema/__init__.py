@@ -91,7 +91,8 @@ class RecordSchema(NamedTuple):
     kind: str
     doc: str
     fields: dict[str, RecordType]
-    optional: tuple[str, ...] = ()
+    optional: tuple[str, ...]
+    units: dict[str, str]  # of the fields that have one
 
 
 UNSIGNED = {"u8": 8, "u16": 16, "u32": 32, "u64": 64, "node": 32, "epoch": 32}
@@ -291,8 +292,16 @@ def records() -> dict[str, RecordSchema]:
                 fields[name] = parse_record_type(text)
             except ValueError as error:
                 raise SchemaError(f"records.toml: [{kind}] {name}: type {text!r}: {error}") from None
-        found[kind] = RecordSchema(kind, table["doc"], fields, tuple(table.get("optional", ())))
+        units = {name: unit for name in fields if (unit := _unit_by_name(name))} | table.get("units", {})
+        found[kind] = RecordSchema(kind, table["doc"], fields, tuple(table.get("optional", ())), units)
     return found
+
+
+def _unit_by_name(field: str) -> str | None:
+    """Return the unit that a record field's name implies."""
+    if field in ("published", "seconds") or field.endswith("_seconds"):
+        return "s"
+    return "B" if field == "bytes" else None
 
 
 def record_errors(record: dict[str, Any]) -> list[str]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import math
 import os
 import subprocess
 import sys
@@ -11,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.analysis.support import simulated
 from tests.node.support.host.field_hosts import own_port
 from tests.support import command, pages
 from tests.support.checkout import ROOT, copy_checkout
@@ -22,14 +24,10 @@ ADDED = ("tests/mobility/test_places.py", "tests/analysis/test_latency_p90.py")
 
 def test_the_examples_work_in_a_copy_of_the_checkout(tmp_path):
     copy_checkout(tmp_path, "tests", "benchmarks", "docs")
-    blocks = pages.files("development/extending.md")
-    assert set(ADDED) < {name for name, _ in blocks}
-    for name, text in blocks:
-        if name == "analysis/definitions/registry.py":
-            _insert_metric(tmp_path / name, text)
-            continue
-        with (tmp_path / name).open("a", encoding="utf-8") as file:
-            file.write(f"\n\n{text}" if (tmp_path / name).stat().st_size else text)
+    blocks = [block for block in pages.all_blocks("development/extending.md") if block[1]]
+    assert set(ADDED) < {name for _, name, _ in blocks}
+    for language, name, text in blocks:
+        _apply(tmp_path / name, language, text)
     formats = tmp_path / "mobility" / "io" / "registry.py"
     source = formats.read_text(encoding="utf-8").replace(" bonnmotion,", " places, bonnmotion,")
     assert "ns2.FORMAT," in source
@@ -71,6 +69,74 @@ def test_the_examples_work_in_a_copy_of_the_checkout(tmp_path):
     kinds = {json.loads(line)["kind"] for text in records(tmp_path / "run").values() for line in text.splitlines()}
     assert "forwarded" in kinds
     assert "delivered" not in kinds  # the subscribers are four hops away
+
+
+def test_a_new_field_and_its_metric_take_three_files_and_keep_earlier_runs_readable(tmp_path):
+    copy_checkout(tmp_path)
+    simulated.link_break(tmp_path / "earlier")
+    blocks = pages.all_blocks("development/extending.md")
+    blocks = [block for block in blocks if "joins" in block[2]]
+    assert len(blocks) == 3
+    for language, name, text in blocks:
+        _apply(tmp_path / name, language, text)
+
+    def python(code: str) -> dict:
+        environment = os.environ | {"PYTHONPATH": str(tmp_path / "src")}
+        done = subprocess.run([sys.executable, "-c", code], cwd=tmp_path, env=environment, capture_output=True)
+        assert done.returncode == 0, done.stderr.decode()
+        return json.loads(done.stdout)
+
+    found = python(REPEAT_AND_ANALYSE + ANALYSE_EARLIER)
+    lines = [json.loads(line) for text in records(tmp_path / "later").values() for line in text.splitlines()]
+    [repair] = [line for line in lines if line["kind"] == "repair_ended" and line["cause"] == "repair"]
+    assert found["later"] == found["measured"] == repair["joins"] > 0
+    assert found["comment"] == "the candidates asked in the last attempt"
+    assert (found["repairs"], math.isnan(found["earlier"]), found["warnings"]) == (1, True, [])
+
+    schema = tmp_path / "node" / "schema" / "records.toml"
+    schema.write_text(schema.read_text(encoding="utf-8").replace('joins = "int?"', 'joins = "int"'), encoding="utf-8")
+    [warning] = python("found = {}" + ANALYSE_EARLIER)["warnings"]
+    assert "repair_ended.joins is missing" in warning
+
+
+REPEAT_AND_ANALYSE = """
+from pathlib import Path
+from roamcast import topologies
+from roamcast.analysis.io.comments import table_comments
+from roamcast.analysis.pipeline.driver import analyse_run
+from roamcast.emulation import runner
+from roamcast.emulation.experiments.studies.backends import measure_scenario
+scenario = topologies.load("earlier/run/scenario.toml")
+found = {
+    "later": analyse_run(runner.run(scenario, Path("later"))).numbers["repair_joins"],
+    "measured": measure_scenario(scenario)["numbers"]["repair_joins"],
+    "comment": table_comments("repair_ended", ["joins"])["joins"],
+}
+"""
+ANALYSE_EARLIER = """
+import json
+from roamcast.analysis.pipeline.driver import analyse_run
+result = analyse_run("earlier/run")
+warnings = [one.message for one in result.diagnostics if one.code == "malformed-lines"]
+earlier = {"earlier": result.numbers["repair_joins"], "repairs": result.numbers["repairs"], "warnings": warnings}
+print(json.dumps(found | earlier))
+"""
+
+
+def _apply(path: Path, language: str, text: str) -> None:
+    """Change a file as a block of the page says: by a diff, by a row of metrics, or by more text at its end."""
+    if language == "diff":
+        lines = text.splitlines(keepends=True)
+        old = "".join(line[1:] for line in lines if not line.startswith("+"))
+        new = "".join(line[1:] for line in lines if not line.startswith("-"))
+        source = path.read_text(encoding="utf-8")
+        assert source.count(old) == 1, old
+        path.write_text(source.replace(old, new), encoding="utf-8")
+    elif path.match("definitions/registry.py"):
+        _insert_metric(path, text)
+    else:
+        with path.open("a", encoding="utf-8") as file:
+            file.write(f"\n\n{text}" if path.stat().st_size else text)
 
 
 def _insert_metric(path: Path, row: str) -> None:

@@ -35,6 +35,20 @@ def test_splits_and_blocks_do_not_change_the_result(tmp_path, monkeypatch, parti
     assert positions == sorted(set(positions))
 
 
+@pytest.mark.parametrize("partition_bytes", [10**6, 200])
+def test_a_faulty_field_is_named_with_its_kind(tmp_path, partition_bytes):
+    ended = {"node": 0, "kind": "repair_ended", "cause": "merge", "outcome": "joined", "seconds": 1.0}
+    changes = [{"attempts": 1}, {}, {}, {"attempts": -1}, {"attempts": "one"}]
+    text = "".join(json.dumps({"t": t} | ended | change) + "\n" for t, change in enumerate(changes))
+    ingest, _ = ingest_text(tmp_path, text.encode(), partition_bytes)
+    assert ingest.defects == {
+        "repair_ended.attempts is missing": 2,
+        "repair_ended.attempts is invalid": 1,
+        "repair_ended.attempts has the wrong type": 1,
+    }
+    assert ingest.tables["repair_ended"]["attempts"].tolist() == [1]
+
+
 def test_an_endless_line_is_truncated(tmp_path, monkeypatch):
     monkeypatch.setattr(splits, "BLOCK_BYTES", 64)
     monkeypatch.setattr(splits, "MAX_LINE_BYTES", 128)

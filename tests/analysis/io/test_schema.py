@@ -10,6 +10,7 @@ from roamcast.analysis.delivery.outcomes import OUTCOMES
 from roamcast.analysis.io import records
 from roamcast.analysis.io.schema import TABLES, arrow_schema, record_fields
 from roamcast.analysis.pipeline.driver import analyse_run
+from roamcast.node import schema as node_schema
 from tests.analysis.support import reference
 
 
@@ -36,3 +37,12 @@ def test_no_table_is_named_like_a_record_kind():
 def test_every_quantity_has_a_unit():
     for columns in (*(table.columns for table in TABLES.values()), *map(record_fields, records.schemas())):
         assert all(column.unit for column in columns if column.type == "double")
+
+
+def test_only_times_are_in_seconds():
+    units = {column.name: column.unit for column in (*record_fields("position"), *record_fields("radio_load"))}
+    assert [units[name] for name in ("x", "latitude", "load_max", "wait_max")] == ["m", "degrees", "s/s", "s"]
+
+
+def test_units_are_declared_only_for_fields_that_exist():
+    assert all(record.units.keys() <= record.fields.keys() for record in node_schema.records().values())
