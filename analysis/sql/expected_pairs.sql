@@ -1,5 +1,6 @@
 -- From the records: one row per event and expected client, as in `outcomes`. Events for an area and later subscribers of retained values are left out.
--- node, client: the subscriber's host, and its client name on that host
+-- node: the subscriber's host
+-- client: the subscriber's client name on that host
 -- source: the publisher's host
 -- published: [s] when the event was published
 -- local: the client is on the publisher's host
