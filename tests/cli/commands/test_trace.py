@@ -12,7 +12,7 @@ import pytest
 from roamcast import mobility
 from roamcast.analysis.io import run
 from roamcast.analysis.report import run_details, trace_figures
-from roamcast.cli.commands import sweep
+from roamcast.cli import studies
 from roamcast.cli.commands.trace.text import distributions, facts, with_flags
 from roamcast.mobility import statistics
 from tests.support.command import ROOT, here
@@ -89,7 +89,7 @@ def test_a_sweep_shows_each_distinct_summary_once(tmp_path, capsys):
     (tmp_path / "x.toml").write_text('[run]\nduration = 12\n[mobility]\ntrace = "x.contacts"\n')
     grid = '[grid]\nmobility.time_unit = ["min", "h"]\nnode.hello_interval = [1, 2]\n'
     (tmp_path / "study.toml").write_text(f'base = "x.toml"\nseeds = "1-2"\n{grid}')
-    sweep._load(tmp_path / "study.toml", keep="tables")
+    studies.load(tmp_path / "study.toml", keep="tables")
     assert re.findall(r"x.contacts: 2 hosts, (\d+) s", capsys.readouterr().err) == ["60", "3600"]
 
 

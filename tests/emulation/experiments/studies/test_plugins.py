@@ -98,7 +98,7 @@ def test_an_exception_in_a_timer_names_its_host(shell, tmp_path):
 def test_a_process_with_an_outdated_plugin_refuses_to_sweep(tmp_path, monkeypatch):
     (tmp_path / "mine.py").write_text("METRICS = []\n")
     monkeypatch.setenv("ROAMCAST_METRIC_PLUGINS", str(tmp_path / "mine.py"))
-    study.plugins.discover(study.plugins.METRICS)
+    study.plugins.discover(study.METRIC_PLUGINS)
     (tmp_path / "mine.py").write_text("METRICS = []  # edited\n")
     with pytest.raises(AnalysisError, match="mine.py: its code has changed since it was loaded; restart Python"):
         study.sweep(write_study(tmp_path), tmp_path / "out")

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcast import topologies
+from roamcast import api, topologies
 from roamcast.analysis import AnalysisError, analyse
 from roamcast.analysis.definitions.registry import METRICS
 from roamcast.analysis.io import study_table
@@ -130,7 +130,7 @@ def test_settings_with_the_same_numbers_are_noted(tmp_path, monkeypatch, capsys)
         )
     )
     given = write_study(tmp_path, STUDY + grid)
-    sweep_command._print_outcome(given, study.sweep(given, tmp_path / "b"), tmp_path / "b")
+    sweep_command._print_outcome(given, api.sweep(given, tmp_path / "b"))
     [note] = [line for line in capsys.readouterr().err.splitlines() if line.startswith("warning")]
     assert note.startswith('warning: node.reconcile: no effect on any number between the settings "reconcile=path, ')
     assert note.endswith("(and in 3 more pairs)")
@@ -242,13 +242,12 @@ def test_a_killed_sweep_keeps_its_finished_runs(tmp_path, number):
     assert len(list(folder.iterdir())) == 10
 
 
-@pytest.mark.parametrize("command", ["run", "check"])
-def test_a_study_is_refused_as_a_scenario(tmp_path, command):
+def test_a_study_is_refused_as_a_scenario(tmp_path):
     write_study(tmp_path)
-    done = here(command, "mine.toml", cwd=tmp_path)
+    done = here("run", "mine.toml", cwd=tmp_path)
     assert (done.returncode, done.stderr) == (
         2,
-        "roamcast: mine.toml: a study, not a scenario; `roamcast sweep mine.toml` checks and runs it\n",
+        "roamcast: mine.toml: a study, not a scenario; `roamcast sweep mine.toml` runs it\n",
     )
 
 
