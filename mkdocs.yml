@@ -34,6 +34,7 @@ nav:
       - how-to/simulate/scenarios.md
       - how-to/simulate/traces.md
       - how-to/simulate/workloads.md
+      - how-to/simulate/ns2.md
       - how-to/simulate/partitions.md
       - how-to/simulate/location.md
       - how-to/simulate/obstacles.md
@@ -88,6 +89,7 @@ nav:
       - results/studies.md
       - results/tree.md
       - results/radio.md
+      - results/ns2.md
       - results/worlds.md
       - results/performance.md
       - results/dynamic-topology.md

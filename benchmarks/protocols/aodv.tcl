@@ -1,13 +1,12 @@
-# Runs ns-2's AODV on a movement and a traffic file, with the radio of bench_ns2.py.
+# Runs ns-2's AODV on a movement and a traffic file. The radio has ns-2's defaults, unless a COMMAND changes them.
 #
-#     ns aodv.tcl HOSTS WIDTH DEPTH SECONDS MOVEMENT TRAFFIC TRACE
+#     ns aodv.tcl HOSTS WIDTH DEPTH SECONDS SEED MOVEMENT TRAFFIC TRACE [COMMAND ...]
 
-lassign $argv hosts width depth seconds movement traffic trace_path
-
-Mac/802_11 set dataRate_ 2Mb
-Mac/802_11 set basicRate_ 1Mb
-Mac/802_11 set RTSThreshold_ 3000 ;# above any frame, so there is no RTS
-Phy/WirelessPhy set CSThresh_ [Phy/WirelessPhy set RXThresh_] ;# 250 m for both
+set commands [lassign $argv hosts width depth seconds seed movement traffic trace_path]
+foreach command $commands {
+    eval $command
+}
+$defaultRNG seed $seed
 
 set ns_ [new Simulator]
 set trace [open $trace_path w]

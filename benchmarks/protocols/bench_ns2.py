@@ -1,8 +1,8 @@
 """Our AODV beside ns-2's, on the same movement and traffic files. This needs `ns`, from Debian's package ns2.
 
-    python -m benchmarks.protocols.bench_ns2 [--seeds N ...] [--set KEY=VALUE ...] [--write]
+    python -m benchmarks.protocols.bench_ns2 CASE [--seeds N ...] [--set KEY=VALUE ...] [--tcl COMMAND ...] [--write]
 
---set changes our side. --write puts the table into docs/concepts/baselines.md, which lists the settings.
+--set changes our side, and --tcl that of ns-2. --write puts the table into docs/results/ns2.md.
 """
 
 from __future__ import annotations
@@ -15,44 +15,52 @@ import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 from statistics import mean
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from benchmarks import measured
 from roamcast import mobility, topologies
-from roamcast.cli import scenarios
+from roamcast.cli.arguments import assignments
 from roamcast.emulation.experiments.studies.backends import measure_scenario
 
-PAGE = measured.ROOT / "docs/concepts/baselines.md"
-COMMAND = "benchmarks/protocols/bench_ns2.py --write"
+PAGE = measured.ROOT / "docs/results/ns2.md"
 SCRIPT = Path(__file__).with_name("aodv.tcl")
+TEXTBOOK = measured.ROOT / "topologies/ns2-defaults.toml"
 SEEDS = (1, 2, 3, 4, 5)
-HOSTS = 50
 FLOWS = 10
-# The area, in m, is that of Broch et al., MobiCom 1998.
-AREA = (1500, 300)
-# A run lasts this many seconds.
-DURATION = 200
-# The flows stop this many seconds before the end, so that both simulators can deliver their last packets.
-DEADLINE = 10
 # The flows start within this many seconds.
 LATEST_START = 20
+# ns-2 refuses positions outside its area, which is this many meters wide and deep.
+AREA = 2000
 
-SCENARIO = f"""
-run = {{ duration = {DURATION}, warm_up = 0, grace = 0, deadline = {DEADLINE} }}
-mobility.trace = "movement.tcl"
-workload.flows = "traffic.tcl"
-node = {{ strategy = "aodv", aodv_route_timeout = 10 }}
 
-[radio]
-model = "two_ray_ground"
-range = 250
-standard = "802.11b"
-base_rate = 1e6
-data_rate = 2e6
-adaptive_rate = false
-retries = 6
-queue = 50
-"""
+class Case(NamedTuple):
+    scenario: Path
+    overrides: dict[str, Any]
+    tcl: tuple[str, ...]  # the departures from ns-2's defaults
+
+
+# The hosts, the area and the bit rate are those of Broch et al., MobiCom 1998.
+BROCH = {
+    "run.duration": 200,
+    "run.deadline": 10,
+    "hosts.count": 50,
+    "mobility.area": [1500, 300],
+    "mobility.speed": [1, 20],
+    "mobility.pause": 0,
+    "radio.data_rate": 2e6,
+}
+OUR_DEFAULTS = {"radio.carrier_sense_range": None, "radio.reference_loss": 40.1, "node.aodv_ttl_start": 1}
+TWO_MEGABITS = "Mac/802_11 set dataRate_ 2Mb"
+NO_RTS = "Mac/802_11 set RTSThreshold_ 3000"
+SHORT_SENSE = "Phy/WirelessPhy set CSThresh_ [Phy/WirelessPhy set RXThresh_]"
+CASES = {
+    "textbook": Case(TEXTBOOK, {}, ()),
+    "fixed-files": Case(measured.ROOT / "tests/data/scenarios/carrier-sense.toml", {}, ()),
+    "broch": Case(TEXTBOOK, BROCH, (TWO_MEGABITS,)),
+    "overload": Case(TEXTBOOK, BROCH | {"radio.data_rate": 1e6}, ()),
+    "short-sense": Case(TEXTBOOK, BROCH | OUR_DEFAULTS, (TWO_MEGABITS, NO_RTS, SHORT_SENSE)),
+}
+
 FLOW = """
 set udp_({flow}) [new Agent/UDP]
 set null_({flow}) [new Agent/Null]
@@ -75,29 +83,31 @@ class Result(NamedTuple):
     delay: float  # ms, the mean
 
 
-def write_inputs(folder: Path, seed: int) -> None:
-    """Write the movement and the traffic in ns-2's formats, and our scenario, which names both."""
-    model = {"model": "random_waypoint", "area": list(AREA), "speed": [1, 20], "pause": 0}
-    generator = {"run": {"duration": DURATION, "seed": seed}, "hosts": {"count": HOSTS}, "mobility": model}
-    mobility.write(topologies.build(generator).movement(), folder / "movement.tcl", "ns2")
-    rng = random.Random(seed)
-    ends = rng.sample(range(HOSTS), 2 * FLOWS)
+def write_inputs(folder: Path, case: Case, scenario: topologies.Scenario) -> None:
+    """Write the scenario's movement in ns-2's format, and its traffic file or else one with random flows."""
+    mobility.write(scenario.movement(), folder / "movement.tcl", "ns2")
+    if scenario.traffic_file is not None:
+        shutil.copy(case.scenario.with_name(scenario.traffic_file.name), folder / "traffic.tcl")
+        return
+    run = scenario.run
+    rng = random.Random(run.seed)
+    ends = rng.sample(range(len(scenario.names)), 2 * FLOWS)
     flows = [
         FLOW.format(
             flow=flow,
             source=ends[2 * flow],
             destination=ends[2 * flow + 1],
             start=rng.uniform(1, LATEST_START),
-            stop=DURATION - DEADLINE,
+            stop=run.duration - run.deadline,
         )
         for flow in range(FLOWS)
     ]
     (folder / "traffic.tcl").write_text("".join(flows))
-    (folder / "scenario.toml").write_text(SCENARIO)
 
 
-def run_ns2(folder: Path) -> Result:
-    arguments = [HOSTS, *AREA, DURATION, "movement.tcl", "traffic.tcl", "trace"]
+def run_ns2(folder: Path, scenario: topologies.Scenario, tcl: Sequence[str]) -> Result:
+    run = scenario.run
+    arguments = [len(scenario.names), AREA, AREA, run.duration, run.seed, "movement.tcl", "traffic.tcl", "trace", *tcl]
     subprocess.run(["ns", SCRIPT, *map(str, arguments)], cwd=folder, check=True, capture_output=True)
     sent_at: dict[str, float] = {}
     delays: dict[str, float] = {}
@@ -110,31 +120,40 @@ def run_ns2(folder: Path) -> Result:
                 delays.setdefault(packet, float(time) - sent_at[packet])
             case ["s" | "f", _, _, "RTR", _, _, "AODV", *_]:
                 routing_packets += 1
-    in_time = [delay for delay in delays.values() if delay <= DEADLINE]
+    in_time = [delay for delay in delays.values() if delay <= run.deadline]
     return Result(100 * len(in_time) / len(sent_at), routing_packets / len(in_time), 1000 * mean(in_time))
 
 
-def run_ours(folder: Path, seed: int, values: Sequence[str] = ()) -> Result:
-    numbers = measure_scenario(scenarios.load(folder / "scenario.toml", list(values), {"run.seed": seed}))["numbers"]
+def run_ours(scenario: topologies.Scenario) -> Result:
+    numbers = measure_scenario(scenario)["numbers"]
     return Result(100 * numbers["ratio"], numbers["routing_load"], 1000 * numbers["latency_mean"])
 
 
-def compare(seed: int, values: Sequence[str] = ()) -> tuple[Result, Result]:
+def compare(case: Case, seed: int, values: Sequence[str] = (), tcl: Sequence[str] = ()) -> tuple[Result, Result]:
     """Return the results of ns-2, and ours."""
+    overrides = case.overrides | {"run.seed": seed}
+    scenario = topologies.load(case.scenario, overrides)
     with tempfile.TemporaryDirectory() as name:
-        write_inputs(Path(name), seed)
-        return run_ns2(Path(name)), run_ours(Path(name), seed, values)
+        folder = Path(name)
+        write_inputs(folder, case, scenario)
+        theirs = run_ns2(folder, scenario, [*case.tcl, *tcl])
+        overrides["workload.flows"] = str(folder / "traffic.tcl")
+        overrides |= assignments(list(values), "radio.retries=3")
+        return theirs, run_ours(topologies.load(case.scenario, overrides))
 
 
 def main() -> None:
     parser = argparse.ArgumentParser()
+    parser.add_argument("case", choices=CASES)
     parser.add_argument("--seeds", type=int, nargs="+", default=SEEDS)
     parser.add_argument("--set", action="append", default=[], dest="values")
+    parser.add_argument("--tcl", action="append", default=[])
     parser.add_argument("--write", action="store_true")
     args = parser.parse_args()
     if not shutil.which("ns"):
         parser.error("found no `ns`; install Debian's package ns2")
-    theirs, ours = zip(*(compare(seed, args.values) for seed in args.seeds), strict=True)
+    pairs = [compare(CASES[args.case], seed, args.values, args.tcl) for seed in args.seeds]
+    theirs, ours = zip(*pairs, strict=True)
     rows = []
     for column, (quantity, digits) in enumerate((("delivered, %", 1), ("routing load", 2), ("mean delay, ms", 0))):
         for name, results in (("ns-2", theirs), ("`aodv`", ours)):
@@ -145,7 +164,7 @@ def main() -> None:
     )
     print(text, end="")
     if args.write:
-        measured.write(PAGE, COMMAND, text)
+        measured.write(PAGE, f"benchmarks/protocols/bench_ns2.py {args.case} --write", text)
 
 
 if __name__ == "__main__":

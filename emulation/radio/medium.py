@@ -21,6 +21,7 @@ from roamcast.emulation.radio.frame import Frame, Transmission
 from roamcast.emulation.radio.neighborhood import Neighborhood
 from roamcast.emulation.radio.propagation import Locator, LogDistance, UnitDisk
 from roamcast.emulation.radio.sinr import SinrChannel
+from roamcast.emulation.radio.threshold import ThresholdChannel
 from roamcast.emulation.scheduler import Scheduler
 from roamcast.mobility import Movement
 from roamcast.node.schema.ieee80211 import OVERHEAD_BYTES
@@ -140,7 +141,10 @@ class Medium:
         self._lossless = self.neighborhood.lossless
         self._channel: Channel
         if isinstance(radio, LogDistanceRadio) and isinstance(self._propagation, LogDistance):
-            self._channel = SinrChannel(radio, self._propagation, self.neighborhood, self._backoffs, seed)
+            if radio.carrier_sense_threshold is None:
+                self._channel = SinrChannel(radio, self._propagation, self.neighborhood, self._backoffs, seed)
+            else:
+                self._channel = ThresholdChannel(radio, self._propagation, self.neighborhood, self._backoffs, seed)
         else:
             self._channel = DiskChannel(radio, self.neighborhood, self._backoffs)
         for host in off:

@@ -177,6 +177,8 @@ class LogDistance:
         self._rows: dict[int, _Row] = {}
         spread = math.hypot(self._sigma, self.fading.deviation)
         weakest = min(self._sensitivity - TAIL * spread, radio.noise_floor - NEGLIGIBLE)
+        if radio.carrier_sense_threshold is not None:
+            weakest = min(weakest, radio.carrier_sense_threshold - TAIL * spread)
         self._weakest = weakest  # dBm
         self._reliable = max(self._sensitivity, radio.unicast_sensitivity) - self.fading.quantile(RESIDUAL_LOSS) + 1.0
         self._limits: dict[tuple[int, int], tuple[float, float]] = {}  # the link table's lowest and highest dBm

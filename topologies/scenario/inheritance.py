@@ -108,7 +108,8 @@ def _changes_system(base: Mapping[str, Any], overlay: Mapping[str, Any]) -> bool
 def _shared_keys(key: str, overlay: Mapping[str, Any]) -> list[str]:
     """Return the keys that [radio] or [mobility] inherits from a table with another model."""
     if key == "radio":
-        return [*AnyRadio.model_fields, "range"]
+        ranges = ["range"] if overlay.get("model") == "unit_disk" else ["range", "carrier_sense_range"]
+        return [*AnyRadio.model_fields, *ranges]
     model = MODELS.get(kind_of(dict(overlay)) or "")
     fields = model.model_fields if model else {}
     inherited_pairs = [

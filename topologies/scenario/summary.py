@@ -33,6 +33,7 @@ def derived_values(scenario: Scenario) -> Iterator[str]:
         broadcast = half_range(radio, radio.broadcast_sensitivity)
         unicast = half_range(radio, radio.unicast_sensitivity)
         yield f"in the open, half of the broadcasts reach {broadcast:.0f} m and half of the unicasts {unicast:.0f} m"
+    yield from carrier_sense_summary(scenario)
     if scenario.naming.is_ambiguous:
         yield f"records and captures use ids, not names: {scenario.naming.example()}"
     yield from traffic_file_summary(scenario)
@@ -40,6 +41,18 @@ def derived_values(scenario: Scenario) -> Iterator[str]:
     yield from churn_trace_summary(scenario)
     yield from overridden_defaults(scenario)
     yield from _stabilization_time(scenario)
+
+
+def carrier_sense_summary(scenario: Scenario) -> Iterator[str]:
+    """Yield a line on radio.carrier_sense_range, if the scenario's medium applies one."""
+    radio = scenario.radio
+    if not isinstance(radio, LogDistanceRadio) or scenario.run.world == "mininet":
+        return
+    if (threshold := radio.carrier_sense_threshold) is not None:
+        yield (
+            f"carrier sense reaches {radio.carrier_sense_range:g} m in the open ({threshold:.1f} dBm), "
+            "and frames collide by ns-2's rules"
+        )
 
 
 def link_file_summary(scenario: Scenario) -> Iterator[str]:

@@ -31,7 +31,7 @@ NET_DIAMETER = 35  # Hops of the longest route.
 NODE_TRAVERSAL_TIME = 0.04  # Seconds per hop, estimated conservatively.
 NET_TRAVERSAL_TIME = 2 * NODE_TRAVERSAL_TIME * NET_DIAMETER
 PATH_DISCOVERY_TIME = 2 * NET_TRAVERSAL_TIME
-TTL_START, TTL_INCREMENT, TTL_THRESHOLD = 1, 2, 7  # Hops of the expanding ring.
+TTL_INCREMENT, TTL_THRESHOLD = 2, 7  # Hops of the expanding ring, whose TTL_START is a setting.
 TIMEOUT_BUFFER = 2  # Hops by which a ring's timeout allows for congestion.
 RREQ_RETRIES = 2  # Further requests after the first one to the whole network.
 BLACKLIST_TIMEOUT = RREQ_RETRIES * NET_TRAVERSAL_TIME
@@ -116,6 +116,7 @@ class Aodv(MeshStrategy):
 
     def on_start(self) -> None:
         self.route_timeout: float = self.parameters.aodv_route_timeout
+        self.ttl_start: int = self.parameters.aodv_ttl_start
         self.sequence = 0
         self.request_id = 0
         self.routes: BoundedDict[int, Route] = BoundedDict(MAX_ENTRIES)
@@ -204,7 +205,7 @@ class Aodv(MeshStrategy):
         buffer = deque([event], maxlen=MAX_BUFFERED)
         self.buffers.put(destination, buffer)
         old = self.known_route(destination)
-        self.send_request(destination, buffer, old.hop_count + TTL_INCREMENT if old else TTL_START, 0)
+        self.send_request(destination, buffer, old.hop_count + TTL_INCREMENT if old else self.ttl_start, 0)
 
     def send_request(self, destination: int, buffer: deque[Event], ttl: int, retries: int) -> None:
         """Send the next request of the discovery that `buffer` belongs to, unless that has ended."""
@@ -330,5 +331,6 @@ def to_ms(seconds: float) -> int:
     return round(1000 * seconds)
 
 
-# A copy of this file is a plug-in with this name.
-PARTS = {"strategy": {"my_aodv": {"part": Aodv, "doc": "a variant of AODV", "keys": ["aodv_route_timeout"]}}}
+# A copy of this file is a plug-in with these settings and this name.
+KEYS = ["aodv_route_timeout", "aodv_ttl_start"]
+PARTS = {"strategy": {"my_aodv": {"part": Aodv, "doc": "a variant of AODV", "keys": KEYS}}}

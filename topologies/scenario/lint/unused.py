@@ -56,8 +56,11 @@ def _unused_keys(scenario: Scenario) -> Iterator[tuple[str, tuple[str, ...], str
         yield "radio", ("fading",), "log-normal fading, which radio.nakagami_m replaces"
     if scenario.radio.loss and (links := scenario.link_table()) and links.complete and not links.has_path_loss:
         yield "radio", ("loss",), "links that have no delivery ratio of their own"
+    sense_range = ("carrier_sense_range",) if hasattr(scenario.radio, "carrier_sense_range") else ()
+    if not scenario.radio.carrier_sense:
+        yield "radio", sense_range, "carrier sense (radio.carrier_sense = false)"
     if scenario.run.world == "mininet":
-        names = ("retries", "queue", "carrier_sense")
+        names = ("retries", "queue", "carrier_sense", *sense_range)
         yield "radio", names, "Roamcast's medium, which Mininet-WiFi replaces with wmediumd"
     if scenario.churn and scenario.churn.trace:
         yield "churn", ("uptime", "downtime", "distribution", "shape"), "random churn, which churn.trace replaces"

@@ -96,6 +96,13 @@ class LogDistanceRadio(AnyRadio):
     range: float | None = Field(
         None, ge=1e-2, le=1e6, description="m: sets tx_power so that half of the broadcasts reach this far in the open"
     )
+    carrier_sense_range: float | None = Field(
+        None,
+        ge=1e-2,
+        le=1e6,
+        description="m: hosts defer to senders this far away, and frames collide by "
+        "[ns-2's rules](../concepts/radio.md#carrier-sense-range); ns-2 has 550",
+    )
     reference_loss: float = Field(46.7, ge=0, le=200, description="dB: path loss at reference_distance")
     reference_distance: float = Field(
         1.0, ge=1e-3, le=1e4, description="m: distance up to which the loss does not grow"
@@ -153,6 +160,13 @@ class LogDistanceRadio(AnyRadio):
     def noise_floor(self) -> float:
         """The noise power, in dBm."""
         return self.sensitivity - NOISE_MARGIN
+
+    @property
+    def carrier_sense_threshold(self) -> float | None:
+        """The power (dBm) that half of the frames have at `carrier_sense_range`, or None if no such range applies."""
+        if self.carrier_sense_range is None or not self.carrier_sense:
+            return None
+        return self.broadcast_sensitivity + self.tx_power - self.power_for(self.carrier_sense_range)
 
     @property
     def broadcast_sensitivity(self) -> float:

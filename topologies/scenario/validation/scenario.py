@@ -11,8 +11,10 @@ from roamcast.mobility.models import Model
 from roamcast.node.schema import config
 from roamcast.node.schema.plugins import PARTS
 from roamcast.topologies.scenario.errors import Finding, format_problem, show
+from roamcast.topologies.scenario.lint.radio import half_range
 from roamcast.topologies.scenario.scenario import Scenario
 from roamcast.topologies.scenario.schema.mobility import NoPositions, PluginModel, Trace
+from roamcast.topologies.scenario.schema.radio import LogDistanceRadio
 from roamcast.topologies.scenario.validation import (
     churn,
     faults,
@@ -124,6 +126,17 @@ def _check_radio(scenario: Scenario) -> Iterator[Finding]:
         seen.add((link.from_, link.to))
 
 
+def _check_carrier_sense_range(scenario: Scenario) -> Iterator[Finding]:
+    radio = scenario.radio
+    if not isinstance(radio, LogDistanceRadio) or radio.carrier_sense_range is None:
+        return
+    sensitivity = min(radio.broadcast_sensitivity, radio.unicast_sensitivity)
+    reception_range = round(half_range(radio, sensitivity), 2)
+    if radio.carrier_sense_range < reception_range - 0.01:
+        found = f"{radio.carrier_sense_range:g} m, but frames are received up to {reception_range:g} m"
+        yield "radio.carrier_sense_range", found, "use at least that distance; ns-2 has 2.2 times as much"
+
+
 def _check_link_table(scenario: Scenario, table: LinkTable) -> Iterator[Finding]:
     if table.has_path_loss and scenario.radio.model == "unit_disk":
         hint = (
@@ -156,6 +169,7 @@ _CHECKS = (  # each check with the tables that it reads
     (groups.check_groups, {"groups", "hosts", "run"}),
     (mobility.check, {"mobility", "hosts", "groups", "run"}),
     (_check_radio, {"radio", "hosts"}),
+    (_check_carrier_sense_range, {"radio"}),
     (node.check, {"node", "radio"}),
     (node.check_overrides, {"node", "hosts", "groups"}),
     (stabilization.check_lease, {"node", "hosts", "workload", "mobility", "groups", "radio"}),

@@ -6,8 +6,9 @@ from roamcast.node.strategies.baselines.aodv import RouteError, RouteReply, Rout
 from tests.node.support.strategies.baseline_world import BaselineWorld
 
 
-def network(hosts, *chains):
-    return BaselineWorld("aodv", hosts, *chains, subscribers={host: f"to = {host}" for host in range(hosts)})
+def network(hosts, *chains, **config):
+    subscribers = {host: f"to = {host}" for host in range(hosts)}
+    return BaselineWorld("aodv", hosts, *chains, subscribers=subscribers, **config)
 
 
 def own_requests(world, host):
@@ -37,6 +38,14 @@ def test_a_search_for_an_absent_host_widens_backs_off_and_drops_its_events():
     world.link(1, 2)
     world.send(0, to=2)
     assert world.delivered[2] == [1]
+
+
+@pytest.mark.parametrize(("first", "rings"), [(5, [5, 7, 35, 35, 35]), (35, [35, 35, 35])])
+def test_the_first_ring_is_a_setting(first, rings):
+    world = network(3, (0, 1), aodv_ttl_start=first)
+    for _ in range(2):
+        world.send(0, wait=30, to=2)
+    assert [request.ttl for request in own_requests(world, 0)] == 2 * rings
 
 
 def test_a_node_with_a_fresh_route_replies_for_the_destination():
