@@ -35,7 +35,7 @@ from roamcast.analysis.io.run import Run
 from roamcast.analysis.io.schema import arrow_schema
 from roamcast.analysis.spark.parquet import read_parquet
 from roamcast.analysis.spark.shipping import ship
-from roamcast.mobility import plugins
+from roamcast.util.metric_plugins import METRIC_PLUGINS
 from roamcast.util.stages import PROGRESS, stage
 
 _FILE_ORDER = [(column, "ascending") for column in ("node", "block", "row")]
@@ -66,9 +66,9 @@ def analyse_large_run(
         return {"digest": _save(tables, parse_splits(partitions[part], tables, part, uptime.max_report_gap(run)))}
 
     def build_network(_: int) -> dict[str, Any]:
-        from roamcast.analysis import stages
         from roamcast.analysis.io.ingest import merge_partitions
         from roamcast.analysis.network import uptime
+        from roamcast.analysis.pipeline import stages
 
         summaries = [_load(tables, row.digest) for row in parsed]
         ingest = merge_partitions(partitions, summaries, tables, uptime.max_report_gap(run))
@@ -89,7 +89,7 @@ def analyse_large_run(
         staged, written = _write_signals(spark, captures, network.digest, tables) if captures else ([], [])
 
     def evaluate(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
-        from roamcast.analysis import stages
+        from roamcast.analysis.pipeline import stages
 
         task = TaskContext.get()
         assert task is not None
@@ -98,7 +98,7 @@ def analyse_large_run(
         yield pa.record_batch({"digest": [_save(tables, result)]})
 
     def commit(_: int) -> dict[str, Any]:
-        from roamcast.analysis import driver, stages
+        from roamcast.analysis.pipeline import driver, stages
 
         history = _load(tables, network.digest)
         signals = signal.summarize(history.run, captures, staged, written)
@@ -154,7 +154,7 @@ def _split_by_kind(batches: list[pa.RecordBatch]) -> Iterator[tuple[str, pa.Tabl
 
 def _run_tasks(spark: SparkSession, count: int, function: Callable[[int], dict[str, Any]], schema: str) -> list[Row]:
     """Call `function` with each index below `count`, in a task of its own. Return the rows in that order."""
-    shipped: Callable[[int], dict[str, Any]] = ship(spark, lambda index, root: function(index), [plugins.METRICS])
+    shipped: Callable[[int], dict[str, Any]] = ship(spark, lambda index, root: function(index), [METRIC_PLUGINS])
 
     def apply(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
         for index in (index for batch in batches for index in batch["id"].to_pylist()):
