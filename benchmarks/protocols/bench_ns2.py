@@ -26,7 +26,6 @@ PAGE = measured.ROOT / "docs/results/ns2.md"
 SCRIPT = Path(__file__).with_name("aodv.tcl")
 TEXTBOOK = measured.ROOT / "topologies/ns2-defaults.toml"
 SEEDS = (1, 2, 3, 4, 5)
-FLOWS = 10
 # The flows start within this many seconds.
 LATEST_START = 20
 # ns-2 refuses positions outside its area, which is this many meters wide and deep.
@@ -57,7 +56,7 @@ CASES = {
     "textbook": Case(TEXTBOOK, {}, ()),
     "fixed-files": Case(measured.ROOT / "tests/data/scenarios/carrier-sense.toml", {}, ()),
     "broch": Case(TEXTBOOK, BROCH, (TWO_MEGABITS,)),
-    "overload": Case(TEXTBOOK, BROCH | {"radio.data_rate": 1e6}, ()),
+    "overload": Case(TEXTBOOK, BROCH | {"run.duration": 70, "workload.flows": {"count": 25}}, (TWO_MEGABITS,)),
     "short-sense": Case(TEXTBOOK, BROCH | OUR_DEFAULTS, (TWO_MEGABITS, NO_RTS, SHORT_SENSE)),
 }
 
@@ -91,7 +90,8 @@ def write_inputs(folder: Path, case: Case, scenario: topologies.Scenario) -> Non
         return
     run = scenario.run
     rng = random.Random(run.seed)
-    ends = rng.sample(range(len(scenario.names)), 2 * FLOWS)
+    count = scenario.workload.flows[0].count
+    ends = rng.sample(range(len(scenario.names)), 2 * count)
     flows = [
         FLOW.format(
             flow=flow,
@@ -100,7 +100,7 @@ def write_inputs(folder: Path, case: Case, scenario: topologies.Scenario) -> Non
             start=rng.uniform(1, LATEST_START),
             stop=run.duration - run.deadline,
         )
-        for flow in range(FLOWS)
+        for flow in range(count)
     ]
     (folder / "traffic.tcl").write_text("".join(flows))
 
