@@ -1,4 +1,10 @@
 -- Delivery and latency metrics per run, `dimension` and `bin`, as in `plot --over`. Only the dimension time has `goodput`.
+-- expected: the number of expected pairs in the bin
+-- delivered: those that were delivered in time
+-- bound: [0 to 1] the share of the pairs that a radio path could have served in time; null if radio links are unknown
+-- dimension: the quantity that is divided into bins
+-- bin: the bin's label
+-- low: [as the dimension] the bin's lower edge; null for the bin of unknown values
 WITH valued AS (  -- rounded, so that a value on an edge always falls into the upper bin
     SELECT *, 'time' AS dimension, round(published, 9) AS value FROM expected_deliveries
     UNION ALL SELECT *, 'speed', speed FROM expected_deliveries
