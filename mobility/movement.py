@@ -115,7 +115,7 @@ class Movement:
 
     def summary(self, with_speed: bool = True) -> str:
         """Return one line on the hosts, duration, area and mean speed, followed by the cleaning and assumptions."""
-        facts = [f"{len(self):,} host{'s' * (len(self) != 1)}", f"{round(self.duration, 3):.15g} s"]
+        facts = [f"{len(self):,} host{'s' * (len(self) != 1)}", f"{round(self.end, 3):.15g} s"]
         if self.link_table is not None and self.link_table.complete:
             del facts[1]
         elif self.links is not None and self.is_graph:
@@ -127,8 +127,7 @@ class Movement:
             width, depth = np.ptp(np.concatenate(paths), axis=0)
             facts.append(f"{width:.0f} x {depth:.0f} m")
             if with_speed and (speed := self.mean_speed()) is not None:
-                period = f" in the first {self.end:.0f} s" if self.tail else ""
-                facts.append(f"mean speed {speed:.3g} m/s{period}")
+                facts.append(f"mean speed {speed:.3g} m/s")
         if self.link_table is not None:
             facts.append(self.link_table.summary())
         return "; ".join((", ".join(facts), *self.assumptions))

@@ -155,7 +155,8 @@ def check_runs(runs: Runs) -> list[Diagnostic]:
     by_code: dict[str, dict[Diagnostic, list[RunSummary]]] = defaultdict(lambda: defaultdict(list))
     for run in runs:
         for item in run.diagnostics:
-            by_code[item.code][item].append(run)
+            if item.code != "unused-key" or not _is_used_elsewhere(item.key, runs):
+                by_code[item.code][item].append(run)
     diagnostics = []
     for code, items in by_code.items():
         for item, affected in list(items.items())[:MAX_REPEATS]:
@@ -168,6 +169,13 @@ def check_runs(runs: Runs) -> list[Diagnostic]:
         listed = ", ".join(f"{version} ({run})" for version, run in versions.items())
         diagnostics.append(Diagnostic("mixed-runs", "", f"the runs were made by different versions: {listed}"))
     return diagnostics
+
+
+def _is_used_elsewhere(key: str, runs: Runs) -> bool:
+    """Return whether all runs have the same value of a key, and some use it, as only AODV uses AODV's timers."""
+    if any(run.value(key) != runs[0].value(key) for run in runs):
+        return False
+    return any(("unused-key", key) not in {(item.code, item.key) for item in run.diagnostics} for run in runs)
 
 
 def check_validity(runs: Runs) -> list[Diagnostic]:

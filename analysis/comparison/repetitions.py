@@ -15,7 +15,7 @@ from dataclasses import replace
 from roamcast.analysis.comparison.groups import RunGroup, Runs, factors, partition, varying_keys
 from roamcast.analysis.errors import AnalysisError
 from roamcast.diagnostics import Diagnostic
-from roamcast.topologies.scenario.file_names import SEED, placeholders
+from roamcast.topologies.scenario.file_names import NO_CHURN, SEED, placeholders
 from roamcast.topologies.scenario.keys import PATH_KEYS
 
 # Fewer files than this are different situations rather than repetitions of one.
@@ -27,14 +27,14 @@ MAX_SEED_ERROR = 2.0
 def pool_files(runs: Runs, named: Sequence[str]) -> Runs:
     """Return the runs with their input files as repetitions, except for files that the keys `named` select.
 
-    Without `named`, files stay settings of their own, unless each has a single seed and another key varies too.
+    Without `named`, only traces of movement are pooled, and only if each has a single seed and another key varies.
     """
     file_keys = [key for key in varying_keys(runs) if key not in named and _names_single_files(runs, key)]
     if not file_keys:
         return runs
     others = factors(runs, file_keys)
     has_one_seed = len(partition(runs, factors(runs))) == len(runs)
-    if not named and not (others and has_one_seed):
+    if not named and not (others and has_one_seed and "mobility.trace" in file_keys):
         return runs
     labels = ["label"] if all(run.has_label for run in runs) else []
     points = partition(runs, [*named, *others, *labels])
@@ -94,4 +94,6 @@ def _standard_error(group: RunGroup, metric: str) -> float:
 
 def _names_single_files(runs: Runs, key: str) -> bool:
     names = [run.value(key) for run in runs]
-    return key in PATH_KEYS and all(isinstance(name, str) and not placeholders(name) for name in names)
+    if key not in PATH_KEYS or NO_CHURN in names:  # a baseline is no repetition
+        return False
+    return all(isinstance(name, str) and not placeholders(name) for name in names)

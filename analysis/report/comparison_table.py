@@ -264,7 +264,9 @@ def _notes(comparisons: Sequence[Comparison]) -> Iterator[str]:
         return
     baselines = [block[0].group.label for block in blocks(comparisons)]
     baseline = "the first setting of each block" if baselines[1:] else baselines[0]
-    yield f"Compared with {baseline} ({' or '.join(tests)}, Holm's correction for {comparisons[0].test_count} tests):"
+    count = comparisons[0].test_count
+    correction = f", Holm's correction for {count} tests" if count > 1 else ""
+    yield f"Compared with {baseline} ({' or '.join(tests)}{correction}):"
     verdicts = {row.verdict for comparison in comparisons for row in comparison.rows}
     yield from (f"  {mark} {legend}" for verdict, (mark, legend) in _MARKS.items() if verdict in verdicts)
     unpaired = [set(one.left.seeds) & set(one.right.seeds) for one in comparisons if not one.paired]

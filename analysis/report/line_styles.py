@@ -44,7 +44,7 @@ PROTOCOLS = {
     "odmrp": LineStyle("#0f766e", "h", DASHES[6]),
 }
 # For the other protocols, and for further variants of one.
-_SPARE = tuple(map(LineStyle, ("#db2777", "#8c6d00", "#b5b500", "#7c2d12", "#818cf8", "#14b8a6"), "p*hd+H", DASHES[2:]))
+_SPARE = tuple(map(LineStyle, ("#4d7c0f", "#8c6d00", "#b5b500", "#7c2d12", "#818cf8", "#14b8a6"), "p*hd+H", DASHES[2:]))
 RunStyles = Mapping[str, LineStyle]  # by run_id
 
 

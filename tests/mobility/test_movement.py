@@ -52,4 +52,4 @@ def test_there_is_no_mean_speed_without_positions_time_or_hosts():
 def test_the_summary_gives_the_mean_speed_on_request_and_the_time_that_it_covers():
     assert movement(WALK).summary(with_speed=False) == "1 host, 10 s, 30 x 40 m"
     assert movement(WALK).summary() == "1 host, 10 s, 30 x 40 m, mean speed 5 m/s"
-    assert movement(WALK, tail=4).summary() == "1 host, 10 s, 30 x 40 m, mean speed 5 m/s in the first 6 s"
+    assert movement(WALK, tail=4).summary() == "1 host, 6 s, 30 x 40 m, mean speed 5 m/s"

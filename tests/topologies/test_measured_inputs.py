@@ -1,5 +1,7 @@
 """Measured inputs whose values are easy to read, but whose meaning depends on their source's rules."""
 
+import re
+
 import pytest
 
 from roamcast import topologies
@@ -83,7 +85,7 @@ def test_check_and_run_describe_the_replayed_part_of_a_trace(command, line):
 
 
 def test_the_mean_speed_of_a_generated_trace_leaves_out_the_last_legs():
-    assert "mean speed 9.54 m/s in the first 100 s" in load("slow-last-leg").trace().summary()
+    assert re.search(r" 100 s, .*mean speed 9.54 m/s", load("slow-last-leg").trace().summary())
 
 
 def test_equal_flows_have_equal_goodput_whenever_they_start():

@@ -86,11 +86,23 @@ def merge_and_name_files(
         for key, table, last in file_names.path_values(layer):
             # The paths of a shipped example were made absolute, whereas overrides are relative to the user's folder.
             owners[key] = examples.locate(path) if Path(table[last]).is_absolute() else path
+    if _has_count_of_replaced_model(layers, owners.get("mobility.trace")):
+        tables["hosts"].pop("count", None)
     run = tables.get("run")
     seed = Run.model_fields["seed"].default
     if isinstance(run, dict):
         seed = run.get("seed", seed)
     return tables, file_names.resolve(tables, owners, {**placeholders, file_names.SEED: seed})
+
+
+def _has_count_of_replaced_model(layers: Sequence[tuple[Path, Tables]], trace_owner: Path | None) -> bool:
+    """Return whether hosts.count comes from a base whose mobility model another file replaces with a trace."""
+    for path, layer in layers:
+        if isinstance(layer.get("hosts"), dict) and "count" in layer["hosts"]:
+            mobility = layer.get("mobility")
+            has_model = isinstance(mobility, dict) and "trace" not in mobility
+            return has_model and trace_owner not in (None, path, examples.locate(path))
+    return False
 
 
 def build(tables: dict[str, Any], path: Path = Path("scenario"), replaced_lists: Sequence[str] = ()) -> Scenario:

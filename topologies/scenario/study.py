@@ -369,8 +369,16 @@ class _SettingBuilder:
         self._check_parameters([values for _, values in settings])
         self._check_files([values for _, values in settings])
         known: dict[str, str] = {}
+        inferred: dict[float, str] = {}  # a trace that gives this duration
         for label, values in settings:
             setting = _setting(label, values, partial(self._scenario, values), self._seeds)
+            if "duration" not in inheritance.merge_layers(self._layers_of(values, self._seeds[0])).get("run", {}):
+                for scenario in setting.scenarios:
+                    inferred.setdefault(scenario.run.duration, scenario.file_names.filled["mobility.trace"])
+            if len(inferred) > 1:
+                ends = " and ".join(f"{name} after {inferred_end:g} s" for inferred_end, name in inferred.items())
+                hint = "give the time for which the traces were generated, so that all runs are equally long"
+                raise ScenarioError.at(self._path, "run.duration", f"nothing, and the traces end: {ends}", hint)
             first = known.setdefault(setting.scenario.model_dump_json(), label)
             if first != label:
                 found = f"two equivalent settings, {show(first)} and {show(label)}: they make the same scenario"

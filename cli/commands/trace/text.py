@@ -56,7 +56,7 @@ def facts(
         "format": format + ("" if movement.links is None else " (contacts, no positions)"),
         "summary": movement.summary(),
         "hosts": f"{len(movement):,} ({names})",
-        "duration": f"{movement.duration:.12g} s"
+        "duration": f"{round(movement.duration, 3):.12g} s"
         + (f" ({movement.duration_source})" if movement.duration_source else ""),
     }
     start, end = period(movement)
@@ -64,6 +64,7 @@ def facts(
         rows["period"] = f"the statistics cover {end - start:.12g} s from {start:.15g} s"
     if movement.tail:
         rows["period"] += ", until the generator stopped"
+        rows["duration"] = f"{end:.12g} s; the last legs end at {movement.duration:.0f} s"
     if movement.end_margin > UNCERTAIN_END * end:
         stop = f"the generator stopped at about {end:.12g} s, and at {end + movement.end_margin:.0f} s at the latest"
         rows["end"] = f"{stop}; set run.duration if you know the time"

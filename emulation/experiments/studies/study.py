@@ -13,6 +13,7 @@ import hashlib
 import json
 import math
 import tomllib
+from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cache
@@ -147,9 +148,14 @@ def _setting_warnings(study: Study, keep: str) -> Iterator[str]:
     """Yield each warning once, and name a setting unless the warning applies to all."""
     warnings = backends.warnings if keep == "tables" else runner.warnings
     labels: dict[str, list[str]] = {}
-    for setting in study.settings:
-        for warning in dict.fromkeys(map(str, warnings(setting.scenario))):
-            labels.setdefault(warning, []).append(setting.label)
+    found = {setting.label: warnings(setting.scenario) for setting in study.settings}
+    unused = Counter(item.key for items in found.values() for item in set(items) if item.code == "unused-key")
+    for label, items in found.items():
+        for item in dict.fromkeys(items):
+            # A key for all settings may serve only some, as AODV's timers do in a comparison with AODV.
+            is_used_elsewhere = item.key not in study.keys and unused[item.key] < len(found)
+            if item.code != "unused-key" or not is_used_elsewhere:
+                labels.setdefault(str(item), []).append(label)
     for warning, (first, *others) in labels.items():
         more = f" and {len(others)} more of {len(study.settings)}" if others else ""
         yield warning if len(others) + 1 == len(study.settings) else f"{warning} (in the setting {show(first)}{more})"

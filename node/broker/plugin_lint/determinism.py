@@ -6,12 +6,13 @@ import ast
 import os
 import random
 from collections.abc import Iterator
+from datetime import date, datetime
 from typing import NamedTuple
 
 from roamcast.node.broker.plugin_lint.scope import Scope
 from roamcast.node.broker.plugin_lint.source import Mistake, Source
 
-_CLOCKS = ("time", "time_ns", "monotonic", "monotonic_ns", "sleep")  # of the module `time`
+_CLOCKS = ("time", "time_ns", "monotonic", "monotonic_ns", "perf_counter", "sleep")  # of the module `time`
 _NUMPY_CONSTRUCTORS = ("default_rng", "RandomState", "SeedSequence", "PCG64", "MT19937", "Philox", "SFC64")
 
 
@@ -34,12 +35,15 @@ def mistakes(source: Source, scopes: list[Scope], services: Services) -> Iterato
                 yield scope.mistake(node, f"{problem}; {remedy}")
     for scope in scopes:
         for node in scope.nodes:
+            if isinstance(node, ast.Call) and _creates_generator(scope, node) and _has_constant_seed(node):
+                problem = f"{ast.unparse(node)} gives every host and every run the same numbers"
+                yield scope.mistake(node, f"{problem}; {remedy}")
             if not isinstance(node, ast.Name | ast.Attribute):
                 continue
             if isinstance(node, ast.Attribute) and _is_generator(scope.value(node.value)):
                 generator = ast.unparse(node.value)
                 yield scope.mistake(node, f"all simulated hosts and runs share the generator {generator}; {remedy}")
-            elif _is_clock(scope.value(node)):
+            elif _is_clock(scope.value(node)) or _reads_date(scope, node):
                 yield scope.mistake(
                     node,
                     f"{ast.unparse(node)} uses the machine's clock, which a simulation does not follow; "
@@ -69,6 +73,13 @@ def _is_clock(value: object) -> bool:
     return _module_of(value) == "time" and getattr(value, "__name__", "") in _CLOCKS
 
 
+def _reads_date(scope: Scope, node: ast.AST) -> bool:
+    if not isinstance(node, ast.Attribute) or node.attr not in ("now", "utcnow", "today"):
+        return False
+    owner = scope.value(node.value)
+    return owner is datetime or owner is date
+
+
 def _is_generator(value: object) -> bool:
     return isinstance(value, random.Random) or _module_of(type(value)).startswith("numpy.random")
 
@@ -87,10 +98,21 @@ def _is_global_generator(value: object) -> bool:
     return (_module_of(value), name) == ("uuid", "uuid4")
 
 
-def _creates_unseeded_generator(scope: Scope, call: ast.Call) -> bool:
+def _creates_generator(scope: Scope, call: ast.Call) -> bool:
     function = scope.value(call.func)
     from_numpy = _module_of(function).startswith("numpy.random")
-    if function is not random.Random and not (from_numpy and getattr(function, "__name__", "") in _NUMPY_CONSTRUCTORS):
-        return False
-    seeds = [*call.args, *(keyword.value for keyword in call.keywords)]
-    return all(isinstance(seed, ast.Constant) and seed.value is None for seed in seeds)
+    return function is random.Random or (from_numpy and getattr(function, "__name__", "") in _NUMPY_CONSTRUCTORS)
+
+
+def _creates_unseeded_generator(scope: Scope, call: ast.Call) -> bool:
+    is_unseeded = all(isinstance(seed, ast.Constant) and seed.value is None for seed in _arguments(call))
+    return is_unseeded and _creates_generator(scope, call)
+
+
+def _has_constant_seed(call: ast.Call) -> bool:
+    seeds = _arguments(call)
+    return bool(seeds) and all(isinstance(seed, ast.Constant) and seed.value is not None for seed in seeds)
+
+
+def _arguments(call: ast.Call) -> list[ast.expr]:
+    return [*call.args, *(keyword.value for keyword in call.keywords)]

@@ -69,3 +69,10 @@ def test_seeds_that_matter_more_than_the_traces_earn_a_warning():
     [warning] = results.chart("latency_mean", x="reconcile").warnings
     assert "give each seed its own file" in str(warning)
     assert warning in results.compare("reconcile", metrics="latency_mean").diagnostics
+
+
+@pytest.mark.parametrize(("files", "by"), [(("none", "a", "b"), "reconcile"), (("a", "b", "c"), ())])
+def test_levels_of_churn_are_not_repetitions(files, by):
+    keys = [{"node.reconcile": protocol, "churn.trace": name} for protocol in PROTOCOLS for name in files]
+    results = Results([run for values in keys for run in samples([0.5], values)])
+    assert len(results.compare(by).comparisons) == 3

@@ -174,6 +174,7 @@ def test_an_action_that_is_called_instead_of_passed_is_refused(tmp_path, hook, e
         ("import numpy as np", "np.random.seed(1)  # !"),
         ("from numpy.random import default_rng", "default_rng().random()  # !"),
         ("", "random.Random().random()  # !"),
+        ("", "self.rng = random.Random(42)  # !"),
         ("", "random.SystemRandom().random()  # !"),
         ("RNG = random.Random(1)", "RNG.random()  # !"),
         ("JITTER = random.random()  # !", "pass"),
@@ -184,8 +185,11 @@ def test_random_numbers_that_ignore_the_seed_are_refused(tmp_path, module, hook)
     assert_refused(tmp_path, source(module, hook=hook), "draw from self.random")
 
 
-def test_the_clock_of_the_machine_is_refused(tmp_path):
-    assert_refused(tmp_path, source(hook="self.heard = time.time()  # !"), "read the time with self.now()")
+@pytest.mark.parametrize("clock", ["time.time()", "time.perf_counter()", "datetime.datetime.now()"])
+def test_the_clock_of_the_machine_is_refused(tmp_path, clock):
+    assert_refused(
+        tmp_path, source("import datetime", hook=f"self.heard = {clock}  # !"), "read the time with self.now()"
+    )
 
 
 @pytest.mark.parametrize(

@@ -160,3 +160,23 @@ def test_trace_generate_writes_the_family_that_its_study_reads(tmp_path):
     for name in ("a-{maxspeed}.movements", "a-{seed}.movements", "a-{pause}-{maxspeed}-{seed}.movements"):
         assert here("trace", "generate", "random_waypoint", name, *options, cwd=tmp_path).returncode == 2
     assert not list(tmp_path.glob("a-*"))
+
+
+def test_a_study_without_a_duration_needs_traces_of_one_length(folder):
+    text = FAMILY.replace(RUN, "") + GRID
+    assert load(folder, text).settings[0].scenario.run.duration == 30
+    (folder / "traces/scen-2.5-2.movements").write_text("0 0 0 40 0 0\n0 5 0 40 5 0\n")
+    with pytest.raises(ScenarioError, match="run.duration: found nothing.*scen-2.5-2.movements after 40 s"):
+        load(folder, text)
+
+
+def test_a_trace_brings_its_own_hosts_to_a_base_with_a_model(folder):
+    (folder / "base.toml").write_text("hosts.count = 1\nmobility.area = [50, 50]")
+    assert len(load(folder, f'base = "base.toml"\n{FAMILY}{GRID}').settings[0].scenario.names) == 2
+    assert len(load(folder, f'base = "base.toml"\nhosts.count = 1\n{FAMILY}{GRID}').settings[0].scenario.names) == 1
+
+
+def test_a_shared_key_that_one_protocol_uses_is_no_mistake(folder):
+    for rival, is_warned in (("aodv", False), ("mpl", True)):
+        (folder / "mine.toml").write_text(FAMILY + "node.aodv_ttl_start = 5\n" + GRID.replace("adaptive", rival))
+        assert ("unused-key" in here("check", "mine.toml", cwd=folder).stderr) == is_warned

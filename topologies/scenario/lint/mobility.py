@@ -11,6 +11,7 @@ from roamcast.diagnostics import Diagnostic
 from roamcast.mobility import FORMATS, Movement, Trajectory
 from roamcast.mobility.lint import check_tail
 from roamcast.mobility.models import Model
+from roamcast.mobility.statistics import period
 from roamcast.topologies.scenario.scenario import Scenario
 from roamcast.topologies.scenario.schema.mobility import PluginModel, Trace
 
@@ -70,7 +71,8 @@ def _check_absences(scenario: Scenario, table: Trace, trace: Movement) -> Iterat
 def _check_replayed_part(scenario: Scenario, trace: Movement) -> Iterator[Diagnostic]:
     """Warn if the run misses all movement of the trace. A trace without any movement is a valid placement."""
     start = min(map(_first_move, trace.trajectories[: len(scenario.names)]))
-    if start < math.inf and min(map(_first_move, scenario.movement().trajectories)) == math.inf:
+    # A trace whose pause lasts to its end is the classic point without movement.
+    if start < period(trace)[1] and min(map(_first_move, scenario.movement().trajectories)) == math.inf:
         hint = f"use mobility.start = {start:.15g}, where the movement begins"
         yield Diagnostic("no-movement", "mobility.start", "no host moves in the replayed part of the trace", hint)
 
