@@ -27,6 +27,7 @@ nav:
       - tutorials/repair-and-handoff.md
       - tutorials/trace-to-figure.md
       - tutorials/mininet-wifi.md
+      - tutorials/pi-in-the-loop.md
       - tutorials/field-test.md
       - tutorials/churn.md
       - tutorials/prophet.md
@@ -45,6 +46,7 @@ nav:
       - how-to/emulate/access-points.md
       - how-to/emulate/vagrant.md
       - how-to/emulate/netns.md
+      - how-to/emulate/real-devices.md
       - how-to/emulate/virtual-time.md
       - how-to/emulate/middleware.md
   - Guides for real hosts:

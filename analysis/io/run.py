@@ -95,9 +95,9 @@ class Run:
 
     @property
     def clocks(self) -> dict[int, float]:
-        """Each field host's largest clock error over its incarnations, inf if unknown. Empty in other worlds."""
+        """Each host's largest clock error over its incarnations, inf if unknown. Empty without real devices."""
         errors: dict[int, float] = {}
-        for clock in self.manifest.get("clocks", ()) if self.world == "field" else ():
+        for clock in self.manifest.get("clocks", ()):
             is_bounded = clock.get("error") is not None and clock.get("method") != "one way"
             errors[clock["node"]] = max(errors.get(clock["node"], 0.0), clock["error"] if is_bounded else math.inf)
         return errors

@@ -87,6 +87,7 @@ def playback_data(result: RunResult) -> Playback:
         "radio": layer("radio links", result.contacts, ["i", "j", "up", "down"]),
         "tree": layer("tree links", result.tree_links, ["i", "j", "up", "down"]),
         "clients": sorted({*run.roaming, *attached["device"].tolist()}),
+        "real": sorted(run.per_host("interface")),
         "attachments": layer("attachments", attached, ["device", "broker", "up", "down"]),
         "broadcasting": layer("broadcasting hosts", suspended, ["node", "up", "down"]),
         "leaders": layer("leader changes", _leader_changes(result.tree_states), ["node", "up", "leader", "repairing"]),

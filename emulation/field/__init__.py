@@ -1,1 +1,3 @@
-"""Real devices: the collection of their logs into a run directory, and their control (fleet/)."""
+"""Real devices: the collection of their logs into a run directory, their control (fleet/), and their part
+in an emulated run (loop/).
+"""

@@ -7,7 +7,6 @@ The links that the nodes observed stand in for a world's radio links, and the ru
 
 from __future__ import annotations
 
-import json
 import math
 import re
 from collections import defaultdict
@@ -32,7 +31,6 @@ from roamcast.emulation.rundir import COMPLETE, RunDirectory
 from roamcast.errors import RoamcastError
 from roamcast.mobility.io.tables import links
 from roamcast.mobility.io.trace import MOVEMENTS
-from roamcast.node import schema
 from roamcast.node.config import NodeConfig
 from roamcast.node.host.recording.logs import rotated_files
 from roamcast.node.schema.duplicate_records import LOG_WRITER_KINDS
@@ -341,13 +339,9 @@ def _write_logs(
             if name not in histories:
                 histories[name] = History(log.node, record["t"], record["t"])
             histories[name].add(record)
-            file.write(_line(record))
+            file.write(logs.format_line(record))
         file.flush()
     return list(histories.values())
-
-
-def _line(record: Record) -> str:
-    return json.dumps(record, separators=(",", ":"), ensure_ascii=False) + "\n"
 
 
 def _in_run_time(
@@ -358,7 +352,7 @@ def _in_run_time(
         observed = timing.observations[name]
         local = min(max(timing.suspensions.time(name, record["t"]), observed.first), observed.last)
         record["t"] = max(round(clocks[name].run_time(local), 6), 0.0)
-        if _has_publication_time(record):
+        if logs.has_publication_time(record):
             event = record["event"]
             publisher, t = timing.published.get(event, (logs.publisher(event), record["published"]))
             if publisher in clocks:
@@ -367,12 +361,6 @@ def _in_run_time(
                 if record["kind"] == "delivered" and event in timing.published:
                     record["t"] = max(record["t"], record["published"])  # clock error must not make latency negative
         yield name, record
-
-
-def _has_publication_time(record: Record) -> bool:
-    """Return whether a record states when its event was published. Fields outside the schema are not validated."""
-    kind = schema.records().get(record["kind"])
-    return kind is not None and "published" in kind.fields and record.get("published") is not None
 
 
 def _run_table(name: str, duration: float, scenario: Scenario | None, has_scenario_time: bool) -> Tables:
@@ -402,7 +390,7 @@ def _write_replay(
     notes: list[str],
 ) -> bool:
     """Write the observed links and the scenario that replays them. Return whether it can run. Appends to `notes`."""
-    (out / "world.jsonl").write_text("".join(map(_line, observed.world_records())))
+    (out / "world.jsonl").write_text("".join(map(logs.format_line, observed.world_records())))
     links.write(observed.table, names, out / links.LINKS)
     first, last = tables["run"]["window"]
     if first == last:  # the walk was too short, which has a note already

@@ -212,6 +212,17 @@ def publisher(event: str) -> IncarnationId:
     return source, epoch
 
 
+def has_publication_time(record: Record) -> bool:
+    """Return whether a record states when its event was published. Fields outside the schema are not validated."""
+    kind = schema.records().get(record["kind"])
+    return kind is not None and "published" in kind.fields and record.get("published") is not None
+
+
+def format_line(record: Record) -> str:
+    """Return a record as a line of a run directory's log."""
+    return json.dumps(record, separators=(",", ":"), ensure_ascii=False) + "\n"
+
+
 def is_interleaved(stray_lines: int, total: int) -> bool:
     """Return whether there are too many stray lines to blame on damage rather than on a second writer."""
     return stray_lines >= max(3, 0.02 * total)

@@ -9,6 +9,7 @@ import socket
 import struct
 
 from roamcast.emulation.linux.kernel import Unsupported
+from roamcast.node.host.network import nl80211
 
 SOL_PACKET = 263
 PACKET_ADD_MEMBERSHIP = 1
@@ -39,3 +40,12 @@ def open_port(interface: str) -> int:
         ) from None
     sock.setblocking(False)
     return sock.detach()
+
+
+def is_radio(interface: str) -> bool:
+    """Return whether an interface is an 802.11 radio."""
+    try:
+        nl80211.cell(socket.if_nametoindex(interface))
+    except OSError:
+        return False
+    return True

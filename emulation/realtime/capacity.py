@@ -48,7 +48,7 @@ def forecast(scenario: Scenario, movement: Movement, speed: float | None = None)
     hosts = len(movement)
     node = scenario.node
     beacons = 1.0 / (node.hello_interval * node.time_scale)
-    nodes = sum(scenario.hosts.runs_node(host) for host in range(hosts))
+    nodes = sum(scenario.hosts.emulates_node(host) for host in range(hosts))
     sent = nodes * (
         beacons + LEADER_SHARE / (node.leader_interval * node.time_scale) + EVENT_SHARE * events(scenario, hosts)
     )

@@ -249,7 +249,7 @@ class Interfaces:
             f"{self._name(host)} was without its address {ipaddress.ip_address(address)} from {since:.1f} s to "
             + ("the end" if until is None else f"{until:.1f} s")
         )
-        if len(address) == 4 and self._plan.scenario.hosts.runs_node(host):
+        if len(address) == 4 and self._plan.scenario.hosts.emulates_node(host):
             self._disturbances.append(f"{message}: its node could not receive")
         else:
             self._note(host, message)

@@ -11,6 +11,7 @@ import signal
 import sys
 import time
 import traceback
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -136,6 +137,10 @@ class RealTimeRun:
         self._expected = expected
         self._progress = progress
         self.stopping = False
+        # These three serve the real devices that the run has started. See `Plan` for the first two.
+        self.device_macs: dict[int, bytes] = {}
+        self.lead = 0.0
+        self.on_announcement: Callable[[float], None] = lambda began: None  # gets the start on the monotonic clock
         self._now = 0.0
         self._epoch: float | None = None
         self._creation_seconds: float | None = None  # s until all hosts were there
@@ -182,6 +187,8 @@ class RealTimeRun:
     def _run(self, plan: Plan) -> None:
         if self._scenario.netns.neighbors == "permanent":
             plan.neighbors = netlink.permanent_neighbors(plan.hosts)
+        plan.device_macs = self.device_macs
+        plan.lead = self.lead
         here, there = Channel.pair()
         pid = _start(plan, there)
         there.close()
@@ -208,6 +215,8 @@ class RealTimeRun:
             self._epoch = message.get("epoch", self._epoch)
             self._startup_seconds = message.get("up", self._startup_seconds)
             self._creation_seconds = message.get("made", self._creation_seconds)
+            if "began" in message:
+                self.on_announcement(message["began"])
             if "now" in message:
                 self._now = message["now"]
                 if self._progress is not None:

@@ -119,7 +119,7 @@ class Backend:
     make: Callable[[Plan, int], int]
     carrier: Callable[[CarrierContext], Carrier]
     begin: Callable[[Plan], None] = lambda plan: None  # runs before the hosts are created
-    moves_ports: bool = False  # a real device's interface is moved into a namespace of its host
+    opens_ports: bool = False  # a real device's host has a namespace too, and the carrier opens the port itself
     wmediumd: bool = False  # the medium has fixed MAC addresses, and gives a link the quality of its weaker direction
     counts_datagrams: bool = False  # the medium counts the datagrams that pass between nodes and their interfaces
     edge: float = 0.0  # relative margin around the range in which reception is uncertain
@@ -141,6 +141,8 @@ class Plan:
     network: Channel | None = None  # to Mininet-WiFi's process
     interfaces: dict[int, Interface] = field(default_factory=dict)  # by host, where a user's script has chosen them
     notes: list[str] = field(default_factory=list)  # from that process, for the manifest
+    device_macs: dict[int, bytes] = field(default_factory=dict)  # by host, of the real devices that the run has started
+    lead: float = 0.0  # further seconds between the announcement of the start and the start, for those devices
     churn: Schedule = field(init=False)
     nodes: list[ProcessStats] = field(init=False)  # by host
     medium: ProcessStats = field(init=False)

@@ -170,7 +170,7 @@ class Hosts:
     def make(self) -> dict[int, socket.socket]:
         """Create the namespaces and devices of all hosts in parallel, and return their probe sockets. Raises Failed."""
         plan = self._plan
-        ports = {} if plan.backend.moves_ports else plan.ports
+        ports = {} if plan.backend.opens_ports else plan.ports
         for number, interface in ports.items():
             try:
                 self.all[number].tap = port.open_port(interface)
@@ -414,7 +414,7 @@ class Hosts:
 
     # ---- programs --------------------------------------------------------------------------------
     def _has_node(self, host: Host) -> bool:
-        return self._plan.scenario.hosts.runs_node(host.number)
+        return self._plan.scenario.hosts.emulates_node(host.number)
 
     def _fork(self, job: Callable[[Channel], None], hosts: list[int], *keep: int) -> tuple[int, Channel]:
         """Fork a process that has the namespaces of `hosts` and calls `ipc.await_start`."""

@@ -5,7 +5,12 @@ A host has its planned address until it assigns itself another. A port learns it
 
 from __future__ import annotations
 
+from collections import Counter
+
 from roamcast.emulation import addresses
+
+# A device that has been sent this many unicasts must have sent one too, if only for ARP.
+MIN_UNICASTS = 10
 
 
 class Stations:
@@ -21,6 +26,10 @@ class Stations:
         self._device_macs: dict[int, bytes] = {}  # host -> the address of the device behind its port
         self._devices: dict[bytes, int] = {}
         self._down_since: dict[int, float] = {}  # host -> s, when its port went down first
+        self._last_heard: dict[int, float] = {}  # host -> s, when the latest frame came from its device
+        self._forwarded: Counter[int] = Counter()  # frames to each device
+        self._unicasts_to: Counter[int] = Counter()
+        self._unicasts_from: Counter[int] = Counter()
 
     def owner(self, address: bytes) -> int | None:
         """Return the host with the MAC address in the first six bytes; None for multicast, NOBODY if unknown."""
@@ -53,35 +62,50 @@ class Stations:
         self.unplugged.discard(host)
 
     # ---- real devices -----------------------------------------------------------------------------
-    def heard(self, host: int, source: bytes) -> None:
-        """Learn the source address of a frame received at a host's port."""
+    def heard(self, host: int, source: bytes, at: float, is_unicast: bool) -> None:
+        """Count a frame that came from a host's device at run time `at` (s), and learn its source address."""
+        self._last_heard[host] = at
+        self._unicasts_from[host] += is_unicast
         if self._device_macs.get(host) != source and not source[0] & 1:
             self._devices.pop(self._device_macs.get(host, b""), None)
             self._device_macs[host] = source
             self._devices[source] = host
+
+    def forwarded(self, host: int, is_unicast: bool) -> None:
+        """Count a frame that was sent to a host's device."""
+        self._forwarded[host] += 1
+        self._unicasts_to[host] += is_unicast
 
     def went_down(self, host: int, at: float) -> None:
         """Record that a host's port went down at run time `at`, in seconds."""
         self._down_since.setdefault(host, at)
 
     def manifest_entries(self) -> dict[str, dict[str, object]]:
-        """Return each port's interface, device address and failure time."""
+        """Return each port's interface, device address, failure time and traffic."""
         return {
             str(host): {
                 "interface": interface,
                 "device": self._device_macs[host].hex(":") if host in self._device_macs else None,
                 "down_at": self._down_since.get(host),
+                "last_heard": round(self._last_heard[host], 3) if host in self._last_heard else None,
+                "frames_to_device": self._forwarded[host],
+                "unicasts_to_device": self._unicasts_to[host],
+                "unicasts_from_device": self._unicasts_from[host],
             }
             for host, interface in self.ports.items()
         }
 
     def disturbances(self) -> list[str]:
-        """Return a message for each port that went down or stayed silent."""
-        return [
-            f"host {host}'s interface {self.ports[host]} went down at {at:.1f} s"
-            for host, at in self._down_since.items()
-        ] + [
-            f"no frame came from host {host}'s device behind {interface}"
-            for host, interface in self.ports.items()
-            if host not in self._device_macs and host not in self._down_since
-        ]
+        """Return a message for each port that went down, stayed silent or carried only broadcasts."""
+        messages = []
+        for host, interface in self.ports.items():
+            if host in self._down_since:
+                messages.append(f"host {host}'s interface {interface} went down at {self._down_since[host]:.1f} s")
+            elif host not in self._device_macs:
+                messages.append(f"no frame came from host {host}'s device behind {interface}")
+            elif self._unicasts_to[host] >= MIN_UNICASTS and not self._unicasts_from[host]:
+                messages.append(
+                    f"only broadcasts came from host {host}'s device behind {interface}, although it was sent "
+                    f"{self._unicasts_to[host]} unicasts; check its firewall and the link"
+                )
+        return messages

@@ -130,7 +130,7 @@ class Supervisor:
         hosts.prepare()
         self._from_medium("prepared")
         self._monitors = self._interfaces.begin({host.number: host.monitor for host in hosts.all if host.monitor >= 0})
-        self._began = time.monotonic() + LEAD[0] + LEAD[1] * plan.hosts
+        self._began = time.monotonic() + LEAD[0] + LEAD[1] * plan.hosts + plan.lead
         epoch = time.time() + (self._began - time.monotonic())
         self._medium.send({"began": self._began, "epoch": epoch})
         hosts.begin(self._began)
@@ -294,7 +294,7 @@ class Supervisor:
         if not self._plan.backend.counts_datagrams:
             return messages
         for host, stats in zip(self._hosts.all, self._plan.nodes, strict=True):
-            has_node = self._plan.scenario.hosts.runs_node(host.number)
+            has_node = self._plan.scenario.hosts.emulates_node(host.number)
             left_unread = stats.worst > stall or host.frozen or host.ended_frozen
             if has_node and host.namespace >= 0 and host.epoch and not left_unread:
                 messages += fidelity.internal_losses(

@@ -163,9 +163,10 @@ def record(
         _refuse_commands(resolved)
     if resolved.run.world != "sim":
         require_linux(f"world {resolved.run.world}")
+        from roamcast.emulation.field.loop import with_devices
         from roamcast.emulation.guest.world import choose
 
-        world = choose(resolved.run.world, virtual_time)
+        world = with_devices(choose(resolved.run.world, virtual_time), resolved)
     return runner.run(resolved, None if out is None else Path(out).expanduser(), progress, notify, world)
 
 

@@ -105,8 +105,8 @@ class Scenario(Section):
 
     @property
     def has_external_programs(self) -> bool:
-        """Whether commands, real devices or a Mininet script may subscribe and publish besides the workload."""
-        per_host = any(host.command or host.interface for host in self.hosts.each.values())
+        """Whether commands, devices started by hand or a script may subscribe and publish besides the workload."""
+        per_host = any(host.command or (host.interface and not host.ssh) for host in self.hosts.each.values())
         return bool(self.mininet or self.hosts.command or per_host)
 
     @property
@@ -185,7 +185,8 @@ class Scenario(Section):
         if self.churn is None:
             return []
         scripted = {fault.host for fault in self.faults if isinstance(fault, HostFault)}
-        return sorted(set(self.churn.hosts or range(len(self.names))) - scripted)
+        by_default = [host for host in range(len(self.names)) if self.hosts.ssh_of(host) is None]
+        return sorted(set(self.churn.hosts or by_default) - scripted)
 
     def all_faults(self) -> list[AnyFault]:
         """Return [[faults]], followed by the faults that [churn] draws from the seed or reads from its trace."""

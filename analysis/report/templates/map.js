@@ -7,6 +7,7 @@
   if (!canvas) return;
   const hosts = data.waypoints.length;
   const clients = new Set(data.clients); // roaming ones
+  const real = new Set(data.real); // real devices among emulated hosts
   const AREA_TIME = 300; // how long an event's destination stays visible
   // After Okabe and Ito: colorblind-safe, on light and dark backgrounds.
   const COLORS = ["#2f7fc1", "#e08214", "#1b9e77", "#c85a9a", "#b8860b", "#7b68c8", "#d1495b", "#4aa3a2"];
@@ -185,6 +186,12 @@
         ctx.lineWidth = 1.5;
         ctx.stroke();
       }
+      if (real.has(h)) {
+        const half = size + 10; // clears the rings of a leader
+        ctx.strokeStyle = theme.ink;
+        ctx.lineWidth = 2;
+        ctx.strokeRect(p[0] - half, p[1] - half, 2 * half, 2 * half);
+      }
       if (leads) {
         ctx.beginPath();
         ctx.arc(...p, size + 6, 0, 2 * Math.PI);
@@ -202,10 +209,10 @@
         ctx.setLineDash([]);
       }
       if ($("show-names").checked) {
-        const name = data.names[h] ?? h;
+        const name = `${data.names[h] ?? h}${real.has(h) ? " (real)" : ""}`;
         const half = ctx.measureText(name).width / 2 + 3; // keeps the label inside the map
         const x = Math.max(half, Math.min(width - half, p[0]));
-        const y = Math.max(12, p[1] - size - 8);
+        const y = Math.max(12, p[1] - size - (real.has(h) ? 15 : 8));
         ctx.lineWidth = 3;
         ctx.strokeStyle = theme["host-edge"];
         ctx.strokeText(name, x, y);

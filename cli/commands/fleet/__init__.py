@@ -38,7 +38,7 @@ PYTHONS = ("3.11", "3.13")  # of Raspberry Pi OS 12 and 13
 
 class Arguments(collect.Arguments):
     verb: str
-    fleet: Path
+    fleet: Path | None
     arch: str
     python: list[str] | None
     json: bool
@@ -54,7 +54,10 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     subparsers = parser.add_subparsers(dest="verb", required=True, metavar="VERB")
     verbs = {name: subparsers.add_parser(name, help=text, description=text) for name, text in VERBS.items()}
     for name, verb in verbs.items():
-        if name != "collect":
+        if name == "wheels":
+            text = "the fleet file; without one, the wheels go to ./wheelhouse, for a real device in an emulated run"
+            verb.add_argument("fleet", type=Path, nargs="?", metavar="FLEET.toml", help=text)
+        elif name != "collect":
             verb.add_argument("fleet", type=Path, metavar="FLEET.toml", help="the fleet file")
         add_verbosity(verb)
     verbs["wheels"].add_argument("--arch", default="aarch64", help="the devices' architecture (default: aarch64)")
@@ -67,11 +70,15 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: Arguments) -> int:
     path = collect.fleet_file(args) if args.verb == "collect" else args.fleet
-    if path is None:
+    if path is None and args.verb == "collect":
         return collect.from_copies(args)
-    from roamcast.emulation.field.fleet import config, ssh
+    from roamcast.emulation.field.fleet import config, ssh, wheelhouse
     from roamcast.emulation.field.fleet.session import Session
 
+    if args.verb == "wheels":
+        _wheels(args, config.load(path).wheelhouse if path else Path(wheelhouse.FOLDER))
+        return 0
+    assert path is not None
     fleet = config.load(path)
     with Session(fleet, ssh.prompt_for_password) as session:
         try:
@@ -84,17 +91,16 @@ def run(args: Arguments) -> int:
     return code or (FAILED if fleet.conflicts or failures else 0)
 
 
-def _wheels(args: Arguments, session: Session) -> None:
+def _wheels(args: Arguments, folder: Path) -> None:
     from roamcast.emulation.field.fleet.wheelhouse import Platform, wheels
 
-    folder = session.fleet.wheelhouse
     for python in args.python or PYTHONS:
         platform = Platform(DEBIAN_ARCHITECTURES.get(args.arch, args.arch), python)
-        _download_wheels(session.fleet, platform)
+        _download_wheels(folder, platform)
         print(f"{folder / str(platform)}: {len(wheels(folder, platform))} wheels")
 
 
-def _download_wheels(fleet: Fleet, platform: Platform) -> None:
+def _download_wheels(folder: Path, platform: Platform) -> None:
     from roamcast.cli.bootstrap import SetupError, pip
     from roamcast.emulation.field.fleet import FleetError, wheelhouse
 
@@ -103,7 +109,7 @@ def _download_wheels(fleet: Fleet, platform: Platform) -> None:
     try:
         with tempfile.TemporaryDirectory() as scratch:
             command = pip.command(Path(sys.executable), Path(scratch))
-            wheelhouse.download(fleet.wheelhouse, platform, command, pip.environment(command, Path(scratch)))
+            wheelhouse.download(folder, platform, command, pip.environment(command, Path(scratch)))
     except (SetupError, OSError) as error:
         raise FleetError(f"cannot download the wheels for {platform}: {error}") from None
 
@@ -115,7 +121,7 @@ def _deploy(args: Arguments, session: Session) -> None:
     if bundle.prepare_keys(fleet, create=True):
         print(f"{fleet.keys}: created the group key; keep this file private")
     info("deploying...")
-    _print_outcomes(outcomes := operations.deploy(session, partial(_download_wheels, fleet)))
+    _print_outcomes(outcomes := operations.deploy(session, partial(_download_wheels, fleet.wheelhouse)))
     if outcomes:
         hint(f"Next: roamcast fleet start {fleet.path}")
 
@@ -185,7 +191,6 @@ def _print_outcomes(outcomes: Mapping[Device, str]) -> None:
 
 
 _ACTIONS = {
-    "wheels": _wheels,
     "deploy": _deploy,
     "start": _start,
     "status": _status,

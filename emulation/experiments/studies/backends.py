@@ -25,9 +25,10 @@ from roamcast import topologies
 from roamcast.analysis.pipeline.streaming import MetricsCollector
 from roamcast.analysis.report.means import without_nan
 from roamcast.diagnostics import Diagnostic
-from roamcast.emulation import rundir, runner
+from roamcast.emulation import rundir, runner, worlds
 from roamcast.emulation.experiments.studies import inputs
 from roamcast.emulation.experiments.studies.engine import INPUT_ROOT, Params, Result
+from roamcast.emulation.field.loop import with_devices
 from roamcast.emulation.observe import observe
 from roamcast.emulation.worlds.base import WorldError
 from roamcast.emulation.worlds.sim.involvement import Involvement
@@ -197,7 +198,7 @@ def _is_running(pid: int) -> bool:
 
 def _record(scenario: Scenario, path: Path, virtual_time: bool) -> list[str]:
     """Record a complete and valid run in `path`, and return a note for each invalid attempt. Raises WorldError."""
-    world = None
+    world = with_devices(worlds.named(scenario.run.world), scenario)
     if virtual_time:  # this import needs Linux
         from roamcast.emulation.guest.world import GuestWorld
 

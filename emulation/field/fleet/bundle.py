@@ -19,6 +19,7 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.host import settings
 from roamcast.node.host.keys import keyfile, roster
 from roamcast.node.link.auth import signing
+from roamcast.node.link.auth.keys import Keyring
 from roamcast.node.schema.config import preset_defaults
 
 # Raspberry Pi OS keeps the journal in memory, and journald's own default syncs only every five minutes.
@@ -40,6 +41,20 @@ def prepare_keys(fleet: Fleet, create: bool) -> bool:
     except keyfile.KeyFileError as error:
         raise FleetError(str(error)) from None
     return is_new
+
+
+def write_emulated_keys(fleet: Fleet) -> None:
+    """Write the key files with which a device matches the emulated hosts of its scenario. Raises KeyFileError."""
+    node = fleet.scenario.node
+    if keys := Keyring.from_passphrase(node.secret):
+        keyfile.create(fleet.keys, keys)
+    if not node.signatures:
+        return
+    for device in fleet.devices:
+        keyfile.write(_signing_key(fleet, device), f"private {signing.emulated_key(device.id).hex()}\n", 0o600)
+    public_keys = [signing.public_key(signing.emulated_key(host)) for host in range(len(fleet.scenario.names))]
+    lines = [f"{host} {key.hex()}\n" for host, key in enumerate(public_keys)]
+    keyfile.write(fleet.keys.with_suffix(".roster"), "".join(lines), 0o644)
 
 
 def command_key(fleet: Fleet) -> bytes:
@@ -76,7 +91,7 @@ def files(fleet: Fleet, device: Device, root: str = "") -> dict[Path, bytes]:
     return {
         agent.NODE_FILE: tomli_w.dumps(node_file).encode(),
         agent.SCENARIO: fleet.scenario.to_toml().encode(),
-        player.WORKLOAD: workload.encode(fleet.scenario, device.id, fleet.desk),
+        player.WORKLOAD: workload.encode(fleet.scenario, device.id, fleet.desk or fleet.in_the_loop),
         **{agent.CONFIG / name: source.read_bytes() for name, source in keys.values()},
         **{
             agent.UNITS / name: _unit(device, name, words).encode()
@@ -88,7 +103,7 @@ def files(fleet: Fleet, device: Device, root: str = "") -> dict[Path, bytes]:
             if device.radio and not root
             else {}
         ),
-        **({} if root else {agent.JOURNAL_CONFIG: _JOURNAL}),
+        **({} if root or fleet.in_the_loop else {agent.JOURNAL_CONFIG: _JOURNAL}),
     }
 
 
@@ -140,7 +155,7 @@ def deployment_digest(fleet: Fleet, device: Device) -> str:
 
 def _key_files(fleet: Fleet, device: Device) -> dict[str, tuple[str, Path]]:
     """Return the name on the device and the source of each key file, by its key in node.toml."""
-    keys = {"keys": ("group.keys", fleet.keys)}
+    keys = {"keys": ("group.keys", fleet.keys)} if fleet.scenario.node.secret else {}
     if fleet.scenario.node.signatures:
         keys["signing_key"] = "signing.key", _signing_key(fleet, device)
         keys["roster"] = "roster", fleet.keys.with_suffix(".roster")

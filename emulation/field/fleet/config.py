@@ -10,6 +10,7 @@ from pydantic import Field, ValidationError
 
 from roamcast.emulation import runner
 from roamcast.emulation.field import desk
+from roamcast.emulation.field.fleet.wheelhouse import FOLDER
 from roamcast.emulation.field.logs import MAX_NODE_ID
 from roamcast.emulation.workload.validation import WorkloadError
 from roamcast.node.client.mqtt.topics import is_pattern
@@ -44,7 +45,7 @@ class _FleetFile(_Options):
         min_length=1, description='a list such as [{ id = 0, host = "roam-0.local" }]'
     )
     keys: str | None = None
-    wheelhouse: str = "wheelhouse"
+    wheelhouse: str = FOLDER
     ssh_config: str | None = None
     encryption: bool = True
     desk: bool = False
@@ -83,6 +84,7 @@ class Fleet:
     wheelhouse: Path
     schedules: dict[int, ContactSchedule]  # of a desk replay, by id
     management: bool  # status and commands travel over the mesh
+    in_the_loop: bool = False  # the devices are hosts of an emulated run (field/loop)
 
     @property
     def desk(self) -> bool:

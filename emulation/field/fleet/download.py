@@ -44,10 +44,11 @@ def list_runs(session: Session) -> list[str]:
 
 def download(session: Session, run: str) -> dict[Device, str]:
     """Bring the local copies up to date, and return each device's outcome. Raises OSError."""
-    return session.each(partial(_download_device, records_folder(session.fleet) / run))
+    return session.each(partial(download_device, records_folder(session.fleet) / run))
 
 
-def _download_device(copies: Path, connection: Connection) -> str:
+def download_device(copies: Path, connection: Connection) -> str:
+    """Update one device's folder in `copies`, which is named after the run, and return the outcome."""
     run = copies.name
     folder = copies / str(connection.device.id)
     sizes = {name: n for name, n in connection.call(agent.list_files, run).items() if agent.RUN_FILES.fullmatch(name)}

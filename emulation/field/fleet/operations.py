@@ -41,18 +41,14 @@ def deploy(session: Session, download: Callable[[Platform], None]) -> dict[Devic
                 download(platform)
         except FleetError as error:
             session.errors |= {device: str(error) for device in platforms if platforms[device] == platform}
-    archive = wheelhouse.source_archive()
 
     def step(connection: Connection) -> str:
         device = connection.device
         state = connection.call(agent.state)
         wheels = wheelhouse.wheels(fleet.wheelhouse, platforms[device])
-        release = wheelhouse.release_name(wheels)
-        if is_outdated := state["release"] != release or status.version_error(state):
-            connection.call(
-                agent.install, release, [*(_encode(wheel.read_bytes()) for wheel in wheels), _encode(archive)]
-            )
-        if not _configure(fleet, connection) and not is_outdated:
+        if is_outdated := state["release"] != wheelhouse.release_name(wheels) or status.version_error(state):
+            install(connection, wheels)
+        if not configure(fleet, connection) and not is_outdated:
             return "up to date"
         outcome = f"installed for {platforms[device]}" if is_outdated else "configured"
         if connection.root:
@@ -63,6 +59,12 @@ def deploy(session: Session, download: Callable[[Platform], None]) -> dict[Devic
     outcomes = session.each(step)
     ready = _staggered(session, lambda connection: connection.call(agent.start_radio), list(outcomes))
     return {device: outcomes[device] for device in outcomes if device in ready}
+
+
+def install(connection: Connection, wheels: list[Path]) -> None:
+    """Install the running Roamcast on a device, with these dependencies. Raises FleetError."""
+    archives = [*map(Path.read_bytes, wheels), wheelhouse.source_archive()]
+    connection.call(agent.install, wheelhouse.release_name(wheels), list(map(_encode, archives)))
 
 
 def start(session: Session) -> Started:
@@ -176,11 +178,12 @@ def _check_deployment(session: Session) -> None:
 
 def _prepare(fleet: Fleet, connection: Connection) -> agent.DeviceState:
     """Update the device's configuration, and return its state."""
-    _configure(fleet, connection)
+    configure(fleet, connection)
     return connection.call(agent.state)
 
 
-def _configure(fleet: Fleet, connection: Connection) -> bool:
+def configure(fleet: Fleet, connection: Connection) -> bool:
+    """Give a device its settings, keys and workload, and return whether they have changed. Raises FleetError."""
     if connection.device.radio:
         connection.call(agent.check_radio, connection.device.radio)
     files = bundle.files(fleet, connection.device, connection.root)

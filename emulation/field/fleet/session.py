@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pwd
 import threading
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
@@ -16,10 +17,16 @@ T = TypeVar("T")
 
 
 class Session:
-    """The connections of one command. `errors` has the single error of each device that has dropped out."""
+    """The connections of one command. `errors` has the single error of each device that has dropped out.
 
-    def __init__(self, fleet: Fleet, ask_password: PasswordSource = lambda: None) -> None:
+    `user` is as in `Connection`.
+    """
+
+    def __init__(
+        self, fleet: Fleet, ask_password: PasswordSource = lambda: None, user: pwd.struct_passwd | None = None
+    ) -> None:
         self.fleet = fleet
+        self._user = user
         self.errors: dict[Device, str] = {}
         self.unreachable: set[Device] = set()  # of those, the ones without a connection
         self._connections: dict[Device, Connection] = {}
@@ -54,7 +61,7 @@ class Session:
     def connect(self, device: Device) -> Connection:
         """Return the connection to a device, opening it if necessary. Raises FleetError."""
         if device not in self._connections:
-            self._connections[device] = Connection(device)
+            self._connections[device] = Connection(device, self._user)
             self._connections[device].log_in(self._password)
         return self._connections[device]
 

@@ -7,10 +7,12 @@ from __future__ import annotations
 
 import getpass
 import json
+import pwd
 import re
 import shlex
 import subprocess
 import sys
+import threading
 import time
 from collections import deque
 from collections.abc import Callable
@@ -41,14 +43,21 @@ def prompt_for_password() -> str | None:
 
 
 class Connection:
-    """A session with one device's agent, which runs as root. Methods raise FleetError."""
+    """A session with one device's agent, which runs as root. Methods raise FleetError.
 
-    def __init__(self, device: Device) -> None:
+    ssh runs as the local `user`, if one is given, and so has that user's keys and settings.
+    """
+
+    def __init__(self, device: Device, user: pwd.struct_passwd | None = None) -> None:
         self.device = device
+        self._call_lock = threading.Lock()
+        identity: dict[str, Any] = {"user": user.pw_uid, "group": user.pw_gid, "extra_groups": []} if user else {}
         self._output: deque[str] = deque(maxlen=30)  # lines from ssh, sudo and the login shell
         options = [*device.ssh_options, *(f"-o{option}" for option in OPTIONS)]
         try:
-            effective = subprocess.run(["ssh", "-G", *options, "--", device.host], capture_output=True, text=True)
+            effective = subprocess.run(
+                ["ssh", "-G", *options, "--", device.host], capture_output=True, text=True, **identity
+            )
         except FileNotFoundError:
             raise FleetError("ssh is not installed on this machine; install openssh-client") from None
         if "stricthostkeychecking true" not in effective.stdout:  # fresh cards have unknown keys
@@ -58,6 +67,8 @@ class Connection:
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
+            start_new_session=True,  # the session must outlast Ctrl-C, for the records and the clean-up
+            **identity,
         )
         assert self._process.stdin
         assert self._process.stdout
@@ -76,8 +87,9 @@ class Connection:
 
     def call(self, function: Callable[P, T], /, *arguments: P.args, **keywords: P.kwargs) -> T:
         """Run a function of the agent on the device. Arguments and result must be JSON values."""
-        self._send(json.dumps([function.__name__, arguments, keywords]))
-        reply = self._receive()
+        with self._call_lock:
+            self._send(json.dumps([function.__name__, arguments, keywords]))
+            reply = self._receive()
         if "error" in reply:
             raise FleetError(reply["error"])
         return cast(T, reply["result"])
@@ -87,16 +99,16 @@ class Connection:
         """The prefix of the agent's paths on this device. It is empty if the device has systemd."""
         return self.call(agent.root).rstrip("/")
 
-    def clock_offset(self) -> tuple[float, float]:
-        """Return the device's monotonic clock minus this machine's wall clock, and the error bound, both in s.
+    def clock_offset(self, own_clock: Callable[[], float] = time.time) -> tuple[float, float]:
+        """Return the device's monotonic clock minus a clock of this machine, and the error bound, both in s.
 
         This is Cristian's algorithm: the fastest of several round trips bounds the error.
         """
         samples = []
         for _ in range(CLOCK_SAMPLES):
-            sent = time.time()
+            sent = own_clock()
             remote = self.call(agent.clock)
-            received = time.time()
+            received = own_clock()
             samples.append((remote - (sent + received) / 2, (received - sent) / 2))
         return min(samples, key=lambda sample: sample[1])
 

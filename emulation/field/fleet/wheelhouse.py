@@ -17,6 +17,7 @@ from typing import NamedTuple
 import roamcast.node
 from roamcast.emulation.field.fleet import FleetError
 
+FOLDER = "wheelhouse"  # The default name of the folder with the wheels.
 REQUIREMENTS = ("trio", "anyio", "cbor2", "cryptography", "paho-mqtt")
 PACKAGES = ("analysis", "cli", "emulation", "mobility", "node", "topologies")
 GLIBC_MINORS = range(36, 16, -1)  # Debian 12 has glibc 2.36

@@ -18,10 +18,10 @@ from roamcast.node.wire.options import NO_OPTIONS, EventOptions
 from roamcast.topologies import Scenario
 
 
-def encode(scenario: Scenario, host: int, desk: bool = False) -> bytes:
+def encode(scenario: Scenario, host: int, follows_movement: bool = False) -> bytes:
     """Return a CBOR sequence of [time in s, method of `Client`, keyword arguments], ordered by time.
 
-    On a `desk`, a workload with areas gets its positions from the scenario's movement.
+    With `follows_movement`, a workload with areas gets its positions from the scenario's movement.
     """
     clock = Clock()
     run = scenario.run
@@ -36,7 +36,7 @@ def encode(scenario: Scenario, host: int, desk: bool = False) -> bytes:
         only=[host],
         log=scenario.logged_publications(),
         advertise=scenario.node.advertisements == "on",
-        trajectories=scenario.movement().trajectories if desk else (),
+        trajectories=scenario.movement().trajectories if follows_movement else (),
     )
     clock.run(run.duration)
     return bytes(recorder.calls)

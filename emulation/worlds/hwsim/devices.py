@@ -16,6 +16,7 @@ from roamcast.emulation.linux import genetlink, port
 from roamcast.emulation.radio.frame import Frame
 from roamcast.emulation.realtime.carrier import Power, RadioModel, device_drops
 from roamcast.emulation.realtime.plan import CarrierContext
+from roamcast.emulation.realtime.ports import Port
 from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.worlds.hwsim import frames, radio
 
@@ -110,6 +111,7 @@ class Radios:
         self._endpoints = context.endpoints
         self._stations = context.stations
         self._power = power
+        self._ports = {host: Port(context, host, context.endpoints[host]) for host in context.stations.ports}
         self._radios = [b"" if namespace < 0 else radio.station(namespace) for namespace in context.namespaces]
         with genetlink.open_socket() as control:
             self._family = genetlink.family(control, radio.HWSIM)
@@ -127,8 +129,9 @@ class Radios:
     def deliver(self, receiver: int, frame: Frame) -> None:
         assert isinstance(frame, RadioFrame)
         if receiver in self._stations.ports:
-            if (ethernet := frames.to_ethernet(frame.payload)) is not None:
-                self._write(receiver, ethernet)
+            ethernet = frames.to_ethernet(frame.payload)
+            if ethernet is not None and (translated := self._ports[receiver].to_device(ethernet)) is not None:
+                self._write(receiver, translated)
             return
         if not frame.content:
             frame.content = frames.content(frame.payload, frame.rate)
@@ -159,11 +162,12 @@ class Radios:
     def dropped(self, host: int, interface: str) -> int:
         return device_drops(interface) + radio.dropped(interface)
 
-    def _from_device(self, host: int, ethernet: bytes) -> RadioFrame | None:
+    def _from_device(self, host: int, received: bytes) -> RadioFrame | None:
+        if (ethernet := self._ports[host].to_medium(received)) is None:
+            return None
         if len(ethernet) > port.MAX_FRAME_BYTES:
             self.refused += 1
             return None
-        self._stations.heard(host, ethernet[6:12])
         data = frames.from_ethernet(ethernet)
         return None if data is None else self._make_frame(host, data)
 

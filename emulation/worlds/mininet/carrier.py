@@ -7,7 +7,6 @@ does not report its own lateness, but the radios count the frames that it failed
 from __future__ import annotations
 
 import math
-import os
 import select
 import socket
 import struct
@@ -25,10 +24,11 @@ from roamcast.emulation.realtime.carrier import BATCH, READ_BYTES, device_drops
 from roamcast.emulation.realtime.clock import RealTimeScheduler
 from roamcast.emulation.realtime.ipc import Channel
 from roamcast.emulation.realtime.plan import CarrierContext, Plan
+from roamcast.emulation.realtime.ports import Port
 from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.scheduler import Scheduler
 from roamcast.emulation.worlds.hwsim import radio
-from roamcast.emulation.worlds.mininet import real_devices, station
+from roamcast.emulation.worlds.mininet import station
 from roamcast.emulation.worlds.mininet.custom import ObservedNetwork
 from roamcast.emulation.worlds.mininet.monitors import Monitors
 from roamcast.emulation.worlds.mininet.snr import LinkSnrs
@@ -138,9 +138,11 @@ class WmediumdCarrier:
         self._context = context
         self._scheduler = context.scheduler
         self._stations = context.stations
-        self._namespaces = context.namespaces
         self.refused = 0
-        self._home_namespace = os.open("/proc/self/ns/net", os.O_RDONLY)
+        # The ports are opened first, while this process is still in the machine's own namespace.
+        self._port_descriptors = {host: port.open_port(interface) for host, interface in plan.ports.items()}
+        self._port_hosts = {descriptor: host for host, descriptor in self._port_descriptors.items()}
+        self._ports = {host: Port(context, host, descriptor) for host, descriptor in self._port_descriptors.items()}
         self._start_ns = 0  # Unix time; earlier frames are not captured
         self._end_ns = math.inf
         self._monitors = Monitors(plan, context.namespaces)
@@ -160,12 +162,6 @@ class WmediumdCarrier:
         self._rings = {
             descriptor: Ring(socket.socket(fileno=descriptor), station.BLOCKS) for descriptor in context.endpoints
         }
-        self._port_hosts: dict[int, int] = {}  # the descriptor of a port -> its host
-        self._ports: dict[int, int] = {}
-        for host, interface in plan.ports.items():
-            kernel.setns(context.namespaces[host], kernel.CLONE_NEWNET)
-            self._ports[host] = opened = port.open_port(interface)
-            self._port_hosts[opened] = host
         for descriptor in (*context.endpoints, *self._port_hosts, self._network.channel.fileno()):
             plan.poll.register(descriptor, select.EPOLLIN)
         for host, own in plan.interfaces.items():
@@ -210,9 +206,6 @@ class WmediumdCarrier:
         self._read_last_frames()
         if self._observed is not None:
             self._observed.end()
-        for host, interface in self._context.plan.ports.items():
-            kernel.setns(self._namespaces[host], kernel.CLONE_NEWNET)
-            real_devices.move_back(interface, self._home_namespace)
 
     def files(self) -> Iterable[AppendOnlyFile]:
         return [*self._captures, *self._monitors.files.values()]
@@ -270,15 +263,15 @@ class WmediumdCarrier:
                 self._observed.on_frame(host, data)
             if data[6:12] != own:
                 self.air.receptions += 1
-                if device is not None:
-                    self._forward(device, data)
+                if device is not None and (translated := device.to_device(data)) is not None:
+                    self._forward(self._port_descriptors[host], translated)
 
     def _from_device(self, host: int, descriptor: int) -> None:
         """Forward a real device's frames to its station's radio, if they carry the station's MAC address."""
         try:
             for _ in range(BATCH):
-                frame = read(descriptor, READ_BYTES)
-                self._stations.heard(host, frame[6:12])
+                if (frame := self._ports[host].to_medium(read(descriptor, READ_BYTES))) is None:
+                    continue
                 if frame[6:12] != addresses.mac(host) or len(frame) > port.MAX_FRAME_BYTES:
                     self.refused += 1
                     continue

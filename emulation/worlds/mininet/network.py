@@ -18,7 +18,7 @@ from roamcast.emulation.realtime.plan import Interface, Plan
 from roamcast.emulation.realtime.processes import Failed, Refused, fork
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.worlds.hwsim import radio
-from roamcast.emulation.worlds.mininet import driver, installation, prompt, real_devices, snr
+from roamcast.emulation.worlds.mininet import driver, installation, prompt, snr
 from roamcast.emulation.worlds.mininet.wmediumd import PositionUpdates, path_loss, supported_rate
 from roamcast.topologies.scenario.schema.radio import UnitDiskRadio
 
@@ -69,8 +69,6 @@ def begin(plan: Plan) -> None:
         plan.notes = reply.get("notes", [])
         if custom and custom.script:
             plan.interfaces[host] = Interface(**reply["interface"])
-    for host, interface in plan.ports.items():
-        real_devices.move(host, interface, plan.stations[host])
 
 
 def _connect_script(name: str) -> Channel:

@@ -9,7 +9,7 @@ from roamcast.emulation.capture.sniffer import open_ring
 from roamcast.emulation.linux import kernel, netlink
 from roamcast.emulation.realtime.plan import Plan
 from roamcast.emulation.worlds.hwsim.radio import JOIN_TIMEOUT, NotJoined, await_carrier
-from roamcast.emulation.worlds.mininet import monitors, real_devices
+from roamcast.emulation.worlds.mininet import monitors
 
 BLOCKS = 8  # of 256 KiB each, in the capture ring
 RETIRE = 50  # the ring's block timeout in ms
@@ -28,9 +28,7 @@ def make(plan: Plan, host: int) -> int:
     except NotJoined:
         if host not in plan.interfaces:  # a user's station may reach its access point later
             raise
-    if host in plan.ports:
-        real_devices.switch_on(plan.ports[host])
-    elif host not in plan.interfaces:  # a user's network keeps its addresses
+    if host not in plan.ports and host not in plan.interfaces:  # a real device or a user's network has the addresses
         address(plan, host)
     monitors.add(interface)
     sock, _ = open_ring(interface, BLOCKS, PORT_RETIRE if host in plan.ports else RETIRE)

@@ -12,7 +12,7 @@ BACKEND = Backend(
     station.make,
     WmediumdCarrier,
     network.begin,
-    moves_ports=True,
+    opens_ports=True,
     wmediumd=True,
     edge=0.03,
     path_loss=monitors.path_loss,

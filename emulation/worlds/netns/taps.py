@@ -11,6 +11,7 @@ from roamcast.emulation.radio.frame import Frame
 from roamcast.emulation.realtime.carrier import Power, RadioModel, device_drops
 from roamcast.emulation.realtime.fidelity import BROADCASTS_READ, INTERFACE_RECEIVED
 from roamcast.emulation.realtime.plan import CarrierContext
+from roamcast.emulation.realtime.ports import Port
 from roamcast.node import wire
 from roamcast.node.schema.ieee80211 import EXTRA_HEADER_BYTES
 
@@ -33,21 +34,25 @@ class Taps:
         self._nodes = context.plan.nodes
         # frames of unknown protocols, which the kernel counts as drops
         self._unhandled = [0] * context.plan.hosts
+        self._ports = {host: Port(context, host, context.endpoints[host]) for host in context.stations.ports}
 
     def frame(self, host: int, data: bytes) -> Frame | None:
-        stations = self._stations
+        if host in self._ports:
+            if (translated := self._ports[host].to_medium(data)) is None:
+                return None
+            data = translated
         if len(data) > port.MAX_FRAME_BYTES:
             self.refused += 1
             return None
-        if host in stations.ports:
-            stations.heard(host, data[6:12])
-        to = stations.owner(data)
+        to = self._stations.owner(data)
         if to is None and self._scheduler.time > 0.0 and _is_node_datagram(data, _LATER_FRAGMENT):
             self._nodes[host].counters[BROADCASTS_READ] += 1
         return Frame(host, to, data)
 
     def deliver(self, receiver: int, frame: Frame) -> None:
         data = frame.payload
+        if receiver in self._ports and (data := self._ports[receiver].to_device(data)) is None:
+            return
         try:
             write(self._endpoints[receiver], data)
         except OSError:

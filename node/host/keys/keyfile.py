@@ -77,6 +77,11 @@ def add(path: Path) -> tuple[int, Keyring]:
     return free[0], keys
 
 
+def create(path: Path, keys: Keyring) -> None:
+    """Write a file with these keys. Raises KeyFileError."""
+    write(path, _format(keys, b""), 0o600)
+
+
 def _format(keys: Keyring, before: bytes) -> str:
     """Return the file's new text. If possible, the last key is appended to `before`, which keeps its comments."""
     lines = [f'{key.number} = "{key.secret.hex()}"\n' for key in keys.keys]

@@ -41,8 +41,11 @@ class InterfaceState(NamedTuple):
     broadcast: str | None
 
 
-def interface_state(name: str, family: str) -> InterfaceState | None:
-    """Return the state of an interface, or None if it does not exist. `family` is ipv4 or ipv6."""
+def interface_state(name: str, family: str, preferred: str | None = None) -> InterfaceState | None:
+    """Return the state of an interface, or None if it does not exist. `family` is ipv4 or ipv6.
+
+    Of several IPv4 addresses, the state has the `preferred` one, or else the first.
+    """
     try:
         index = socket.if_nametoindex(name)
         flags = struct.unpack_from("H", _ioctl(name, SIOCGIFFLAGS), 16)[0]
@@ -51,7 +54,7 @@ def interface_state(name: str, family: str) -> InterfaceState | None:
     up: bool = flags & (IFF_UP | IFF_RUNNING) == IFF_UP | IFF_RUNNING
     if family == "ipv6":
         return InterfaceState(index, up, _link_local(name), ALL_NODES)
-    return InterfaceState(index, up, _ipv4(name, SIOCGIFADDR), _ipv4(name, SIOCGIFBRDADDR))
+    return InterfaceState(index, up, _ipv4(name, SIOCGIFADDR, preferred), _ipv4(name, SIOCGIFBRDADDR, preferred))
 
 
 def interface_name(interface: str | None, address: str | None) -> str:
@@ -62,11 +65,10 @@ def interface_name(interface: str | None, address: str | None) -> str:
             return interface
         raise DaemonError(f"there is no interface {interface}; there are {', '.join(names)}")
     for name in names:
-        if _ipv4(name, SIOCGIFADDR) == address:
+        if _ipv4(name, SIOCGIFADDR, address) == address:
             return name
     raise DaemonError(
-        f"found no interface whose first IPv4 address is {address}; see `ip address`, and give "
-        "each node its own interface"
+        f"found no interface with the IPv4 address {address}; see `ip address`, and give each node its own interface"
     )
 
 
@@ -94,14 +96,16 @@ def bind_to_device(sock: socket.socket, name: str) -> None:
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, name.encode() + b"\0")
 
 
-def _ioctl(name: str, request: int) -> bytes:
+def _ioctl(name: str, request: int, argument: bytes = b"") -> bytes:
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
-        return fcntl.ioctl(probe, request, struct.pack("256s", name.encode()[:15]))
+        return fcntl.ioctl(probe, request, struct.pack("16s240s", name.encode()[:15], argument))
 
 
-def _ipv4(name: str, request: int) -> str | None:
+def _ipv4(name: str, request: int, preferred: str | None) -> str | None:
     try:
-        found = socket.inet_ntoa(_ioctl(name, request)[20:24])
+        # Linux answers for the address in the request, if the interface has that address.
+        argument = struct.pack("H2x4s", socket.AF_INET, socket.inet_aton(preferred)) if preferred else b""
+        found = socket.inet_ntoa(_ioctl(name, request, argument)[20:24])
     except OSError:
         return None
     return None if found == "0.0.0.0" else found

@@ -109,7 +109,8 @@ class UdpTransport:
         self._scope: tuple[int, ...] = ()
         self._ancillary: list[tuple[int, int, bytes]] = []
         self._listener: tuple[InputClock, Receiver] | None = None
-        self._state = interface_state(self.interface, self._family)
+        self._preferred_address = settings.address
+        self._state = interface_state(self.interface, self._family, settings.address)
         if needs_address or self._state is None or self._state.address:
             self._check(self._state)
         self._adopt(self._state)
@@ -290,7 +291,7 @@ class UdpTransport:
     def refresh(self, tick: Callable[[], object]) -> None:
         """Read the interface's state, and adopt and record a change."""
         self._enter_namespace()
-        state = interface_state(self.interface, self._family)
+        state = interface_state(self.interface, self._family, self._preferred_address)
         if state != self._state:
             self._changed(state, tick)
 

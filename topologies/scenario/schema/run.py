@@ -18,6 +18,7 @@ from roamcast.topologies.scenario.schema.worlds import Fidelity
 MAX_HOSTS = 100_000
 NAME = r"^[A-Za-z0-9_.-]{1,32}$"
 INTERFACE = r"^[^\s/]{1,15}$"  # a valid Linux interface name
+SSH_NAME = r"^[^\s-]\S*$"  # a destination for ssh
 TITLE = r"^[^\x00-\x1f\x7f-\x9f\u2028\u2029]*$"  # one line without control characters
 
 
@@ -99,6 +100,11 @@ class HostSettings(Section):
     interface: Annotated[str, Field(pattern=INTERFACE)] | None = Field(
         None, description="local interface that leads to a real device, which acts as this host"
     )
+    ssh: Annotated[str, Field(pattern=SSH_NAME)] | None = Field(
+        None,
+        description="with `interface`: the device's name for ssh, such as pi@roam-3.local; the run then starts the "
+        "device's node and workload, and collects its records",
+    )
 
 
 class Hosts(Section):
@@ -145,11 +151,20 @@ class Hosts(Section):
         return commands
 
     def runs_node(self, host: int) -> bool:
-        """Return whether the emulation starts a node on a host."""
+        """Return whether the run starts a node and the workload on a host, which may be a real device."""
         settings = self.each.get(str(host))
         if settings is not None and settings.interface is not None:
-            return False
+            return settings.ssh is not None
         return self.node if settings is None or settings.node is None else settings.node is not False
+
+    def emulates_node(self, host: int) -> bool:
+        """Return whether the run starts a host's node on this machine."""
+        return self.runs_node(host) and self.interface_of(host) is None
+
+    def ssh_of(self, host: int) -> str | None:
+        """Return the SSH name of a real device that the run starts, or None for any other host."""
+        settings = self.each.get(str(host))
+        return None if settings is None else settings.ssh
 
     def interface_of(self, host: int) -> str | None:
         """Return the interface that leads to a host that is a real device, or None for an emulated host."""

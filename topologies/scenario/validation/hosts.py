@@ -42,15 +42,39 @@ def _check_devices(scenario: Scenario) -> Iterator[Finding]:
     for key, table in ports.items():
         if scenario.run.world == "sim":
             yield f"hosts.{key}.interface", 'a setting for world "sim", in virtual time', 'use run.world = "netns"'
-        for name in ("command", "node"):
-            if getattr(table, name):
-                yield f"hosts.{key}.{name}", "a program for a host that is a real device", "leave it out"
+        if table.command:
+            yield f"hosts.{key}.command", "a program for a host that is a real device", "leave it out"
+        if table.node and table.ssh is None:
+            yield f"hosts.{key}.node", "a program for a host that is a real device", "leave it out, or give `ssh`"
         if scenario.netns.neighbors == "permanent":
             found = '"permanent", but the address of a real device is not known'
             yield "netns.neighbors", f"{found} (hosts.{key}.interface)", 'use "frames"'
     duplicates = [name for name, count in Counter(table.interface for table in ports.values()).items() if count > 1]
     for interface in duplicates:
         yield "hosts", f"interface {show(interface)} for two hosts", "expected one interface per host"
+    yield from _check_started_devices(scenario)
+
+
+def _check_started_devices(scenario: Scenario) -> Iterator[Finding]:
+    """Check the real devices that the run starts over SSH. Each runs a broker from the run's start to its end."""
+    tables = {int(key): table for key, table in scenario.hosts.each.items() if table.ssh is not None}
+    for host, table in tables.items():
+        device = f"{scenario.naming.describe(host)}, a real device that runs a broker throughout"
+        if table.interface is None:
+            yield f"hosts.{host}.interface", "nothing beside `ssh`", "add the local interface that leads to the device"
+        if table.node is False:
+            yield f"hosts.{host}.node", f"false for {device}", "leave out `node` or `ssh`"
+        if scenario.middleware is not None:
+            yield "middleware", f"this table with {device}", "leave out one of the two"
+        if host in scenario.workload.roam:
+            yield "workload.roam", device, "choose an emulated host"
+        if scenario.churn is not None and host in (scenario.churn.hosts or ()):
+            yield "churn.hosts", device, "choose emulated hosts"
+        if host in scenario.batteries:
+            yield f"hosts.{host}", f"a battery for {device}", "give batteries only to emulated hosts"
+    names = Counter(table.ssh for table in tables.values())
+    for name in (name for name, count in names.items() if count > 1):
+        yield "hosts", f"ssh {show(name)} for two hosts", "expected one device per host"
 
 
 def check_id(key: str, host: int, count: int) -> Iterator[Finding]:

@@ -104,6 +104,8 @@ def check_corruptions(scenario: Scenario) -> Iterator[tuple[str, str, str]]:
         for host in hosts_of(fault):
             if host in scenario.workload.roam or not scenario.hosts.runs_node(host):
                 yield key, f"{scenario.naming.describe(host)}, which runs no broker", "choose a host with routing state"
+            elif scenario.hosts.ssh_of(host) is not None:
+                yield key, f"{scenario.naming.describe(host)}, a real device", "choose an emulated host"
         if isinstance(fault, HostFault):
             yield from _check_restart(f"{key}.state_from", fault, scenario)
             continue

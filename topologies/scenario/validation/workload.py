@@ -103,7 +103,7 @@ def _node_disabled_by(scenario: Scenario, host: int) -> str:
     if scenario.hosts.runs_node(host):
         return ""
     if scenario.hosts.interface_of(host) is not None:
-        return f"hosts.{host}.interface"
+        return f"hosts.{host}.interface but no hosts.{host}.ssh"
     settings = scenario.hosts.each.get(str(host))
     return f"hosts.{host}.node = false" if settings is not None and settings.node is False else "hosts.node = false"
 

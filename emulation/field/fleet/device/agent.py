@@ -15,10 +15,12 @@ import grp
 import hashlib
 import importlib.util
 import io
+import ipaddress
 import json
 import os
 import pwd
 import re
+import select
 import shutil
 import signal
 import socket
@@ -28,7 +30,7 @@ import sysconfig
 import time
 import zlib
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, TypedDict
 
@@ -72,6 +74,8 @@ TRAFFIC = CURRENT_RUN / "management.json"
 SCENARIO_STARTS = CURRENT_RUN / "starts.json"  # The scenario's time 0, by the node's epoch.
 UNITS = ROOT / "etc/systemd/system"
 ENABLED = UNITS / "multi-user.target.wants"
+ENABLED_UNTIL_REBOOT = ROOT / "run/systemd/system/multi-user.target.wants"
+LEASE_FILE = ROOT / "run/roamcast-lease.lock"  # The session of an emulated run holds a lock on this file.
 JOURNAL_CONFIG = ROOT / "etc/systemd/journald.conf.d/roamcast.conf"
 BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 RUN_ID = re.compile(r"\d{8}-\d{6}")
@@ -85,6 +89,8 @@ MIN_FREE = 20e6  # Free bytes that a run needs at least.
 START_TIMEOUT = 60.0  # Seconds in which a started service must answer.
 STOP_TIMEOUT = 10.0  # Seconds in which a service must exit after a signal.
 RADIO_TIMEOUT = 150.0  # Seconds for a search for the home network, and for three attempts to join the cell.
+LEASE_TIMEOUT = 20  # Seconds without a request after which an emulated run is taken for dead.
+PROBE_TYPE = 0x88B6  # The EtherType of probes, which IEEE 802 reserves for local experiments.
 CHUNK = 1 << 20  # Bytes of a file that are read at once.
 # These imports prove that the wheels fit, and cache the bytecode, which the services may not write.
 _IMPORTS = (
@@ -92,6 +98,8 @@ _IMPORTS = (
     "roamcast.emulation.field.fleet.device.management_daemon, "
     "roamcast.emulation.field.fleet.device.radio, cryptography.hazmat.primitives.ciphers.aead, paho.mqtt.client"
 )
+_lease = ExitStack()  # The steps that undo an emulated run's changes when its session ends.
+_is_leased = False
 
 
 class AgentError(Exception):
@@ -322,12 +330,18 @@ def check_radio(interface: str) -> None:
     managed = _query("nmcli", "-g", "GENERAL.STATE", "device", "show", interface).strip() == "100 (connected)"
     if HAS_SYSTEMD and (managed or RADIO_STATE.exists()):
         return
-    client = sys.argv[2].partition(" ")[0].partition("%")  # of SSH_CONNECTION; a link-local address names its interface
-    if client[2] == interface or (not client[2] and f" dev {interface} " in _query("ip", "route", "get", client[0])):
+    if _carries_ssh(interface):
         raise AgentError(
             f"ssh runs over {interface}, which cannot return to this network without NetworkManager; connect by cable"
         )
     _query("rfkill", "unblock", "wifi")
+
+
+def _carries_ssh(interface: str) -> bool:
+    client, _, zone = sys.argv[2].partition(" ")[0].partition("%")  # a link-local address names its interface
+    if zone:
+        return zone == interface
+    return f" dev {interface} " in _query("ip", "route", "get", client)
 
 
 def start_radio() -> None:
@@ -355,7 +369,10 @@ def check_run_folder(run: str) -> None:
 
 
 def start_node(run: str, commands: dict[str, list[str]]) -> None:
-    """Start the services, with systemd also at every boot, and wait until the node answers."""
+    """Start the services, with systemd also at every boot, and wait until the node answers.
+
+    During a `lease`, a boot does not start them.
+    """
     check_run_folder(run)
     stop()
     RUN_FILE.unlink(missing_ok=True)
@@ -366,8 +383,11 @@ def start_node(run: str, commands: dict[str, list[str]]) -> None:
         _link(CURRENT_RUN, RUNS / run)
     start_radio()
     if HAS_SYSTEMD:
-        _run("systemctl", "enable", *commands)
-        _sync(ENABLED)
+        if _is_leased:
+            _run("systemctl", "enable", "--runtime", *commands)
+        else:
+            _run("systemctl", "enable", *commands)
+            _sync(ENABLED)
         _run("systemctl", "start", "--no-block", *commands)
     else:
         _run(COMMAND, "radio", "up", "--config", NODE_FILE)
@@ -407,6 +427,8 @@ def stop() -> bool:
     elif units:
         _run("systemctl", "stop", *units)
         _run("systemctl", "disable", "--no-reload", *units)
+        for unit in units:
+            (ENABLED_UNTIL_REBOOT / unit).unlink(missing_ok=True)
         _sync(ENABLED if ENABLED.exists() else UNITS)
     return bool(units)
 
@@ -568,6 +590,99 @@ def boot_id() -> str:
     return BOOT_ID.read_text().strip()
 
 
+def lease(run: str) -> None:
+    """Reserve the device for an emulated run, and delete the records of the previous one.
+
+    When this session ends, or sends no request for LEASE_TIMEOUT, the node stops and the network is restored.
+    """
+    global _is_leased
+    LEASE_FILE.parent.mkdir(parents=True, exist_ok=True)
+    lock = _lease.enter_context(LEASE_FILE.open("w"))
+    deadline = time.monotonic() + LEASE_TIMEOUT + STOP_TIMEOUT  # the previous run may have lost its connection
+    while True:
+        with suppress(BlockingIOError):
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            break
+        if time.monotonic() > deadline:
+            raise AgentError("another emulated run is using it; wait for that run to end")
+        time.sleep(0.2)
+    current = state()
+    if current["enabled"] and (other := current["run"]) and other["id"] != run:
+        if (current["time"] or 0.0) < other["duration"]:
+            raise AgentError(f"it is in the run {other['id']} of a fleet; end that with `roamcast fleet stop`")
+    _is_leased = True
+    _lease.callback(RUN_FILE.unlink, missing_ok=True)
+    _lease.callback(stop)
+    stop()
+    if (ENABLED / RADIO_UNIT).is_symlink():  # `fleet start` enables it again
+        _run("systemctl", "disable", "--now", RADIO_UNIT)
+    check_run_folder(run)
+    with as_node_user():
+        shutil.rmtree(RUNS / run, ignore_errors=True)
+
+
+def end_lease() -> None:
+    """Stop the node, restore the network, and release the device."""
+    global _is_leased
+    _is_leased = False
+    signal.alarm(0)
+    _lease.close()
+
+
+def await_probe(token: str, timeout: float) -> list[str] | None:
+    """Return the name and the Ethernet address of the interface that receives a probe with this token, if any."""
+    deadline = time.monotonic() + timeout
+    with socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(PROBE_TYPE)) as sock:
+        while select.select([sock], [], [], max(deadline - time.monotonic(), 0))[0]:
+            payload, (interface, *_) = sock.recvfrom(2048)
+            if payload.startswith(token.encode()):
+                sock.bind((interface, PROBE_TYPE))
+                return [interface, sock.getsockname()[4].hex()]
+    return None
+
+
+def join_cell(name: str, channel: int) -> None:
+    """Put a radio into an ad hoc network until the lease ends."""
+    if not shutil.which("iw"):
+        raise AgentError("iw is not installed; install it on the device: sudo apt install iw")
+    radios = sorted(re.findall(r"(?m)^\s*Interface (\S+)", _query("iw", "dev")))
+    if not radios:
+        raise AgentError("it has no radio; give the interface of a cable to it")
+    free = [radio for radio in radios if not _carries_ssh(radio)]
+    if not free:
+        raise AgentError(f"ssh runs over {radios[0]}, which the run needs for itself; connect the device by cable too")
+    radio = free[0]
+    if HAS_SYSTEMD:
+        python = SOFTWARE / "bin/python", "-I", "-c"
+        script = "from roamcast.emulation.field.fleet.device import network_manager; network_manager.{}({!r})"
+        _lease.callback(_query, *python, script.format("give_back", radio))
+        _run(*python, script.format("take", radio))
+    _lease.callback(_query, COMMAND, "radio", "down", radio)
+    _run(COMMAND, "radio", "up", radio, "--ibss", name, "--channel", str(channel))
+
+
+def add_address(interface: str, address: str, broadcast: str) -> None:
+    """Give an interface a further IPv4 address, with its prefix length, until the lease ends."""
+    own = ipaddress.ip_interface(address)
+    for name, text in re.findall(r"(?m)^\d+: (\S+)\s+inet ([\d./]+)", _query("ip", "-o", "-4", "address")):
+        other = ipaddress.ip_interface(text)
+        if name == interface and other.ip == own.ip:  # the user has set it
+            return
+        if other.network.overlaps(own.network) and other.network.prefixlen > 8:
+            raise AgentError(
+                f"its address {other} on {name} collides with the emulated hosts' {own.network}; give that network "
+                "other addresses"
+            )
+    # NetworkManager clears an interface each time that it finds no DHCP server there.
+    if HAS_SYSTEMD and "connecting" in _query("nmcli", "-g", "GENERAL.STATE", "device", "show", interface):
+        if not _carries_ssh(interface):
+            _lease.callback(_query, "nmcli", "device", "set", interface, "managed", "yes")
+            _run("nmcli", "device", "set", interface, "managed", "no")
+            _run("ip", "link", "set", interface, "up")
+    _run("ip", "address", "add", address, "broadcast", broadcast, "dev", interface)
+    _lease.callback(_query, "ip", "address", "delete", address, "dev", interface)
+
+
 def _has_radio_service() -> bool:
     return HAS_SYSTEMD and "[radio]" in NODE_FILE.read_text().splitlines()
 
@@ -620,7 +735,10 @@ def _terminate(unit: str) -> None:
 
 
 def _enabled_units() -> list[str]:
-    paths = ENABLED.glob("roamcast*.service") if HAS_SYSTEMD else ROOT.glob("*.pid")
+    if HAS_SYSTEMD:
+        paths = [*ENABLED.glob("roamcast*.service"), *ENABLED_UNTIL_REBOOT.glob("roamcast*.service")]
+    else:
+        paths = list(ROOT.glob("*.pid"))
     names = {path.name.removesuffix(".pid") for path in paths} - {RADIO_UNIT, MANAGER_UNIT, EXECUTOR_UNIT}
     return sorted(names, key=len)  # the node comes first
 
@@ -719,7 +837,10 @@ def _query(*command: str | Path, **options: Any) -> str:
 def _serve() -> None:
     os.umask(0o022)
     os.environ.update(PATH=os.environ["PATH"] + ":/usr/sbin:/sbin", LC_ALL="C.UTF-8")
+    for number in (signal.SIGALRM, signal.SIGHUP, signal.SIGTERM):
+        signal.signal(number, lambda *_: sys.exit(1))
     for line in sys.stdin:
+        signal.alarm(0)
         name, arguments, keywords = json.loads(line)
         try:
             reply = {"result": globals()[name](*arguments, **keywords)}
@@ -727,7 +848,12 @@ def _serve() -> None:
             is_full = isinstance(error, OSError) and error.errno == errno.ENOSPC
             reply = {"error": describe_full_card(0) if is_full else str(error)}
         print(PREFIX + json.dumps(reply), flush=True)
+        if _is_leased:
+            signal.alarm(LEASE_TIMEOUT)
 
 
 if __name__ == "__main__":
-    _serve()
+    try:
+        _serve()
+    finally:
+        end_lease()

@@ -21,7 +21,7 @@ from roamcast.emulation.realtime.plan import Plan
 from roamcast.emulation.realtime.processes import Failed
 from roamcast.emulation.worlds.base import WorldError
 from roamcast.emulation.worlds.hwsim import radio
-from roamcast.emulation.worlds.mininet import network, real_devices, snr, station
+from roamcast.emulation.worlds.mininet import network, snr, station
 from roamcast.emulation.worlds.mininet.world import WORLD
 from tests.support import runs
 from tests.support.checkout import ROOT
@@ -76,17 +76,6 @@ def test_a_missing_external_interface_is_reported(tmp_path):
     text = SCENARIO.format(duration=5).replace("hosts = [1]", "hosts = [0]") + '[hosts.1]\ninterface = "nosuch0"\n'
     with pytest.raises(WorldError, match="host 1: there is no interface nosuch0 for a host's radio; there are lo"):
         WORLD.check(topologies.load(runs.scenario_file(tmp_path, text)))
-
-
-@root
-def test_an_interface_that_cannot_move_is_reported():
-    def job() -> None:
-        with open(f"/proc/{os.getppid()}/ns/net") as space:
-            real_devices.move(3, "lo", space.fileno())
-
-    output = in_new_namespace(job)
-    assert output.startswith("Failed: host 3: lo cannot be moved into its station")
-    assert "ip link" in output
 
 
 @root

@@ -1,0 +1,103 @@
+"""Finds the interface of a device that a local interface leads to, by sending probes. Radios first join one cell."""
+
+from __future__ import annotations
+
+import io
+import os
+import socket
+import threading
+from collections.abc import Callable
+from contextlib import ExitStack, redirect_stdout, suppress
+from typing import NamedTuple
+
+from roamcast.emulation.field.fleet import FleetError
+from roamcast.emulation.field.fleet.device import agent
+from roamcast.emulation.field.fleet.ssh import Connection
+from roamcast.emulation.linux import port
+from roamcast.node.config import NodeConfig
+from roamcast.node.host.network import nl80211, wifi_control
+from roamcast.node.host.network.interface import interface_state
+from roamcast.node.host.network.wifi_setup import Network, WirelessError
+
+BROADCAST = b"\xff" * 6
+PROBE_INTERVAL = 0.1  # Seconds between probes.
+PROBE_TIMEOUT = 3.0  # Seconds in which a probe must arrive over a working link.
+MERGE_TIMEOUT = 40.0  # Seconds in which two radios must find each other, although each may have created a cell.
+CHANNEL = 1  # A cell that the run creates uses this channel, which every country allows.
+
+
+class DeviceInterface(NamedTuple):
+    """A device's end of the link."""
+
+    name: str
+    mac: bytes
+
+
+def connect(connection: Connection, interface: str, undo: ExitStack, notify: Callable[[str], None]) -> DeviceInterface:
+    """Return the device's interface that receives both broadcasts and unicasts from the local `interface`.
+
+    If a local radio does not reach the device, both join an ad hoc network. `undo` gets the step that restores the
+    local radio. Raises FleetError.
+    """
+    found = _probe(connection, interface, BROADCAST, PROBE_TIMEOUT)
+    if found is None and port.is_radio(interface):
+        name, channel = _local_cell(interface, f"roamcast-{connection.device.id}", undo)
+        notify(f"{connection.device.host}: joining the ad hoc network {name} on channel {channel}...")
+        connection.call(agent.join_cell, name, channel)
+        found = _probe(connection, interface, BROADCAST, MERGE_TIMEOUT)
+        if found is None:
+            raise FleetError(f"its radio does not hear {interface}; put the two next to each other")
+    if found is None and not _is_up(interface):
+        raise FleetError(f"{interface} is down or has no link; check the cable, and run: ip link set {interface} up")
+    if found is None:
+        raise FleetError(f"it receives nothing from {interface}; give the interface whose cable leads to the device")
+    if _probe(connection, interface, found.mac, PROBE_TIMEOUT) is None:
+        raise FleetError(f"its {found.name} receives only broadcasts from {interface}; check the link between the two")
+    return found
+
+
+def _is_up(interface: str) -> bool:
+    state = interface_state(interface, "ipv4")
+    return state is not None and state.up
+
+
+def _probe(connection: Connection, interface: str, destination: bytes, timeout: float) -> DeviceInterface | None:
+    """Send probes until the device receives one, or for `timeout` seconds."""
+    if not _is_up(interface):
+        return None
+    token = os.urandom(8).hex()
+    done = threading.Event()
+
+    def send() -> None:
+        with socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM) as sock:
+            while not done.wait(PROBE_INTERVAL):
+                with suppress(OSError):  # the link has just gone down
+                    sock.sendto(token.encode(), (interface, agent.PROBE_TYPE, 0, 0, destination))
+
+    sender = threading.Thread(target=send)
+    sender.start()
+    try:
+        reply = connection.call(agent.await_probe, token, timeout)
+    finally:
+        done.set()
+        sender.join()
+    return None if reply is None else DeviceInterface(reply[0], bytes.fromhex(reply[1]))
+
+
+def _local_cell(radio: str, default_name: str, undo: ExitStack) -> tuple[str, int]:
+    """Return the name and the channel of a local radio's ad hoc network, which is created if there is none."""
+    if cell := nl80211.cell(socket.if_nametoindex(radio)):
+        first_frequency = 2407 if cell.frequency < 5000 else 5000
+        return cell.ssid, (cell.frequency - first_frequency) // 5
+    try:
+        with redirect_stdout(io.StringIO()):
+            wifi_control.up(radio, Network("ibss", default_name, CHANNEL), NodeConfig().base_rate)
+    except WirelessError as error:
+        raise FleetError(f"on this machine, {error}") from None
+    undo.callback(_leave_cell, radio)
+    return default_name, CHANNEL
+
+
+def _leave_cell(radio: str) -> None:
+    with suppress(WirelessError), redirect_stdout(io.StringIO()):  # the radio may have been unplugged
+        wifi_control.down(radio, dry_run=False)
