@@ -41,9 +41,9 @@ def connect(connection: Connection, interface: str, undo: ExitStack, notify: Cal
     """
     found = _probe(connection, interface, BROADCAST, PROBE_TIMEOUT)
     if found is None and port.is_radio(interface):
-        name, channel = _local_cell(interface, f"roamcast-{connection.device.id}", undo)
-        notify(f"{connection.device.host}: joining the ad hoc network {name} on channel {channel}...")
-        connection.call(agent.join_cell, name, channel)
+        cell = _local_cell(interface, connection.device.id, undo)
+        notify(f"{connection.device.host}: joining the ad hoc network {cell.name} on channel {cell.channel}...")
+        connection.call(agent.join_cell, cell.name, cell.channel, str(cell.bssid))
         found = _probe(connection, interface, BROADCAST, MERGE_TIMEOUT)
         if found is None:
             raise FleetError(f"its radio does not hear {interface}; put the two next to each other")
@@ -63,15 +63,13 @@ def _is_up(interface: str) -> bool:
 
 def _probe(connection: Connection, interface: str, destination: bytes, timeout: float) -> DeviceInterface | None:
     """Send probes until the device receives one, or for `timeout` seconds."""
-    if not _is_up(interface):
-        return None
     token = os.urandom(8).hex()
     done = threading.Event()
 
     def send() -> None:
         with socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM) as sock:
             while not done.wait(PROBE_INTERVAL):
-                with suppress(OSError):  # the link has just gone down
+                with suppress(OSError):  # the link is down
                     sock.sendto(token.encode(), (interface, agent.PROBE_TYPE, 0, 0, destination))
 
     sender = threading.Thread(target=send)
@@ -84,18 +82,22 @@ def _probe(connection: Connection, interface: str, destination: bytes, timeout: 
     return None if reply is None else DeviceInterface(reply[0], bytes.fromhex(reply[1]))
 
 
-def _local_cell(radio: str, default_name: str, undo: ExitStack) -> tuple[str, int]:
-    """Return the name and the channel of a local radio's ad hoc network, which is created if there is none."""
+def _local_cell(radio: str, host: int, undo: ExitStack) -> Network:
+    """Return the ad hoc network of a local radio, which is created if there is none.
+
+    It includes the BSSID, because a radio that misses the cell in its scans would create a second one of that name.
+    """
     if cell := nl80211.cell(socket.if_nametoindex(radio)):
         first_frequency = 2407 if cell.frequency < 5000 else 5000
-        return cell.ssid, (cell.frequency - first_frequency) // 5
+        return Network("ibss", cell.ssid, (cell.frequency - first_frequency) // 5, bssid=cell.bssid)
+    network = Network("ibss", f"roamcast-{host}", CHANNEL, bssid=(b"\x02" + os.urandom(5)).hex(":"))
     try:
         with redirect_stdout(io.StringIO()):
-            wifi_control.up(radio, Network("ibss", default_name, CHANNEL), NodeConfig().base_rate)
+            wifi_control.up(radio, network, NodeConfig().base_rate)
     except WirelessError as error:
         raise FleetError(f"on this machine, {error}") from None
     undo.callback(_leave_cell, radio)
-    return default_name, CHANNEL
+    return network
 
 
 def _leave_cell(radio: str) -> None:

@@ -189,7 +189,7 @@ class LoopRun:
         prefix = 32 - (len(self._movement) + 1).bit_length()
         address = f"{addresses.ipv4(host)}/{prefix}"
         connection.call(agent.add_address, remote.name, address, str(addresses.IPV4_BROADCAST))
-        self._notify(f"{self._name(connection.device)} is connected: {local} leads to its {remote.name}")
+        self._notify(f"{connection.device.host}: its {remote.name} is behind {local}; starting its node...")
 
     def _announce(self, session: Session, began: float) -> None:
         """Tell the devices that the run begins at the monotonic time `began`."""

@@ -51,8 +51,10 @@ class Taps:
 
     def deliver(self, receiver: int, frame: Frame) -> None:
         data = frame.payload
-        if receiver in self._ports and (data := self._ports[receiver].to_device(data)) is None:
-            return
+        if receiver in self._ports:
+            if (translated := self._ports[receiver].to_device(data)) is None:
+                return
+            data = translated
         try:
             write(self._endpoints[receiver], data)
         except OSError:

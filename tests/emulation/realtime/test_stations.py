@@ -35,16 +35,37 @@ def test_a_port_learns_the_most_recent_source_address():
     stations = Stations(3, {2: "eth7"})
     assert stations.owner(frame(OTHER)) == NOBODY
     assert stations.disturbances() == ["no frame came from host 2's device behind eth7"]
-    stations.heard(2, OTHER)
+    stations.heard(2, OTHER, 1.0, is_unicast=True)
     assert stations.owner(frame(OTHER)) == 2
-    stations.heard(2, b"\xff" * 6)  # not a unicast address
-    stations.heard(2, THIRD)
+    stations.heard(2, b"\xff" * 6, 1.5, is_unicast=False)  # not a unicast address
+    stations.heard(2, THIRD, 2.0, is_unicast=False)
     assert stations.owner(frame(THIRD)) == 2
     assert stations.owner(frame(OTHER)) == NOBODY
     stations.went_down(2, 3.25)
     stations.went_down(2, 9.0)
-    assert stations.manifest_entries() == {"2": {"interface": "eth7", "device": THIRD.hex(":"), "down_at": 3.25}}
+    assert stations.manifest_entries() == {
+        "2": {
+            "interface": "eth7",
+            "device": THIRD.hex(":"),
+            "down_at": 3.25,
+            "last_heard": 2.0,
+            "frames_to_device": 0,
+            "unicasts_to_device": 0,
+            "unicasts_from_device": 1,
+        }
+    }
     assert stations.disturbances() == ["host 2's interface eth7 went down at 3.2 s"]
+
+
+def test_a_device_that_answers_no_unicast_is_reported():
+    stations = Stations(3, {2: "wlan1"})
+    stations.heard(2, OTHER, 1.0, is_unicast=False)
+    for _ in range(20):
+        stations.forwarded(2, is_unicast=True)
+    [message] = stations.disturbances()
+    assert message.startswith("only broadcasts came from host 2's device behind wlan1")
+    stations.heard(2, OTHER, 2.0, is_unicast=True)
+    assert stations.disturbances() == []
 
 
 def test_interface_renames_and_past_disturbances_are_tracked():

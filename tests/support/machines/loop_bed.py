@@ -1,7 +1,4 @@
-"""One container of testbed.py as a real device in an emulated run, which runs in the laptop's namespace.
-
-SSH uses the laptop's interface `switch`. A second cable leads from its `lab0` to the device's eth1.
-"""
+"""The containers of testbed.py as real devices in an emulated run, which runs in the laptop's namespace."""
 
 from __future__ import annotations
 
@@ -9,6 +6,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+from tests.support import runs
 from tests.support.command import ENVIRONMENT
 from tests.support.machines import testbed
 
@@ -37,41 +35,60 @@ range = 150
 filter = 'kind = "temp"'
 [[workload.publish]]
 at = 5
+until = 13.9
 every = 0.5
 event = { kind = "temp" }
 """
+KEYS = ("node.secret=emulated", "node.encryption=true", "node.signatures=true")
 
 
-class LoopBed(testbed.Bed):
-    """`folder` has the scenario chain.toml."""
+class CableBed(testbed.Bed):
+    """One device. SSH uses the laptop's `switch`, and a second cable leads from `lab0` to the device's eth1."""
 
     def __init__(self, folder: Path) -> None:
         super().__init__(folder, 1)
         self.device = self.devices[0]
-        self.environment = ENVIRONMENT | {"PATH": self.environment["PATH"]}
-        self.environment.pop("SUDO_UID", None)  # the bed's ssh needs root
         self._ip(self.namespace, f"link add lab0 up type veth peer eth1 netns {self.device.namespace}")
         self._ip(self.device.namespace, "link set eth1 up")
-        (self.folder / "chain.toml").write_text(CHAIN)
 
-    def start(self, *arguments: object) -> subprocess.Popen[str]:
-        """Start a command on the laptop, in a process group of its own, as a shell does."""
-        command = ["ip", "netns", "exec", self.namespace, sys.executable, "-P", "-m", "roamcast.cli"]
-        return subprocess.Popen(
-            [*command, *map(str, arguments)],
-            cwd=self.folder,
-            env=self.environment,
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE,
-            text=True,
-            process_group=0,
-        )
 
-    def leftovers(self) -> str:
-        """Return the processes, enabled services and addresses that a run has left on the device."""
-        return self.device.shell(
-            "grep -a -l -e 'roam[c]ast' /proc/[0-9]*/cmdline 2>/dev/null || true; "
-            "find /etc/systemd /run/systemd -path '*.wants/roam[c]ast*'; "
-            "ip -o address | grep ' 10[.]0[.]0[.]' || true"
-        )
+def start(bed: testbed.Bed, *arguments: object) -> subprocess.Popen[str]:
+    """Start a command on the laptop, in a process group of its own, as a shell does."""
+    environment = ENVIRONMENT | {"PATH": bed.environment["PATH"]}
+    environment.pop("SUDO_UID", None)  # the bed's ssh needs root
+    return subprocess.Popen(
+        ["ip", "netns", "exec", bed.namespace, sys.executable, "-P", "-m", "roamcast.cli", *map(str, arguments)],
+        cwd=bed.folder,
+        env=environment,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
+        process_group=0,
+    )
+
+
+def start_chain(bed: testbed.Bed, out: Path, *values: str) -> subprocess.Popen[str]:
+    """Start to record CHAIN. `values` are those of --set."""
+    (bed.folder / "chain.toml").write_text(CHAIN)
+    options = [word for value in values for word in ("--set", value)]
+    return start(bed, "run", "chain.toml", "--no-analysis", "-q", "--out", out, *options)
+
+
+def leftovers(device: testbed.Device) -> str:
+    """Return the processes, enabled services and addresses that a run has left on a device."""
+    return device.shell(
+        "grep -a -l -e 'roam[c]ast' /proc/[0-9]*/cmdline 2>/dev/null || true; "
+        "find /etc/systemd /run/systemd -path '*.wants/roam[c]ast*'; "
+        "ip -o address | grep ' 10[.]0[.]0[.]' || true"
+    )
+
+
+def latencies(run: Path) -> dict[tuple[int, int], list[float]]:
+    """Return the latency (s) of each delivery, by publisher and subscriber, as the subscribers recorded it."""
+    found: dict[tuple[int, int], list[float]] = {}
+    for record in runs.of_kind(run, "delivered"):
+        pair = int(record["event"].partition(".")[0]), record["node"]
+        if pair[0] != pair[1]:
+            found.setdefault(pair, []).append(record["t"] - record["published"])
+    return found

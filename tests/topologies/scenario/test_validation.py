@@ -203,6 +203,18 @@ ONE_PROBLEM = [
         },
         'netns.neighbors: found "permanent", but the address of a real device is not known',
     ),
+    (
+        {"run": 'duration = 60\nworld = "netns"', "hosts": 'count = 3\n[hosts.1]\nssh = "pi"'},
+        "hosts.1.interface: found nothing beside `ssh`; add the local interface",
+    ),
+    (
+        {
+            "run": 'duration = 60\nworld = "netns"',
+            "hosts": 'count = 3\n[hosts.1]\ninterface = "eth1"\nssh = "pi"',
+            "tail": '[[faults]]\nat = 5\naction = "crash"\nhost = 1\n',
+        },
+        'faults[0].action: found "crash" of host 1, a real device that runs throughout',
+    ),
     ({"hosts": "count = 3\n[hosts.1]\nnodes = false"}, 'hosts.1.nodes: found an unknown key; did you mean "node"?'),
     (
         {"run": 'duration = 60\nworld = "netns"', "hosts": 'count = 3\n[hosts.9]\ncommand = ["x"]'},

@@ -641,7 +641,7 @@ def await_probe(token: str, timeout: float) -> list[str] | None:
     return None
 
 
-def join_cell(name: str, channel: int) -> None:
+def join_cell(name: str, channel: int, bssid: str) -> None:
     """Put a radio into an ad hoc network until the lease ends."""
     if not shutil.which("iw"):
         raise AgentError("iw is not installed; install it on the device: sudo apt install iw")
@@ -658,7 +658,7 @@ def join_cell(name: str, channel: int) -> None:
         _lease.callback(_query, *python, script.format("give_back", radio))
         _run(*python, script.format("take", radio))
     _lease.callback(_query, COMMAND, "radio", "down", radio)
-    _run(COMMAND, "radio", "up", radio, "--ibss", name, "--channel", str(channel))
+    _run(COMMAND, "radio", "up", radio, "--ibss", name, "--channel", str(channel), "--bssid", bssid)
 
 
 def add_address(interface: str, address: str, broadcast: str) -> None:

@@ -229,11 +229,10 @@ def test_a_real_device_replaces_a_station(tmp_path):
                 time.sleep(0.5)
         _, output = process.communicate(timeout=TIMEOUT)
         assert process.returncode == 0, output
-        gone(lambda: not Path("/sys/class/net", port).exists())  # it is back
+        assert Path("/sys/class/net", port).exists()
     manifest = runs.manifest(tmp_path / "run")
-    assert manifest["fidelity"]["ports"] == {
-        "2": {"interface": port, "device": addresses.mac(2).hex(":"), "down_at": None}
-    }
+    [(host, entry)] = manifest["fidelity"]["ports"].items()
+    assert (host, entry["interface"], entry["device"], entry["down_at"]) == ("2", port, addresses.mac(2).hex(":"), None)
     delivered = [record for record in runs.of_kind(tmp_path / "run", "delivered") if record["node"] == 0]
     assert len(delivered) >= 4
     assert {record["event"].partition(".")[0] for record in delivered} == {"2"}

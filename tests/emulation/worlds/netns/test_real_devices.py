@@ -91,7 +91,9 @@ def test_a_real_device_takes_part_like_any_other_host(tmp_path):
     address = json.loads(link)[0]["address"]
     manifest = runs.manifest(ours)
     assert manifest["fidelity"]["valid"], manifest["fidelity"]["invalid_because"]
-    assert manifest["fidelity"]["ports"] == {"2": {"interface": PORT, "device": address, "down_at": None}}
+    [(host, port)] = manifest["fidelity"]["ports"].items()
+    assert (host, port["interface"], port["device"], port["down_at"]) == ("2", PORT, address, None)
+    assert port["unicasts_from_device"] >= 4
     assert sorted({r["node"] for r in runs.of_kind(ours, "node_started")}) == [0, 1]
     delivered = [r for r in runs.of_kind(ours, "delivered") if r["node"] == 0]
     # by way of host 1: 2 is out of 0's range

@@ -1,0 +1,49 @@
+"""Runs in the guest: emulated runs with a device behind the kernel's virtual radios. It writes observed.json.
+
+The devices have systemd and NetworkManager. Device 0 has a cable for SSH, and device 1 has only the home Wi-Fi.
+test_behind_a_radio.py judges the observations.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+from pathlib import Path
+
+from tests.emulation.worlds.hwsim.field import make_radios
+from tests.support.machines import loop_bed
+from tests.support.machines.radio_testbed import RadioBed
+from tests.support.machines.testbed import run
+
+RUNS = {
+    "plain": (),
+    "keyed": loop_bed.KEYS,
+    "hwsim": ("run.world=hwsim",),
+    "without a cable": ("hosts.1.ssh=roam-1.local",),
+}
+
+
+def main(out: Path) -> None:
+    observed = {}
+    with RadioBed(Path("/run/bed"), 2, out / "packages", cabled={0}) as bed:
+        (bed.folder / "wheelhouse").symlink_to(out / "wheelhouse")
+        make_radios(1)
+        [phy] = os.listdir("/sys/class/ieee80211")
+        [radio] = os.listdir(f"/sys/class/ieee80211/{phy}/device/net")
+        run("ip", "link", "set", radio, "name", "spare0")
+        run("iw", "phy", phy, "set", "netns", "name", bed.namespace)
+        for name, values in RUNS.items():
+            process = loop_bed.start_chain(bed, out / name, "hosts.1.interface=spare0", *values)
+            _, errors = process.communicate()
+            observed[name] = {
+                "code": process.returncode,
+                "errors": errors,
+                "leftovers": "".join(map(loop_bed.leftovers, bed.devices)),
+                "device": bed.devices[0].shell("sleep 5; nmcli -t device"),
+                "laptop": run("ip", "netns", "exec", bed.namespace, "iw", "dev", "spare0", "info"),
+            }
+            (out / "observed.json").write_text(json.dumps(observed, indent=1))
+
+
+if __name__ == "__main__":
+    main(Path.cwd())
