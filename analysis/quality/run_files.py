@@ -45,7 +45,7 @@ def check_clocks(clocks: Sequence[Mapping[str, Any]]) -> Iterator[Diagnostic]:
     if len(clocks) > 1 and all(clock.get("method") in ("reference", "machine") for clock in clocks):
         yield Diagnostic("clock-accuracy", "", "all nodes ran on one machine and share its clock")
     elif len(errors) > 1:
-        skew = 1000 * sum(errors[-2:])  # two clocks may err in opposite directions
+        skew = max(1000 * sum(errors[-2:]), 0.1)  # two clocks may err in opposite directions
         message = f"the nodes' clocks agree to {skew:.1f} ms or better; latencies are only that accurate"
         yield Diagnostic("clock-accuracy", "", message)
     if nodes := list_names((clock["node"] for clock in clocks if clock.get("method") == "one way"), {}):

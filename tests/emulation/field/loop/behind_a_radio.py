@@ -19,6 +19,7 @@ RUNS = {
     "plain": (),
     "keyed": loop_bed.KEYS,
     "hwsim": ("run.world=hwsim",),
+    "mininet": ("run.world=mininet",),
     "without a cable": ("hosts.1.ssh=roam-1.local",),
 }
 

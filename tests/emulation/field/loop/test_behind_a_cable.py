@@ -96,7 +96,8 @@ def test_the_tutorial_adds_a_pi_to_park_12(bed, tmp_path):
     assert "missing-records" not in [diagnostic["code"] for diagnostic in summary["diagnostics"]]
     assert '"real":[3]' in (out / "report.html").read_text().replace(" ", "")
     simulated = tmp_path / "sim"
-    assert here("run", "park-12", "--no-analysis", "--set", "run.duration=50", "--out", simulated).returncode == 0
+    result = here("run", "park-12", "--no-analysis", "--set", "run.duration=50", "--out", simulated, cwd=tmp_path)
+    assert result.returncode == 0
     real, planned = ([r for r in runs.of_kind(run, "published") if r["node"] == 3] for run in (out, simulated))
     assert [record["attributes"] for record in real] == [record["attributes"] for record in planned]
     assert [record["t"] for record in real] == pytest.approx([record["t"] for record in planned], abs=0.2)

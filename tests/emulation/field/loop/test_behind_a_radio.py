@@ -34,8 +34,10 @@ def observed(folder) -> dict:
     return json.loads((folder / "observed.json").read_text())
 
 
-@pytest.mark.parametrize("name", ["plain", "keyed", "hwsim"])
+@pytest.mark.parametrize("name", ["plain", "keyed", "hwsim", "mininet"])
 def test_unicasts_carry_all_events_in_both_directions(folder, observed, name):
+    if name == "mininet":
+        guest.require_mininet()
     assert observed[name]["code"] == 0, observed[name]["errors"]
     latencies = loop_bed.latencies(folder / name)
     assert [len(values) for values in latencies.values()] == [18] * 6
@@ -45,7 +47,7 @@ def test_unicasts_carry_all_events_in_both_directions(folder, observed, name):
 
 
 def test_the_report_has_the_devices_events(folder):
-    assert here("analyse", folder / "keyed").returncode == 0
+    assert here("analyse", "keyed", cwd=folder).returncode == 0
     numbers = json.loads((folder / "keyed/summary.json").read_text())["numbers"]
     assert numbers["delivered"] == numbers["expected"] == 6 * 18
 
