@@ -12,6 +12,7 @@ import socket
 import struct
 import time
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from functools import partial
 from os import read, write
 from typing import Any
@@ -162,7 +163,17 @@ class WmediumdCarrier:
         self._rings = {
             descriptor: Ring(socket.socket(fileno=descriptor), station.BLOCKS) for descriptor in context.endpoints
         }
-        for descriptor in (*context.endpoints, *self._port_hosts, self._network.channel.fileno()):
+        # A real device gets its station's frames from a plain socket, because the capture ring would hold them back.
+        self._relayed_radios: dict[int, int] = {}  # the descriptor of such a socket -> its host
+        for host in plan.ports:
+            kernel.setns(context.namespaces[host], kernel.CLONE_NEWNET)
+            self._relayed_radios[port.open_port(addresses.INTERFACE)] = host
+        for descriptor in (
+            *context.endpoints,
+            *self._port_hosts,
+            *self._relayed_radios,
+            self._network.channel.fileno(),
+        ):
             plan.poll.register(descriptor, select.EPOLLIN)
         for host, own in plan.interfaces.items():
             self._stations.rename(host, own.name)
@@ -189,6 +200,8 @@ class WmediumdCarrier:
             self._monitors.read(descriptor)
         elif descriptor in self._port_hosts:
             self._from_device(self._port_hosts[descriptor], descriptor)
+        elif descriptor in self._relayed_radios:
+            self._to_device(self._relayed_radios[descriptor], descriptor)
         else:
             self._from_ring(self._hosts[descriptor], descriptor)
 
@@ -249,7 +262,6 @@ class WmediumdCarrier:
         start_ns = self._start_ns
         own = self._stations.mac(host)
         file = self._captures[host] if self._captures else None
-        device = self._ports.get(host)
         ring = self._rings[descriptor]
         # clear the pending error, or an interface that is down stays readable
         ring.socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
@@ -263,8 +275,13 @@ class WmediumdCarrier:
                 self._observed.on_frame(host, data)
             if data[6:12] != own:
                 self.air.receptions += 1
-                if device is not None and (translated := device.to_device(data)) is not None:
-                    self._forward(self._port_descriptors[host], translated)
+
+    def _to_device(self, host: int, descriptor: int) -> None:
+        """Forward the frames that a station's radio has received to its real device."""
+        with suppress(OSError):  # there are no more, or the radio is off
+            for _ in range(BATCH):
+                if (frame := self._ports[host].to_device(read(descriptor, READ_BYTES))) is not None:
+                    self._forward(self._port_descriptors[host], frame)
 
     def _from_device(self, host: int, descriptor: int) -> None:
         """Forward a real device's frames to its station's radio, if they carry the station's MAC address."""

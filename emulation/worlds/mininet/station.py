@@ -13,7 +13,6 @@ from roamcast.emulation.worlds.mininet import monitors
 
 BLOCKS = 8  # of 256 KiB each, in the capture ring
 RETIRE = 50  # the ring's block timeout in ms
-PORT_RETIRE = 2  # shorter when forwarding to a real device
 
 
 def make(plan: Plan, host: int) -> int:
@@ -31,7 +30,7 @@ def make(plan: Plan, host: int) -> int:
     if host not in plan.ports and host not in plan.interfaces:  # a real device or a user's network has the addresses
         address(plan, host)
     monitors.add(interface)
-    sock, _ = open_ring(interface, BLOCKS, PORT_RETIRE if host in plan.ports else RETIRE)
+    sock, _ = open_ring(interface, BLOCKS, RETIRE)
     sock.setblocking(False)
     return sock.detach()
 
