@@ -242,6 +242,8 @@ class Results:
         """
         import pandas as pd
 
+        if isinstance(metrics, str):
+            metrics = [metrics]
         keys = groups.resolve_keys(self.runs, by)
         runs = repetitions.pool_files(self.runs, keys)
         keys = keys or groups.factors(runs)
@@ -252,7 +254,7 @@ class Results:
         for index, group in enumerate(parts):
             row = {column_name(key): values[key][index] for key in keys}
             row |= {"runs": len(group.runs), "repetitions": len(group.repetitions)}
-            for metric in [metrics] if isinstance(metrics, str) else metrics:
+            for metric in metrics:
                 form = require_metric(metric).form
                 mean = estimate(group.values(metric).values())
                 low, high = mean.interval(form) if mean.runs > 1 else (math.nan, math.nan)

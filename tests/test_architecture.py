@@ -265,6 +265,18 @@ def test_no_module_imports_a_test_module():
     assert not wrong
 
 
+def test_no_loop_runs_over_a_conditional_expression():
+    """`for item in items if condition else ()` hides an `if`. Write the `if`, or name the value before the loop."""
+    wrong = []
+    for path in product_modules().values():
+        for loop in ast.walk(parsed(path)):
+            if not isinstance(loop, (ast.For, ast.AsyncFor, ast.comprehension)):
+                continue
+            if any(isinstance(item, ast.IfExp) for item in ast.walk(loop.iter)):
+                wrong.append(f"{relative(path)}:{loop.iter.lineno}")
+    assert not wrong
+
+
 def test_generated_files_are_current():
     stale = [path.name for path, text in generate.files().items() if path.read_text(encoding="utf-8") != text]
     assert not stale, "run `python -m roamcast.node.schema.generate`"

@@ -149,7 +149,9 @@ def _read_pcapng(window: _Window, section: Section, offset: int, end: int) -> It
 
 
 def _pcap_header(data: bytes) -> Section | None:
-    for order in "<>" if len(data) >= FILE_HEADER else "":
+    if len(data) < FILE_HEADER:
+        return None
+    for order in "<>":
         magic, snap_length, link = struct.unpack_from(order + "I12xII", data)
         if magic in RESOLUTIONS:
             has_fcs = bool(link & 1 << 26 and link >> 28)

@@ -186,7 +186,10 @@ def _select_metrics(group: RunGroup, keys: Sequence[str]) -> list[Metric]:
         if metric.compared and (metric.shown in ("always", "known") or any(group.values(metric.key).values()))
     ]
     if keys:
-        return list({metric.key: metric for metric in (compared if "all" in keys else []) + named}.values())
+        selected = named
+        if "all" in keys:
+            selected = compared + named
+        return list({metric.key: metric for metric in selected}.values())
     main = [metric for metric in compared if metric.key in MAIN_METRICS]
     of_plugins = [metric for metric in compared if metric not in BUILTIN_METRICS]
     return [*main, *map(require_metric, following_keys(group.runs)), *of_plugins]

@@ -58,9 +58,11 @@ class RunGroup:
 
 def resolve_keys(runs: Runs, names: str | Iterable[str]) -> list[str]:
     """Return the dotted keys for names such as `churn.uptime`, `churn_uptime` or `uptime`. Raises AnalysisError."""
+    if isinstance(names, str):
+        names = [names]
     known = ["setting", "label", *_all_keys(runs)]
     keys = []
-    for name in [names] if isinstance(names, str) else names:
+    for name in names:
         matches = [key for key in known if name in (key, column_name(key))]
         matches = matches or [key for key in known if key.endswith(f".{name}")]
         if len(matches) > 1:

@@ -527,7 +527,10 @@ def _plugin_metrics() -> list[Metric]:
     """Return the metrics of plugins (docs/how-to/simulate/plugins.md). Raises PluginError."""
     metrics: list[Metric] = []
     for plugin in plugins.discover(METRIC_PLUGINS):
-        for metric in plugin.value if isinstance(plugin.value, list | tuple) else [plugin.value]:
+        declared = plugin.value
+        if not isinstance(declared, list | tuple):
+            declared = [declared]
+        for metric in declared:
             if not isinstance(metric, Metric):
                 raise plugins.PluginError(
                     f"{plugin.source}: found {type(metric).__name__} among its metrics; expected Metric"

@@ -374,7 +374,10 @@ class LossClassifier:
             on_uplink = bool(remaining) and remaining[0].near in attachments.devices
             if on_uplink and not self._only_at_source:
                 return "handoff", "the publisher had to hand it to another broker"
-            for device in (host, self._event.source) if on_uplink else (host,):
+            devices = [host]
+            if on_uplink:
+                devices.append(self._event.source)
+            for device in devices:
                 until = attachments.until(device, self._event.published)
                 if until is not None and until < self._deadline:
                     return CLIENT_MOVED

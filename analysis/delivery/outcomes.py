@@ -276,10 +276,12 @@ def _count(state: NetworkState, event: Event, subscribers: Subscribers | None, t
 def _count_arrivals(attachments: AssociationIndex, event: Event, totals: EventTotals) -> None:
     """Attribute deliveries and duplicates to attachments. A device gets its own events without a broker."""
     for kind in ("delivered", "duplicate"):
-        for t, host, *_ in event.records(kind):
-            for attachment in attachments.during(host, t, t) if host != event.source else ():
+        for record in event.records(kind):
+            if record.node == event.source:
+                continue
+            for attachment in attachments.during(record.node, record.t, record.t):
                 if kind == "delivered":
-                    totals.add_arrivals(attachment.row, first=t)
+                    totals.add_arrivals(attachment.row, first=record.t)
                 else:
                     totals.add_arrivals(attachment.row, duplicates=1)
 

@@ -299,7 +299,9 @@ def _empty_table(table: str, columns: Sequence[str] | None) -> pa.Table:
 
 def _select(schema: pa.Schema, columns: Sequence[str] | None) -> list[str]:
     available = set(schema.names) - {"run_id"}
-    return [name for name in (schema.names if columns is None else columns) if name in available]
+    if columns is None:
+        columns = schema.names
+    return [name for name in columns if name in available]
 
 
 @cache

@@ -45,7 +45,9 @@ class TransmissionIndex:
 
     @cached_property
     def _rows(self) -> dict[str, list[int]]:
+        if not self._tables:
+            return {}
         rows = defaultdict(list)
-        for row, event in enumerate(self._table["event"].to_pylist() if self._tables else ()):
+        for row, event in enumerate(self._table["event"].to_pylist()):
             rows[event].append(row)
         return rows

@@ -48,19 +48,19 @@ class Routing:
 
         With advertisements, a link needs routes only for the events that can be published on its near side.
         """
-        directions = (
-            []
-            if self.floods
-            else [direction for link, i, j in self.links for direction in ((link, i, j), (link, j, i))]
-        )
+        directions = []
+        if not self.floods:
+            for link, i, j in self.links:
+                directions += [(link, i, j), (link, j, i)]
         behind = self._propagate(
             (link, i, j) for link, i, j in directions if not self.hierarchical or self.parents.get(i) == j
         )
         expected = {hop: ExpectedRoutes(probes, probes) for hop, probes in behind.items()}
-        for link, near, far in directions if self._advertised else ():
-            wanted = behind[TableHop(near, link)]
-            offered = behind[TableHop(far, link, advertised=True)]
-            expected[TableHop(near, link)] = ExpectedRoutes(wanted & offered, wanted)
+        if self._advertised:
+            for link, near, far in directions:
+                wanted = behind[TableHop(near, link)]
+                offered = behind[TableHop(far, link, advertised=True)]
+                expected[TableHop(near, link)] = ExpectedRoutes(wanted & offered, wanted)
         return expected
 
     def _propagate(self, directions: Iterable[tuple[str, int, int]]) -> defaultdict[TableHop, int]:

@@ -89,8 +89,9 @@ def _steps(replay: TableReplay, tables: Mapping[str, pd.DataFrame], intervals: I
     for row in intervals.tree_links.itertuples():
         for at, count in ((row.up, 1), (row.down, -1)):
             yield at, False, partial(replay.count, routing.links, (row.link, row.i, row.j), count)
-    for row in _in_order(tables["tree_state"]) if routing.hierarchical else ():
-        yield row.t, False, partial(replay.set_parent, row.node, row.parent)
+    if routing.hierarchical:
+        for row in _in_order(tables["tree_state"]):
+            yield row.t, False, partial(replay.set_parent, row.node, row.parent)
     at_brokers = intervals.registered[intervals.registered["node"].isin(tables["table_watched"]["node"])]
     for row in at_brokers.itertuples():
         source = TableHop(row.node, client=row.client), row.hash

@@ -166,7 +166,9 @@ class UnknownPeriods:
 
     def __init__(self, truncated: pd.DataFrame | None = None) -> None:
         self._by_host: dict[int, list[tuple[float, float]]] = {}
-        for host, start, end in () if truncated is None else iter_rows(truncated, "node", "t", "unknown_until"):
+        if truncated is None:
+            return
+        for host, start, end in iter_rows(truncated, "node", "t", "unknown_until"):
             if start < end:
                 self._by_host.setdefault(host, []).append((start, end))
 

@@ -321,7 +321,8 @@ def _draw_dots(axes: Axes, points: pd.DataFrame, styles: Mapping[str, LineStyle]
     rows, values = pd.factorize(points["x"])
     offsets, lines = pd.factorize(points["line"])
     points = points.assign(y=rows + 0.7 * (offsets - (len(lines) - 1) / 2) / len(lines))
-    for name, dots in points.groupby("line" if any(lines) else "x", sort=False):
+    series = "line" if any(lines) else "x"
+    for name, dots in points.groupby(series, sort=False):
         style = (styles[name] if any(lines) else chart.styles.get(name) or styles[""])._replace(linestyle="")
         label = chart.names.get(name, name)
         axes.errorbar(dots["mean"], dots["y"], xerr=_errors(dots), label=label, **style._asdict(), **_ERROR_BARS)

@@ -180,5 +180,7 @@ class _Consequences:
                 self._backfilled.setdefault(host, {})[message.event] = message.t
 
     def _add_cause(self, host: int, t: float, kinds: tuple[str, ...]) -> None:
-        for kind in ANY_UPDATE if kinds and self._mixes_updates else kinds:
+        if kinds and self._mixes_updates:
+            kinds = ANY_UPDATE
+        for kind in kinds:
             self._causes[host, kind].append(t)

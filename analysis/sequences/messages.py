@@ -159,8 +159,10 @@ def _decode(payload: bytes) -> list[Any]:
 
 def _receivers(paths: dict[int, AnyPath], headers: set[bytes]) -> dict[bytes, list[int]]:
     """Return the hosts whose captures hold each of the datagrams."""
-    receivers = defaultdict(list)
-    for host, path in paths.items() if headers else ():
+    receivers: dict[bytes, list[int]] = defaultdict(list)
+    if not headers:
+        return receivers
+    for host, path in paths.items():
         with _mapped(path) as capture:
             for header in headers.intersection(_ANY_HEADER.findall(capture)):
                 receivers[header].append(host)
@@ -210,14 +212,15 @@ class _Unwrapper:
     def _reassemble(self, fields: dict[str, Any], numbers: list[tuple[Any, ...]], is_repeated: bool) -> list[Any]:
         """Return the message that the fragment with these fields completes, or an empty list."""
         is_last = fields["last"] if "last" in fields else fields["index"] + 1 == fields["count"]
-        for key in () if is_repeated else numbers:
-            stream = key[0], fields.get("number")
-            self._fragments[stream].append(fields["data"])
-            if is_last:
-                with suppress(cbor2.CBORDecodeError):  # The first fragments may precede the span.
-                    message = cbor2.loads(b"".join(self._fragments.pop(stream)))
-                    if _is_message(message):
-                        self._reassembled[key] = message
+        if not is_repeated:
+            for key in numbers:
+                stream = key[0], fields.get("number")
+                self._fragments[stream].append(fields["data"])
+                if is_last:
+                    with suppress(cbor2.CBORDecodeError):  # The first fragments may precede the span.
+                        message = cbor2.loads(b"".join(self._fragments.pop(stream)))
+                        if _is_message(message):
+                            self._reassembled[key] = message
         return self._reassembled.get(numbers[0], [])
 
 

@@ -74,8 +74,10 @@ class History:
         """Return the rows with this value in `column`. Records are in order of time."""
         if (table, column) not in self._indexes:
             content = self.tables.read(table)
+            if "t" in content.column_names:
+                content = content.sort_by("t")
             index = self._indexes[table, column] = defaultdict(list)
-            for row in (content.sort_by("t") if "t" in content.column_names else content).to_pylist():
+            for row in content.to_pylist():
                 index[row[column]].append(row)
         return self._indexes[table, column].get(value, [])
 

@@ -149,8 +149,12 @@ def _ingest_frames(spark: Any, sets: Sequence[CaptureSet]) -> None:
 
 def _notes(summary: CaptureSummary) -> list[str]:
     run = summary.captures.run
-    diagnostics = [*warnings(check_files(run) if run else ()), *checks.check_captures(summary)]
-    invalid = [f"warning: the run is not valid: {reason}" for reason in (run.invalid_because if run else ())]
+    diagnostics = []
+    invalid = []
+    if run:
+        diagnostics = warnings(check_files(run))
+        invalid = [f"warning: the run is not valid: {reason}" for reason in run.invalid_because]
+    diagnostics += checks.check_captures(summary)
     return [*text.describe_rates(summary), *invalid, *(diagnostic.format() for diagnostic in diagnostics)]
 
 

@@ -144,8 +144,10 @@ def read_records(
 
 
 def _batches(tables: RunTables, kind: str, columns: Sequence[str], events: Sequence[str]) -> Iterator[pa.Table]:
+    if not events:
+        return
     wanted = pa.array(events, pa.string())
-    for batch in tables.batches(kind, ["event", *columns]) if events else ():
+    for batch in tables.batches(kind, ["event", *columns]):
         yield batch.filter(pc.is_in(batch["event"], wanted))
 
 

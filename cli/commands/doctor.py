@@ -51,7 +51,8 @@ def run(args: Arguments) -> int:
         raise UserError(f"{args.world}: --config, --interface and --json check a device; leave the world out")
     if has_device_options or args.world == "device" or not (args.world or importlib.util.find_spec("pyspark")):
         return _check_device(args)
-    sections = dict(_check_world(name, args.virtual_time) for name in ([args.world] if args.world else WORLDS))
+    worlds = [args.world] if args.world else WORLDS
+    sections = dict(_check_world(name, args.virtual_time) for name in worlds)
     ready = not any(sections.values())  # a world runs without the sections that follow
     if args.world in (None, "mininet") and is_linux():
         from roamcast.emulation.middleware import registry

@@ -92,10 +92,12 @@ def _find_skipped_restart(journal: Path, until: float) -> str | None:
     """Return the position of the first restart that resets the clock to before `until`, as field nodes do."""
     from roamcast.node.host.recording.journal_replay import JournalError, read_lines
 
+    if not journal.is_file():
+        return None
     header = None
     past = False
     with contextlib.suppress(JournalError):  # the replay reports the error
-        for position, line in read_lines(journal, "a line of a journal") if journal.is_file() else ():
+        for position, line in read_lines(journal, "a line of a journal"):
             if "journal" in line:
                 header = position
             elif isinstance(t := line.get("t"), int | float):

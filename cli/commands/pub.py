@@ -109,7 +109,8 @@ def run(args: Arguments) -> int:
             apply_location(client, args)
             _advertise(client, args.advertise)
             warned = False
-            for attributes in read_events(common, sys.stdin) if args.lines else (common,):
+            events = read_events(common, sys.stdin) if args.lines else [common]
+            for attributes in events:
                 _publish(client, attributes, payload, args)
                 if client.congested and not warned:
                     warn("the node is congested and may drop events; publish more slowly")

@@ -88,8 +88,14 @@ def compiled_files() -> list[Path]:
     listed = tomllib.loads((compiled.SOURCES / MODULE_LIST).read_text())
 
     def expand(names: list[str]) -> set[Path]:
-        paths = [compiled.SOURCES / name for name in names]
-        return {file for path in paths for file in (path.rglob("*.py") if path.is_dir() else [path])}
+        files: set[Path] = set()
+        for name in names:
+            path = compiled.SOURCES / name
+            if path.is_dir():
+                files.update(path.rglob("*.py"))
+            else:
+                files.add(path)
+        return files
 
     files = expand(listed["include"]) - expand(listed["exclude"])
     return sorted(file for file in files if file.stem.isidentifier() and file.stem != "__init__")

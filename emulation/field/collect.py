@@ -335,7 +335,9 @@ def _write_logs(
         file = AppendOnlyFile(out / "nodes" / f"{log.node}.jsonl")
         selected = ((name, record) for name, record in log.records(keep_starts=True) if name in clocks)
         records = _in_run_time(selected, timing, clocks)
-        for name, record in span.trim(records) if span else records:
+        if span:
+            records = span.trim(records)
+        for name, record in records:
             if name not in histories:
                 histories[name] = History(log.node, record["t"], record["t"])
             histories[name].add(record)

@@ -87,7 +87,9 @@ def _unsynced_receptions(
                 continue
             end = min(history.end + MAX_UNSYNCED_TIME, following.start if following else math.inf)
             for (sender, receiver), spans in heard.items():
-                for up, down in spans if sender == node else ():
+                if sender != node:
+                    continue
+                for up, down in spans:
                     if up < end and history.end < down:
                         yield (receiver, node), (max(up, history.end), min(down, end))
 

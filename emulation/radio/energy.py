@@ -37,8 +37,9 @@ class EnergyMeter:
         self._recorded_at = 0.0  # s
         for edge in (scenario.run.window[0], scenario.run.last_measured):
             scheduler.call_at(edge, self.record_times)
-        for host in sorted(self._batteries) if any(self._powers) else ():
-            self._check_battery(host)
+        if any(self._powers):
+            for host in sorted(self._batteries):
+                self._check_battery(host)
 
     def record_times(self) -> None:
         """Record the time of each radio in each state. Call this at the end of the run."""

@@ -84,11 +84,14 @@ class Driver:
         self._checkpoints: dict[int, Checkpoint] = {}  # of the hosts that have started
         self._advertising = advertise
         self._advertised: dict[int, Counter[Filter]] = {host: Counter() for host in driven}  # reference counts
-        self._positions = {
-            host: PositionSource(clock, trajectories[host], end, partial(broker_of, host))
-            for host in (driven if trajectories and workload.has_positions else ())
-        }
-        for host in driven if workload.hosts is None else [host for host in workload.hosts if host in driven]:
+        self._positions: dict[int, PositionSource] = {}
+        if trajectories and workload.has_positions:
+            for host in driven:
+                self._positions[host] = PositionSource(clock, trajectories[host], end, partial(broker_of, host))
+        generating = driven
+        if workload.hosts is not None:
+            generating = [host for host in workload.hosts if host in driven]
+        for host in generating:
             subscriptions, events = generate(workload, host, seed, end)
             for text in subscriptions:
                 self._at(workload.start, self._subscribe, host, text)

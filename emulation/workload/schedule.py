@@ -88,7 +88,8 @@ def publication_times(
     for time in _arrival_times(table, key, rank, hosts, seed, stop):
         while pending and pending[0] <= time:
             yield heapq.heappop(pending)
-        for k in range(1 if table.burst == 1 else max(round(burst(rng)), 0)):
+        burst_size = 1 if table.burst == 1 else max(round(burst(rng)), 0)
+        for k in range(burst_size):
             if (due := snap_time(time + k * table.gap)) < stop:
                 heapq.heappush(pending, due)
     while pending:

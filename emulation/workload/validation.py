@@ -70,8 +70,9 @@ def _example_events(event: Mapping[str, Scalar | Distribution]) -> Iterator[dict
     first = {name: next(iter(_example_values(value))) for name, value in event.items()}
     yield first
     for name, value in event.items():
-        for other in _example_values(value) if isinstance(value, Distribution) else ():
-            yield {**first, name: other}
+        if isinstance(value, Distribution):
+            for other in _example_values(value):
+                yield {**first, name: other}
 
 
 def _example_values(value: Scalar | Distribution) -> Iterable[Scalar]:

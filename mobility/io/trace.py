@@ -115,7 +115,9 @@ def _protect_input(trace: Path, path: Path, files: Iterable[Path]) -> None:
 
 def _check_side_files(format: Format, path: Path, files: Files) -> None:
     """Refuse to overwrite another trace's side file, or to leave a stale one that would apply to the new trace."""
-    for file in format.side_files(path) if format.side_files else ():
+    if not format.side_files:
+        return
+    for file in format.side_files(path):
         if file and os.path.isfile(file) and not (file in files and os.path.lexists(path)):
             effect = "be overwritten" if file in files else "be read as part of the new trace"
             found = f"found {file.name} next to it, which would {effect}"

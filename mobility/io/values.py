@@ -53,7 +53,9 @@ def number(path: Path, line: int, word: str, unit: float = 1.0) -> float:
 def unique_members(path: Path, pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     """Build a JSON object, for `object_pairs_hook`. Raises TraceError if a key has two different values."""
     result = dict(pairs)
-    for name, value in pairs if len(result) < len(pairs) else ():
+    if len(result) == len(pairs):
+        return result
+    for name, value in pairs:
         if result[name] != value:
             raise TraceError(path, None, f"found {quote(name)} twice in one object; keep one")
     return result

@@ -56,11 +56,15 @@ def _shapes(geometry: Any) -> Iterator[shapely.Geometry]:
     if kind == "GeometryCollection":
         for part in _expect(list, geometry.get("geometries")):
             yield from _shapes(part)
-    elif kind in ("LineString", "MultiLineString"):
-        for line in [coordinates] if kind == "LineString" else _expect(list, coordinates):
+    elif kind == "LineString":
+        yield shapely.LineString(_corners(coordinates, 2))
+    elif kind == "MultiLineString":
+        for line in _expect(list, coordinates):
             yield shapely.LineString(_corners(line, 2))
     elif kind in ("Polygon", "MultiPolygon"):
-        for polygon in [coordinates] if kind == "Polygon" else _expect(list, coordinates):
+        if kind == "Polygon":
+            coordinates = [coordinates]
+        for polygon in _expect(list, coordinates):
             rings = [_corners(ring, 4) for ring in _expect(list, polygon)]
             if any(ring[0] != ring[-1] for ring in rings):
                 raise ValueError("found a ring that is not closed; repeat its first position at the end")

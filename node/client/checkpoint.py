@@ -37,7 +37,9 @@ class Checkpoint:
         The others take over their backlog, so that a changed filter loses no event that matches both forms.
         """
         ended = {filter: start for filter, start in self.subscriptions.items() if filter not in filters}
-        for filter in filters if ended else ():
+        if not ended:
+            return []
+        for filter in filters:
             self.subscribed(filter, min(self.subscriptions.get(filter, math.inf), *ended.values()))
         for filter in ended:
             self.unsubscribed(filter)

@@ -27,7 +27,10 @@ class Transport:
     def __init__(self, session: Session, path: str | Path | None) -> None:
         self.socket: Socket | None = None
         self._session = session
-        self._paths = [str(path) for path in (paths.search_path() if path is None else [path])]
+        if path is None:
+            self._paths = [str(candidate) for candidate in paths.search_path()]
+        else:
+            self._paths = [str(path)]
         self._retry_at = -math.inf
         self._warn_at: float | None = None
         session.path = " or ".join(self._paths)

@@ -76,10 +76,13 @@ class Index:
         hops: set[Hashable] = set()
         topics = self._topics
         equal = self._equal
-        for name in topics if len(topics) < len(attributes) else attributes:
+        # Only the names in both tables matter, so each loop runs over the smaller table.
+        names = topics if len(topics) < len(attributes) else attributes
+        for name in names:
             if name in topics and name in attributes:
                 hops.update(topics[name].get(key_of(attributes[name]), ()))
-        for name in equal if len(equal) < len(attributes) else attributes:
+        access_names = equal if len(equal) < len(attributes) else attributes
+        for name in access_names:
             if name in equal and name in attributes:
                 clusters = equal[name].get(key_of(attributes[name]))
                 if clusters is not None:
@@ -184,7 +187,8 @@ class _Cluster:
                 _match_each(self.linear.values(), attributes, hops)
             return
         groups = self.groups
-        for name in groups if len(groups) < len(attributes) else attributes:
+        names = groups if len(groups) < len(attributes) else attributes
+        for name in names:
             if name in groups and name in attributes:
                 for group in groups[name].values():
                     group.match(attributes, hops)

@@ -25,8 +25,10 @@ def mergers(filters: Iterable[Filter], cache: MergeCache | None = None) -> dict[
     not searched for, so pass a minimal cover. `cache` carries the groups from one call to the next, since a change
     leaves most of them alone.
     """
+    if cache is None:
+        cache = {}
     found: dict[Filter, Group] = {}
-    for _ in merge_job(filters, found, {} if cache is None else cache):
+    for _ in merge_job(filters, found, cache):
         pass
     return found
 

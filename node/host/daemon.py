@@ -174,8 +174,10 @@ async def serve(
         async with trio.open_nursery() as nursery:
             nursery.start_soon(env.run, receiver or broker)
             async with trio.open_nursery() as programs:
-                for program in (*tasks, *([control.serve] if control is not None else [])):
-                    programs.start_soon(program)
+                for task in tasks:
+                    programs.start_soon(task)
+                if control is not None:
+                    programs.start_soon(control.serve)
                 started()
                 await anext(signals)
                 programs.cancel_scope.cancel()  # programs leave before the node does
@@ -189,8 +191,9 @@ async def serve(
 def shut_down(env: HostEnvironment, broker: Broker | Device, control: ControlServer | None) -> None:
     """Stop the node cleanly."""
     env.tick()
-    for client in control.connections if control is not None else ():
-        broker.detach(client)  # at the time of the stop, so that the analysis sees no deliberate unsubscription
+    if control is not None:
+        for client in control.connections:
+            broker.detach(client)  # at the time of the stop, so that the analysis sees no deliberate unsubscription
     broker.stop()
     env.callbacks.close()
 

@@ -36,7 +36,8 @@ def load_settings(path: Path | None, overrides: Mapping[str, Any]) -> Settings:
         for warning in _relative_paths(path, file, overrides):
             print_status(warning)
     settings = credentials.load(settings, source)
-    for warning in _warnings(settings, path, file.given if file else ()):
+    given = file.given if file else ()
+    for warning in _warnings(settings, path, given):
         print_status(warning)
     return settings
 
@@ -77,6 +78,7 @@ def _warnings(settings: Settings, path: Path | None, given: tuple[str, ...]) -> 
     if config.secret and path is not None and path.stat().st_mode & 0o077:
         yield f"{path}: node.secret: the file is open to other users; chmod 600 it"
     generated = keys().keys() <= set(given)  # the table was copied from a run
-    for key, message in config.warnings(() if generated else given):
+    chosen = () if generated else given
+    for key, message in config.warnings(chosen):
         yield f"node.{key}: {message}"
     yield from overridden_defaults(asdict(config), given, generated)

@@ -212,7 +212,12 @@ def _imports(tree: ast.AST, path: Path, start: Path) -> Iterator[Path]:
         module, level = (node.module, node.level) if isinstance(node, ast.ImportFrom) else (None, 0)
         for alias in node.names:
             names = (f"{module}.{alias.name}" if module else alias.name).split(".")
-            for folder in path.parents[level - 1 : level] if level else _folders(names[0], start):
+            folders: Iterable[Path]
+            if level:
+                folders = path.parents[level - 1 : level]
+            else:
+                folders = _folders(names[0], start)
+            for folder in folders:
                 for count in range(1, len(names) + 1):
                     place = folder.joinpath(*names[:count])
                     yield from (place / "__init__.py", place.with_name(f"{place.name}.py"))

@@ -117,7 +117,10 @@ def _inherit_payload(workload: Tables) -> None:
     """Give workload.payload to the tables without a payload of their own."""
     payload = workload.get("payload")
     publish = workload.get("publish")
-    for table in (*dict(_flow_tables(workload)).values(), *(publish if isinstance(publish, list) else ())):
+    tables = [table for _, table in _flow_tables(workload)]
+    if isinstance(publish, list):
+        tables += publish
+    for table in tables:
         if isinstance(table, dict) and type(payload) is int:
             table.setdefault("payload", payload)
 
@@ -269,8 +272,11 @@ def _resolve_host_names(path: Path, tables: Tables) -> tuple[list[str], set[str]
     elif isinstance(node.get("seeds"), list):
         lookup = partial(_seed_address, naming)
         node["seeds"] = seeds.join(resolve(seed, ("node", "seeds", k), lookup) for k, seed in enumerate(node["seeds"]))
+    host_tables: Tables = {}
+    if "each" in hosts:
+        host_tables = _table(hosts, "each")
     each: Tables = {}
-    for key, table in (_table(hosts, "each") if "each" in hosts else {}).items():
+    for key, table in host_tables.items():
         before = len(problems)
         host = str(resolve(key, ("hosts", key), naming.table_host))
         if len(problems) > before:  # do not attribute an unknown host's table to host 0

@@ -73,8 +73,9 @@ def merge(base: Tables, overlay: Mapping[str, Any], inner: bool = False) -> Tabl
             if not inner and key == "middleware" and _changes_system(merged[key], value):
                 merged[key].pop("settings", None)
             exclusive = () if inner else EXCLUSIVE_KEYS.get(key, ())
-            for name in exclusive if any(name in value for name in exclusive) else ():
-                merged[key].pop(name, None)
+            if any(name in value for name in exclusive):
+                for name in exclusive:
+                    merged[key].pop(name, None)
             merged[key] = merge(merged[key], value, inner=True)
         else:
             merged[key] = copy.deepcopy(value)
@@ -129,14 +130,16 @@ def override_layer(values: Mapping[str, Any], base: Tables, source: str) -> Tabl
             if not _is_table_or_missing(base, split_key(parent)):
                 raise _not_a_table(source, key, f"leave it out, or give a whole value for {parent}")
     outer = {table for key in values for table in parent_keys(key)}  # applied before the keys inside them
-    for key, value in sorted(values.items(), key=lambda item: (0, item[0]) if item[0] in outer else (1, "")):
+    ordered = sorted(outer & values.keys())
+    ordered += [key for key in values if key not in outer]
+    for key in ordered:
         *sections, last = split_key(key)
         table = tables
         for section in sections:
             table = table.setdefault(section, {})
             if not isinstance(table, dict):
                 raise _not_a_table(source, key)
-        table |= merge({last: table.get(last)}, {last: value}, inner=True)
+        table |= merge({last: table.get(last)}, {last: values[key]}, inner=True)
     return tables
 
 

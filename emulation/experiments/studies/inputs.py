@@ -31,8 +31,10 @@ class Inputs:
 
 def files_in(value: object) -> Iterator[str]:
     """Yield the strings in a nested value that name a file or folder, as a plug-in's parameters may."""
-    if isinstance(value, dict | list):
-        for inner in value.values() if isinstance(value, dict) else value:
+    if isinstance(value, dict):
+        value = list(value.values())
+    if isinstance(value, list):
+        for inner in value:
             yield from files_in(inner)
     elif isinstance(value, str) and (os.path.isfile(value) or (os.path.isdir(value) and value.strip("./"))):
         yield value

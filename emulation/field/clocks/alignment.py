@@ -162,8 +162,12 @@ def align(network: Network, number: int | None = None) -> Alignment:
     cycle_conflicts = _cycle_conflicts(tracked, edges, MAX_WANDER * seconds) | _cycle_conflicts(
         clocks, edges, MAX_DRIFT * seconds
     )
-    for name, clock in tracked.items() if cycle_conflicts else ():  # any edge on the paths may be the false one
-        tracked[name] = clock._replace(error=clock.error + max(cycle_conflicts.values()) * (clock.method == DATAGRAMS))
+    if cycle_conflicts:
+        # Any edge on the paths may be the false one.
+        largest_conflict = max(cycle_conflicts.values())
+        for name, clock in tracked.items():
+            if clock.method == DATAGRAMS:
+                tracked[name] = clock._replace(error=clock.error + largest_conflict)
     clocks = _widen_errors(tracked, edges, ranges, network)
     for group, node in _overlapping_groups(groups, clocks, network):
         for name in group:
@@ -373,13 +377,14 @@ def _track_drift(clocks: Clocks, edges: _Edges) -> dict[IncarnationId, Clock]:
     ranked = sorted(
         clocks, key=lambda name: (not clocks[name].error < math.inf, clocks[name].method != REFERENCE, name)
     )
-    minutes = {
-        int(clocks[a].run_time(t) // MINUTE) + margin  # a contact begins before its first estimate
-        for margin in (-1, 0, 1)
-        for a in clocks
-        for edge in edges[a].values()
-        for t in (edge.at if edge.method == DATAGRAMS else ())
-    }
+    minutes: set[int] = set()
+    for name, clock in clocks.items():
+        for edge in edges[name].values():
+            if edge.method != DATAGRAMS:
+                continue
+            for t in edge.at:
+                minute = int(clock.run_time(t) // MINUTE)
+                minutes.update((minute - 1, minute, minute + 1))  # a contact begins before its first estimate
     shift = dict.fromkeys(clocks, 0.0)
     knots: dict[IncarnationId, dict[float, float]] = {name: {} for name in clocks}  # local time -> correction
     error = {name: clock.error for name, clock in clocks.items()}

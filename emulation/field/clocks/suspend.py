@@ -97,14 +97,17 @@ class Suspensions:
         bounds = []  # on the offset: upper before, upper after, lower before, lower after
         for series, sign in zip(directions, (1, -1), strict=True):
             before, after = _around(jump, series)
-            for side in (before, after) if before else ():
+            if not before:
+                continue
+            for side in (before, after):
                 near = [
                     sign * offset + MAX_DRIFT * abs(t - jump.at)
                     for t, offset in side
                     if not any(at != jump.at and (t < at) != (jump.at < at) for at in local)
                     and not any((t + offset < at) != (sum(before[-1]) < at) for at in remote)
                 ]
-                bounds += [sign * min(near)] if near else []
+                if near:
+                    bounds.append(sign * min(near))
         if len(bounds) < 4 or bounds[0] < bounds[2] or bounds[1] < bounds[3]:  # one of them is false
             return None
         shortest = bounds[3] - bounds[0]

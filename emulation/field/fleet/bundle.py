@@ -36,8 +36,9 @@ def prepare_keys(fleet: Fleet, create: bool) -> bool:
         if create and fleet.management and not _command_key_file(fleet).exists():
             head = "# Signs the commands of a Roamcast fleet. Copy it to no device."
             keyfile.write(_command_key_file(fleet), f"{head}\nprivate {os.urandom(signing.KEY_BYTES).hex()}\n", 0o600)
-        for device in fleet.devices if fleet.scenario.node.signatures else ():
-            roster.enroll(device.id, _signing_key(fleet, device), fleet.keys.with_suffix(".roster"))
+        if fleet.scenario.node.signatures:
+            for device in fleet.devices:
+                roster.enroll(device.id, _signing_key(fleet, device), fleet.keys.with_suffix(".roster"))
     except keyfile.KeyFileError as error:
         raise FleetError(str(error)) from None
     return is_new

@@ -42,9 +42,9 @@ class Session:
 
     def each(self, step: Callable[[Connection], T], devices: Iterable[Device] | None = None) -> dict[Device, T]:
         """Run a step on all devices that have not failed, or on some of them. Return the successful results."""
-        chosen = [
-            device for device in (self.fleet.devices if devices is None else devices) if device not in self.errors
-        ]
+        if devices is None:
+            devices = self.fleet.devices
+        chosen = [device for device in devices if device not in self.errors]
         pool = ThreadPoolExecutor(max(len(chosen), 1))
         futures = {device: pool.submit(lambda device: step(self.connect(device)), device) for device in chosen}
         pool.shutdown(wait=False)  # after an interrupt, closing the connections ends the threads

@@ -223,8 +223,9 @@ class LoopRun:
                 continue
             device_logs[device] = logs.scan(path, device.id)
             self._clocks |= records.clocks_of(device_logs[device], self._monitors[device].samples, self._began)
-        for path in list(nodes.glob("*.jsonl")) if self._clocks else ():
-            records.convert_emulated_log(path, self._clocks)
+        if self._clocks:
+            for path in list(nodes.glob("*.jsonl")):
+                records.convert_emulated_log(path, self._clocks)
         for device, log in device_logs.items():
             path = nodes / f"{device.id}.jsonl"
             records.write_device_log(log, self._clocks, self.now(), path)

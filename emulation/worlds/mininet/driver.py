@@ -307,12 +307,11 @@ def interface(net: Any, station: Any) -> dict[str, Any]:
             "in the station's parameter roamcast_interface"
         )
     beneath = [] if name in radios or name in station.intfNames() else linked
-    access_points = {
-        radio.mac.lower(): str(node)
-        for node in (net.aps if radios.get(name) == "managed" else ())
-        for radio in node.wintfs.values()
-        if radio.mac
-    }
+    access_points = {}
+    if radios.get(name) == "managed":
+        access_points = {
+            radio.mac.lower(): str(node) for node in net.aps for radio in node.wintfs.values() if radio.mac
+        }
     return {
         "name": name,
         "mac": link.get("address", "").replace(":", ""),

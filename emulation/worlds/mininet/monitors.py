@@ -71,8 +71,9 @@ class Monitors:
             self._open(plan, ACCESS_POINT, monitor)
         kernel.setns(home, kernel.CLONE_NEWNET)
         os.close(home)
-        for host in () if plan.scenario.mininet else plan.late():  # a user's radios stay on
-            self.switch(host, False)
+        if not plan.scenario.mininet:  # a user's radios stay on
+            for host in plan.late():
+                self.switch(host, False)
 
     def _open(self, plan: Plan, host: int, monitor: str) -> None:
         try:

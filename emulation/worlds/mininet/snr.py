@@ -68,7 +68,9 @@ def _disk_levels(radio_loss: float, links: LinkTable | None) -> dict[float, tupl
 
     The unit disk has no signals of its own. If there are too many rates, the table's are rounded.
     """
-    applied = {1.0 - ratio: 1.0 - ratio for ratio in (links.ratios if links else ())}
+    applied: dict[float, float] = {}
+    if links:
+        applied = {1.0 - ratio: 1.0 - ratio for ratio in links.ratios}
     if len(applied) > MAX_LOSS_RATES:
         applied = {loss: round(loss / LOSS_STEP) * LOSS_STEP for loss in applied}
     applied[radio_loss] = radio_loss

@@ -166,7 +166,8 @@ def _add_losses(item: dict[str, object], transmission: Transmission, arrived: Se
     destination = transmission.frame.destination
     collided: list[int] = []
     faded: list[int] = []
-    for host in transmission.receivers if destination is None else (destination,):
+    addressees = transmission.receivers if destination is None else (destination,)
+    for host in addressees:
         if host in interferers and interferers[host] != NOISE:
             collided.append(host)
         elif host in in_range and host not in arrived:

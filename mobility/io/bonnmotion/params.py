@@ -29,11 +29,12 @@ def read(source: Source) -> Parameters:
     """Read the .params file of a trace, and warn if x and y are not meters on the ground. Raises TraceError."""
     path = side_file_path(source.path, ".params", ".movements")
     settings = dict[str, str]()
-    for number, line in enumerate(read_lines(path) if path.is_file() else (), 1):
-        key, _, value = (part.strip() for part in line.partition("="))
-        key = key.lower()
-        if settings.setdefault(key, value) != value and key in ("duration", "nn", "j"):
-            raise TraceError(path, number, f"found {key} a second time, with another value; keep one of them")
+    if path.is_file():
+        for number, line in enumerate(read_lines(path), 1):
+            key, _, value = (part.strip() for part in line.partition("="))
+            key = key.lower()
+            if settings.setdefault(key, value) != value and key in ("duration", "nn", "j"):
+                raise TraceError(path, number, f"found {key} a second time, with another value; keep one of them")
     if (model := settings.get("model", "")).lower() in _MAP_MODELS:
         message = f"BonnMotion writes {model} in Web Mercator, where distances are 1 / cos(latitude) times too long"
         source.warn("distorted-distances", message, "scale the radio range by that factor")

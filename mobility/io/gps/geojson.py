@@ -96,8 +96,11 @@ def _add_feature(collector: FixCollector, feature: object, points: dict[str, Tra
             nested = _get(properties, "coordinateProperties")
             times = _get(properties, "coordTimes", "times", "timestamps") or _get(nested, "times")
             track = collector.track(0, "lines", 0, name or normalize_name(str(_get(feature, "id"))))
-            for part, part_times in [(parts, times)] if kind == "LineString" else _pair_times(collector, parts, times):
-                _add_points(collector, track, part, part_times)
+            if kind == "LineString":
+                _add_points(collector, track, parts, times)
+            else:
+                for part, part_times in _pair_times(collector, parts, times):
+                    _add_points(collector, track, part, part_times)
         case _:
             collector.source.count("features other than lines and timed points skipped")
 

@@ -40,8 +40,10 @@ def parse_longest_pause(line: str) -> float | None:
 
 def read(path: Path) -> Parameters:
     """Read BonnMotion's `set val(nn) 50` and `set val(duration) 600.0` if the file exists. Raises TraceError."""
+    if not path.is_file():
+        return Parameters(None, None)
     values: dict[str, float] = {}
-    for number, line in tcl.join_continuations(path, enumerate(read_lines(path) if path.is_file() else (), 1)):
+    for number, line in tcl.join_continuations(path, enumerate(read_lines(path), 1)):
         for command in line.partition("#")[0].split(";"):
             if not (match := _SETTING.fullmatch(command.strip())):
                 continue

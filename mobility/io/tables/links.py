@@ -123,7 +123,10 @@ class _Reader:
         """Yield the line and the cells by role of each row."""
         values = [column for role, column in self._index.items() if role in _VALUES]
         has_header = not any(is_number(cell) for column, cell in enumerate(self._first) if column in values)
-        for line, cells in (*(() if has_header else [(first_line, self._first)]), *self._rows):
+        rows = list(self._rows)
+        if not has_header:
+            rows.insert(0, (first_line, self._first))
+        for line, cells in rows:
             if not any(cells) or (has_header and cells == self._first):
                 continue
             if len(cells) <= max(self._index.values()) or any(cells[len(self._headings) :]):

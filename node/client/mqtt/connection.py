@@ -218,9 +218,10 @@ class Connection:
         options = SubscribeOptions(
             qos=1, noLocal=True, retainAsPublished=True, retainHandling=SubscribeOptions.RETAIN_DO_NOT_SEND
         )
-        for identifier, pattern in enumerate(self._session.patterns if self._session else (), 1):
-            numbered = _properties(PacketTypes.SUBSCRIBE, SubscriptionIdentifier=identifier)
-            self._client.subscribe(pattern, options=options, properties=numbered)
+        if self._session:
+            for identifier, pattern in enumerate(self._session.patterns, 1):
+                numbered = _properties(PacketTypes.SUBSCRIBE, SubscriptionIdentifier=identifier)
+                self._client.subscribe(pattern, options=options, properties=numbered)
 
     def _on_suback(self, client: object, data: object, mid: int, reasons: list[ReasonCode], properties: object) -> None:
         for reason in reasons:

@@ -47,10 +47,11 @@ class Notices:
         after, before = (f"{publisher}.{epoch}.{sequence + step}" for step in (-1, 1))
         notice = Notice(publisher, after, before, reason, message.topic)
         # An outage of the broker can outdate thousands of messages, so those of one topic share a notice.
-        for index, earlier in enumerate(self._notices if reason == "expired" else ()):
-            if earlier._replace(after=after, before=before) == notice:
-                self._notices[index] = earlier._replace(before=before)
-                return
+        if reason == "expired":
+            for index, earlier in enumerate(self._notices):
+                if earlier._replace(after=after, before=before) == notice:
+                    self._notices[index] = earlier._replace(before=before)
+                    return
         self._notices.append(notice)
 
     def take(self) -> list[Message]:

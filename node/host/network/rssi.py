@@ -76,8 +76,9 @@ class SignalMonitor:
         self._enter_namespace()
         try:
             self._stations = stations(interface, max_idle)
-            for address, ethernet in neighbors(interface) if self._stations else ():
-                self._ethernet.put(address, ethernet)
+            if self._stations:
+                for address, ethernet in neighbors(interface):
+                    self._ethernet.put(address, ethernet)
         except (OSError, ValueError):  # the interface has gone, or is no radio
             self._stations = {}
             self._refreshed_at += RETRY_TIME

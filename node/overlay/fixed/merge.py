@@ -62,7 +62,8 @@ class Merge:
             for seed in self._seeds:
                 callbacks = partial(self._seed_answered, seed), partial(self._seed_failed, seed)
                 self._neighbors.request(seed.address, ping, *callbacks)
-        for _, address in self._cache.sample(ROOT_PINGS if is_root else MEMBER_PINGS):
+        count = ROOT_PINGS if is_root else MEMBER_PINGS
+        for _, address in self._cache.sample(count):
             self._neighbors.request(address, ping, self._on_pong)
 
     def _seed_answered(self, seed: _Seed, node: NodeId, pong: wire.Pong) -> None:

@@ -346,7 +346,10 @@ class Associativity(Optimizer):
         weakest = next(index for index, size in enumerate(shared) if not exceeds(size, min(shared)))
         before = yield from self._associativity(list(self._zones.values()))
         new = yield from self._overlap(self._zone, zone)
-        for old in (weakest, 0) if self._drop_weakest else (0,):
+        removable = [0]  # positions of links on the path
+        if self._drop_weakest:
+            removable = [weakest, 0]
+        for old in removable:
             staying = [kept for link, kept in self._zones.items() if old or link != first]
             after = yield from self._associativity([zone, *staying])
             if exceeds(new, shared[old]) and exceeds(after, before):

@@ -120,7 +120,10 @@ class Pull(Gossip):
         gap = self._expected.update(counter, number)
         if is_baseline or gap is None:
             return
-        for missing in gap if received else (*gap, number):
+        missed = list(gap)
+        if not received:
+            missed.append(number)
+        for missing in missed:
             self.lost.add((*counter, missing))
             self._burst_size += 1
             self._reset_backoff()

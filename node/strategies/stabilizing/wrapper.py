@@ -155,8 +155,11 @@ class Wrapped(PropagatingStrategy):
     # ---- local clients
 
     def subscribe_all(self, client: str, filters: Sequence[Filter]) -> None:
-        # The advertisements that a subscription must follow may not be renewed yet.
-        for table in self.tables if "advertised" in self._config.features() else (self.newer,):
+        tables = [self.newer]
+        if "advertised" in self._config.features():
+            # The advertisements that a subscription must follow may not be renewed yet.
+            tables = list(self.tables)
+        for table in tables:
             table.subscriptions |= {(client, subscription.hash): subscription for subscription in filters}
             table.inner.subscribe_all(client, filters)
 

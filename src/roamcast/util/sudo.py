@@ -92,7 +92,9 @@ class _NewFiles:
     def change_owner(self) -> None:
         for path in list(self._paths):
             self._chown(path)
-            for folder, folders, files in () if path.is_symlink() else os.walk(path):
+            if path.is_symlink():
+                continue
+            for folder, folders, files in os.walk(path):
                 for name in (*folders, *files):
                     self._chown(Path(folder, name))
 

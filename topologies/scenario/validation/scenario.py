@@ -100,9 +100,11 @@ def _check_run(scenario: Scenario) -> Iterator[Finding]:
 def _check_radio(scenario: Scenario) -> Iterator[Finding]:
     if getattr(scenario.radio, "range", None) and "tx_power" in scenario.radio.model_fields_set:
         yield "radio.tx_power", "radio.range as well, which sets the power", "give one of the two"
+    if isinstance(scenario.radio.links, str):  # the name of a file
+        return
     count = len(scenario.names)
     seen = set()
-    for k, link in enumerate(() if isinstance(scenario.radio.links, str) else scenario.radio.links):
+    for k, link in enumerate(scenario.radio.links):
         yield from check_id(f"radio.links[{k}].from", link.from_, count)
         yield from check_id(f"radio.links[{k}].to", link.to, count)
         if link.from_ == link.to:

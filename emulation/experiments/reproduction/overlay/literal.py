@@ -63,7 +63,11 @@ class Literal(SubscriptionForwarding):
         if link not in self.links:
             return
         still_held = set(still_held)
-        for key in self.table.hashes() if isinstance(held, AllFilters) else sorted(held):
+        if isinstance(held, AllFilters):
+            released = self.table.hashes()
+        else:
+            released = sorted(held)
+        for key in released:
             if key not in still_held and self.is_needed(link, key):
                 self.on_needed(link, self.table.filter(key))
         self.overrides.hold(link, still_held)

@@ -72,8 +72,9 @@ def corrupt(world: Overlay, kinds: Collection[str], share: float) -> None:
     if "cycles" in kinds:
         _rewire(world, share)
     for what in ("flags", "clocks", "tables", "clients"):
-        for broker in world.brokers if what in kinds else ():
-            broker.routing.corrupt(Damage(what, world.draw, share))
+        if what in kinds:
+            for broker in world.brokers:
+                broker.routing.corrupt(Damage(what, world.draw, share))
     if "messages" in kinds:
         for number in [number for number in world.in_flight if world.draw.random() < share]:
             del world.in_flight[number]
@@ -243,8 +244,9 @@ class Load:
 def _exchange(given: Parameters) -> dict[str, Any]:
     chosen = config(given.brokers, order=given.order, hop_delay_min=given.shortest)
     world = settled(given.brokers, chosen, given.seed)
-    for broker in world.brokers if given.printed_timeout else ():
-        broker.tree.recolor_timeout -= chosen.diameter * chosen.hop_delay_min
+    if given.printed_timeout:
+        for broker in world.brokers:
+            broker.tree.recolor_timeout -= chosen.diameter * chosen.hop_delay_min
     load = Load(world)
     load.run(given.periods, given.events, given.proposals)
     return load.result()
