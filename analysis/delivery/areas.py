@@ -31,8 +31,13 @@ def destination(attributes: Attributes) -> Area | None:
 
 def subscribed_area(constraints: Constraints) -> Area | None:
     """Return the rectangle to which a filter restricts the publisher, if any."""
-    found = {(item["name"], item["op"]): value.get("n") for item in constraints for value in item["values"]}
-    return tuple(found[key] for key in _BOUNDS) if all(found.get(key) is not None for key in _BOUNDS) else None
+    values = {}
+    for constraint in constraints:
+        for value in constraint["values"]:
+            values[constraint["name"], constraint["op"]] = value.get("n")
+    if any(values.get(key) is None for key in _BOUNDS):
+        return None
+    return tuple(values[key] for key in _BOUNDS)
 
 
 def _contains(area: Area, x: float, y: float) -> bool:

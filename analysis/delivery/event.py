@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections import defaultdict
+from collections import defaultdict, namedtuple
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
@@ -13,7 +13,7 @@ from roamcast.analysis.delivery.areas import Area, destination
 from roamcast.analysis.delivery.matching import Attributes
 from roamcast.analysis.network import medium
 
-# The record kinds that refer to an event. For speed, a record is a plain tuple of these fields.
+# The record kinds that refer to an event, with the fields that the analysis reads.
 EVENT_FIELDS = {
     "published": ["t", "node", "client", "attributes", "bytes", "lifetime"],
     "forwarded": ["t", "node", "from", "to", "late"],
@@ -34,7 +34,18 @@ EVENT_FIELDS = {
 }
 
 Client = tuple[int, str]  # host and name
-Records = dict[str, list[tuple[Any, ...]]]  # by kind
+Records = dict[str, list[tuple[Any, ...]]]  # by kind, as plain tuples of EVENT_FIELDS
+Record = Any  # a named tuple of one kind's EVENT_FIELDS, in which the keyword `from` is spelled `from_`
+
+
+def _record_type(kind: str) -> Any:
+    names = ["from_" if name == "from" else name for name in EVENT_FIELDS[kind]]
+    return namedtuple(kind, names)
+
+
+# A run's records are stored as plain tuples, which the garbage collector does not track. Only those of the event that
+# is being evaluated have named fields.
+_RECORD_TYPES = {kind: _record_type(kind) for kind in EVENT_FIELDS}
 
 
 class Event:
@@ -47,13 +58,13 @@ class Event:
         self.source, self.epoch, self.sequence = map(int, id.split("."))
         self.incarnation = id.rpartition(".")[0]  # "source.epoch"
         self.kinds = records.keys()
-        self._records = records
-        self.deliveries: dict[Client, list[tuple[float, int, bool]]] = {}  # time (s), hops, recovered; earliest first
-        for t, node, client, hops, recovered, _ in sorted(self.records("delivered")):
-            self.deliveries.setdefault((node, client), []).append((t, hops, recovered))
+        self._records = {kind: list(map(_RECORD_TYPES[kind]._make, rows)) for kind, rows in records.items()}
+        self.deliveries: dict[Client, list[Record]] = {}  # the records `delivered`, earliest first
+        for delivery in sorted(self.records("delivered")):
+            self.deliveries.setdefault((delivery.node, delivery.client), []).append(delivery)
 
-    def records(self, kind: str) -> Sequence[tuple[Any, ...]]:
-        """Return the records of one kind, as tuples of EVENT_FIELDS."""
+    def records(self, kind: str) -> Sequence[Record]:
+        """Return the records of one kind, as named tuples of EVENT_FIELDS."""
         return self._records.get(kind, ())
 
 
@@ -66,10 +77,12 @@ class PublishedEvent(Event):
 
     def __init__(self, id: str, records: Records) -> None:
         super().__init__(id, records)
-        self.published, self.source, _, self.attributes, self.payload, lifetime = min(
-            records["published"], key=lambda record: record[:3]
-        )
-        self.expires: float = self.published + (lifetime or math.inf)  # s
+        first = min(self.records("published"), key=lambda record: (record.t, record.node, record.client))
+        self.published = first.t
+        self.source = first.node
+        self.attributes = first.attributes
+        self.payload = first.bytes
+        self.expires: float = self.published + (first.lifetime or math.inf)  # s
         self.area = destination(self.attributes)
 
     @property
@@ -99,4 +112,4 @@ def group_records(tables: Iterable[tuple[str, pa.Table]]) -> Mapping[str, Record
 
 def publication_time(records: Records) -> float:
     """Return when an event was first published (s), or 0 if that was not recorded."""
-    return float(min((record[0] for record in records.get("published", ())), default=0.0))
+    return float(min((t for t, *_ in records.get("published", ())), default=0.0))

@@ -22,6 +22,8 @@ if TYPE_CHECKING:
     from roamcast.analysis.io.run import Run
 
 LinkEnd = tuple[int, str]  # host and link
+# These kinds of record show that a host had the event.
+_SIGHTINGS = ("published", "forwarded", "event_received", "duplicate", "event_dropped", "event_withheld")
 
 
 class EventTrace:
@@ -30,32 +32,26 @@ class EventTrace:
     def __init__(self, event: Event, fetched_by: Collection[int] = ()) -> None:
         """`fetched_by` holds the hosts that may have fetched the event from the publisher's log."""
         # The delivery of a recovered or carried event does not show progress through the tree.
-        recovered = {host for kind in ("event_recovered", "event_carried") for (host,) in event.records(kind)}
-        recovered.update(fetched_by)
-        sightings = [
-            record[:2]
-            for kind in (
-                "published",
-                "forwarded",
-                "event_received",
-                "duplicate",
-                "event_dropped",
-                "event_withheld",
-                "delivered",
-                "undelivered",
-            )
-            for record in event.records(kind)
-            if record[1] not in recovered or kind not in ("delivered", "undelivered")
-        ]
-        forwarded = sorted(event.records("forwarded"), key=lambda record: -record[0])
-        dropped = sorted(event.records("event_dropped"), reverse=True)
-        evicted = sorted(event.records("buffer_dropped"), reverse=True)
+        recovered = set(fetched_by)
+        for kind in ("event_recovered", "event_carried"):
+            recovered.update(record.node for record in event.records(kind))
+        sightings = [(record.t, record.node) for kind in _SIGHTINGS for record in event.records(kind)]
+        for kind in ("delivered", "undelivered"):
+            sightings += [(record.t, record.node) for record in event.records(kind) if record.node not in recovered]
 
+        # Each table is filled from the latest record to the earliest, which thus remains.
         self.seen: dict[int, float] = {host: t for t, host in sorted(sightings, reverse=True)}
-        self.queued: dict[LinkEnd, float] = {(host, link): t for t, host, _, links, _ in forwarded for link in links}
-        self.dropped: dict[LinkEnd, tuple[float, str]] = {(host, link): (t, why) for t, host, link, why in dropped}
-        self.evicted: dict[int, str] = {device: why for _, _, device, why in evicted}  # from a broker's buffer
-        self.slow_clients = {(host, name) for _, host, name in event.records("undelivered")}
+        self.queued: dict[LinkEnd, float] = {}
+        for record in sorted(event.records("forwarded"), key=lambda record: -record.t):
+            for link in record.to:
+                self.queued[record.node, link] = record.t
+        self.dropped: dict[LinkEnd, tuple[float, str]] = {}
+        for record in sorted(event.records("event_dropped"), reverse=True):
+            self.dropped[record.node, record.link] = record.t, record.reason
+        self.evicted: dict[int, str] = {}  # from a broker's buffer
+        for record in sorted(event.records("buffer_dropped"), reverse=True):
+            self.evicted[record.device] = record.reason
+        self.slow_clients = {(record.node, record.client) for record in event.records("undelivered")}
         self.unsent = "publication_dropped" in event.kinds  # by a roaming publisher
 
     def remaining(self, path: list[Hop]) -> list[Hop]:

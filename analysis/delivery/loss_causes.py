@@ -100,9 +100,9 @@ class LossClassifier:
         self._filters = filters
         self._transmissions = transmissions
         fetched_by = {
-            host
-            for _, host, name, _, recovered, _ in event.records("delivered")
-            if recovered and evidence.is_durable(name)
+            delivery.node
+            for delivery in event.records("delivered")
+            if delivery.recovered and evidence.is_durable(delivery.client)
         }
         self._trace = EventTrace(event, fetched_by)
         self._deadline = min(state.config.due(due), event.expires)
@@ -179,7 +179,7 @@ class LossClassifier:
         if client[0] in self._behind_weak_links and client not in self._trace.slow_clients:
             return "weak_link", REASONS["weak_link"]
         if deliveries := self._event.deliveries.get(client):
-            _, _, recovered = deliveries[0]
+            recovered = deliveries[0].recovered
             if self._evidence.middleware:
                 return "late", REASONS["late"]
             how = "by a backfill, a recovery or a handoff" if recovered else "in its publisher's order"
@@ -515,7 +515,7 @@ class LossClassifier:
         """
         if not (holders := self._trace.seen.keys() & self._evidence.selfish_hosts):
             return holders
-        senders = {record[1] for kind in ("forwarded", "event_sent") for record in self._event.records(kind)}
+        senders = {record.node for kind in ("forwarded", "event_sent") for record in self._event.records(kind)}
         return holders - senders - {self._event.source}
 
     @cached_property

@@ -29,7 +29,8 @@ class MeshTrace:
         self._selfish = selfish
         deadline = state.config.due(event.published)
         self._unrecorded = state.unknown_periods.hosts(event.published, deadline)
-        self._sent = sorted((row for row in event.records("event_sent") if row[0] <= deadline), key=lambda row: row[:2])
+        in_time = [record for record in event.records("event_sent") if record.t <= deadline]
+        self._sent = sorted(in_time, key=lambda record: (record.t, record.node))
         self._hears: defaultdict[int, set[int]] = defaultdict(set)  # by receiver
         for sender, receiver in state.radio.links_at(event.published):
             if sender not in state.devices:
@@ -48,7 +49,7 @@ class MeshTrace:
                 withheld = withheld_by(beside or self._selfish), self._nearest_hop(beside, region)
                 return self._failure(region, "a host on the way") or withheld
         if self._sent and not self._state.config.radio_known:
-            if self._holders <= {sender for _, sender, recipient in self._sent if recipient is None}:
+            if self._holders <= {record.node for record in self._sent if record.recipient is None}:
                 return ("radio", "every host that had the event broadcast it"), (None, None)
             return ("unknown", "without the radio's links, a lost frame looks like the strategy's decision"), (
                 None,
@@ -68,7 +69,7 @@ class MeshTrace:
 
     def _followed_one_route(self) -> bool:
         """Return whether each sender had one recipient. Such a route may pass the subscriber before it turns back."""
-        hops = {(sender, recipient) for _, sender, recipient in self._sent}
+        hops = {(record.node, record.recipient) for record in self._sent}
         return len(hops) == len({sender for sender, recipient in hops if recipient is not None})
 
     def _region(self, broker: int) -> list[int]:

@@ -14,6 +14,8 @@ from roamcast.analysis.delivery.event import Event, PublishedEvent
 from roamcast.analysis.delivery.expected import Subscribers
 from roamcast.analysis.delivery.state import NetworkState
 
+Message = tuple[int, str]  # sender and link
+
 
 def interested_brokers(state: NetworkState, event: Event, subscribers: Subscribers | None) -> set[int]:
     """Return the brokers that wanted the event, or may have.
@@ -21,14 +23,16 @@ def interested_brokers(state: NetworkState, event: Event, subscribers: Subscribe
     A roaming client counts for a broker until its session ends, even if it gets the event elsewhere or never.
     """
     brokers = set(state.unrecorded_nodes)
-    if times := [record[0] for record in event.records("forwarded")]:
+    if times := [record.t for record in event.records("forwarded")]:
         brokers |= state.unknown_periods.hosts(min(times), max(times))
     if state.attachments is None or state.sessions is None:
         return brokers.union([host for host, _ in event.deliveries])
-    for t, host, _, _, _, published in event.records("delivered"):
-        brokers.update([attachment.broker for attachment in state.attachments.during(host, t, t)] or [host])
-        brokers.update(session.broker for session in state.sessions.during(host, published, t))
-    brokers.update(broker for _, broker, _, _ in event.records("buffer_dropped"))
+    for delivery in event.records("delivered"):
+        attachments = state.attachments.during(delivery.node, delivery.t, delivery.t)
+        brokers.update([attachment.broker for attachment in attachments] or [delivery.node])
+        sessions = state.sessions.during(delivery.node, delivery.published, delivery.t)
+        brokers.update(session.broker for session in sessions)
+    brokers.update(record.node for record in event.records("buffer_dropped"))
     # No record names the events that are still buffered when a broker crashes or the run ends.
     if subscribers is not None and isinstance(event, PublishedEvent):
         for host in subscribers.hosts(event.published) | state.unrecorded_nodes:
@@ -43,25 +47,45 @@ def count_messages(event: Event, interested: Iterable[int]) -> tuple[int, int]:
     Only the message that first brought the event to a host is useful. After backfill, that need not be the one on the
     shortest path.
     """
-    forwarded = event.records("forwarded")
-    sent = {(host, link) for _, host, _, links, _ in forwarded for link in links}  # a message is (sender, link)
-    routed = {(host, link) for _, host, _, links, is_late in forwarded if not is_late for link in links}
-    relayed = sent & {(_other_end(host, link), link) for _, host, link, links, _ in forwarded if link and links}
-    duplicates = {(_other_end(host, link), link) for _, host, link in event.records("duplicate") if link}
+    sent: set[Message] = set()
+    routed: set[Message] = set()  # sent, and not by backfill
+    relayed: set[Message] = set()  # forwarded by their receiver
+    for record in event.records("forwarded"):
+        messages = [(record.node, link) for link in record.to]
+        sent.update(messages)
+        if not record.late:
+            routed.update(messages)
+        if record.from_ and messages:
+            relayed.add(_incoming(record.node, record.from_))
+    relayed &= sent
+
+    duplicates = {_incoming(record.node, record.link) for record in event.records("duplicate") if record.link}
+    dropped = {(record.node, record.link) for record in event.records("event_dropped")}
     # A sender also drops an event that has arrived, if the acknowledgement is missing.
-    lost = (sent & {(host, link) for _, host, link, _ in event.records("event_dropped")}) - relayed - duplicates
+    lost = (sent & dropped) - relayed - duplicates
     arrived = (sent - lost - duplicates) | relayed
+
     # Stronger evidence comes later, and overwrites weaker evidence. A host that got a routed message had the event
     # before any backfill, which reaches such a host only after its restart.
-    candidates = *sorted(lost), *sorted(arrived, key=lambda message: (message in routed, message in relayed, message))
-    first_message = {_other_end(*message): message for message in candidates}
+    candidates = sorted(lost)
+    candidates += sorted(arrived, key=lambda message: (message in routed, message in relayed, message))
+    first_message = {_other_end(*message): message for message in candidates}  # by receiver
     first_message.pop(event.source, None)
+
     useful = set(lost)
-    for host in (*interested, *(sender for sender, _ in lost)):
-        while (message := first_message.get(host)) is not None and message not in useful:
+    senders_of_lost = [sender for sender, _ in lost]
+    for host in (*interested, *senders_of_lost):
+        # Follow the event's path back towards the source.
+        while host in first_message and first_message[host] not in useful:
+            message = first_message[host]
             useful.add(message)
-            host = message[0]
+            host, _ = message
     return len(routed), len(routed - useful)
+
+
+def _incoming(receiver: int, link: str) -> Message:
+    """Return the message that a host received over a link."""
+    return _other_end(receiver, link), link
 
 
 @lru_cache(maxsize=4096)  # events that are close in time use the same links

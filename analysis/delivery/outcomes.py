@@ -188,7 +188,10 @@ def _outcomes(
         bound = earliest if earliest < math.inf else None
         connected = earliest == published
         deliveries = event.deliveries.get(client, ())
-        delivered, hops, recovered = deliveries[0] if deliveries else (None, None, None)
+        delivered = hops = recovered = None
+        if deliveries:
+            first = deliveries[0]
+            delivered, hops, recovered = first.t, first.hops, first.recovered
         clock_error = config.max_clock_offset(source, host)
         subscriber_up = not node_down or state.uptime.was_up(host, published, deadline)
         in_time = False
@@ -256,12 +259,12 @@ def _count(state: NetworkState, event: Event, subscribers: Subscribers | None, t
         totals.error_times.update(totals.safety.check_subscriptions(event, subscribers, state.positions))
 
     window = state.config.window
-    if "forwarded" in event.kinds and in_window(min(record[0] for record in event.records("forwarded")), window):
+    if "forwarded" in event.kinds and in_window(min(record.t for record in event.records("forwarded")), window):
         sent, misrouted = count_messages(event, interested_brokers(state, event, subscribers))
         counts["sent"] += sent
         counts["misrouted"] += misrouted
     for (host, _), deliveries in event.deliveries.items():
-        counts["remote"] += host != event.source and in_window(deliveries[0][0], window)
+        counts["remote"] += host != event.source and in_window(deliveries[0].t, window)
     counts["published_twice"] += publications > 1
 
     beyond = event.sequence > state.publications.last.get(event.incarnation, 0)
@@ -289,7 +292,9 @@ def _count_arrivals(attachments: AssociationIndex, event: Event, totals: EventTo
 def _count_leavers(state: NetworkState, event: PublishedEvent, subscribers: Subscribers, totals: EventTotals) -> None:
     deadline = round_time(state.config.due(event.published))
     for client in subscribers.leaving(event.published, deadline):
-        addressed = event.area is None or state.positions.was_in(event.area, client[0], event.published)
-        if addressed and client[0] != event.source:
+        host, _ = client
+        addressed = event.area is None or state.positions.was_in(event.area, host, event.published)
+        if addressed and host != event.source:
+            deliveries = event.deliveries.get(client, ())
             totals.counts["left"] += 1
-            totals.counts["left_served"] += any(t <= deadline for t, _, _ in event.deliveries.get(client, ()))
+            totals.counts["left_served"] += any(delivery.t <= deadline for delivery in deliveries)

@@ -69,11 +69,12 @@ class SafetyLog:
         after_restart = 0
         for client, deliveries in event.deliveries.items():
             if len(deliveries) > 1:
-                times = [t for t, _, _ in deliveries]
+                host, name = client
+                times = [delivery.t for delivery in deliveries]
                 pairs = list(pairwise(times))
-                if client[1].startswith(RESUMING_CLIENT_PREFIX):
+                if name.startswith(RESUMING_CLIENT_PREFIX):
                     pairs = [pair for pair in pairs if subscribers and subscribers.is_subscribed(client, *pair)]
-                restarts = sum(uptime.restarted(client[0], *pair) for pair in pairs)
+                restarts = sum(uptime.restarted(host, *pair) for pair in pairs)
                 if repeats := len(pairs) - (restarts if retained else 0):
                     self._add("twice", [(times[-1], client, event.id)], repeats)
                 after_restart += 0 if retained else restarts
@@ -83,18 +84,19 @@ class SafetyLog:
         """Check (b)."""
         deliveries = event.records("delivered")
         if isinstance(event, PublishedEvent):
-            deliveries = [record for record in deliveries if record[0] < event.published]
+            deliveries = [delivery for delivery in deliveries if delivery.t < event.published]
         elif recorded.may_lack(event):
             deliveries = []
-        for t, host, name, *_ in deliveries:
-            self._add("unpublished", [(t, (host, name), event.id)])
+        for delivery in deliveries:
+            self._add("unpublished", [(delivery.t, (delivery.node, delivery.client), event.id)])
 
     def check_subscriptions(self, event: Event, subscribers: Subscribers, positions: PositionIndex) -> list[float]:
         """Check (c), which includes the event's area. Return the times (s) of the unwanted deliveries."""
         unwanted = []
         for client, deliveries in event.deliveries.items():
-            for t, _, _ in deliveries:
-                outside = event.area is not None and not positions.was_in(event.area, client[0], t)
+            for delivery in deliveries:
+                t = delivery.t
+                outside = event.area is not None and not positions.was_in(event.area, delivery.node, t)
                 if outside or not subscribers.is_subscribed(client, t, t):
                     self._add("unsubscribed", [(t, client, event.id)])
                     unwanted.append(t)
@@ -119,4 +121,5 @@ class SafetyLog:
 
 def describe_delivery(t: float, client: Client, event_id: str) -> str:
     """Return a phrase that identifies a delivery at `t` (s)."""
-    return f"event {event_id} at client {client[1]} of host {client[0]}, t = {t:.3f} s"
+    host, name = client
+    return f"event {event_id} at client {name} of host {host}, t = {t:.3f} s"
