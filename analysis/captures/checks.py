@@ -101,32 +101,54 @@ def _check_frames(capture: Capture, profile: list[Row]) -> Iterator[Diagnostic]:
     ours = [row for row in profile if row["sender"] is not None]
     if not ours:
         yield problem(name, "no frame holds a Roamcast datagram", "check the channel, the interface and the time")
-    if count := sum(row["frames"] for row in profile if row["kind"] == ENCRYPTED):
-        yield problem(name, f"{count:,} frames are encrypted, so any datagrams in them count as foreign traffic")
-    if count := sum(row["frames"] for row in ours if row["kind"] == RELAYED):
-        yield problem(name, f"{count:,} datagrams have the signal of the access point or mesh point that relayed them")
-    if len(interfaces := {row["interface"] for row in profile if row["kind"] not in (LOOPBACK, MONITOR)}) > 1:
+
+    encrypted = sum(row["frames"] for row in profile if row["kind"] == ENCRYPTED)
+    if encrypted:
+        message = f"{encrypted:,} frames are encrypted, so any datagrams in them count as foreign traffic"
+        yield problem(name, message)
+
+    relayed = sum(row["frames"] for row in ours if row["kind"] == RELAYED)
+    if relayed:
+        message = f"{relayed:,} datagrams have the signal of the access point or mesh point that relayed them"
+        yield problem(name, message)
+
+    interfaces = {row["interface"] for row in profile if row["kind"] not in (LOOPBACK, MONITOR)}
+    if len(interfaces) > 1:
+        message = f"frames from {len(interfaces)} interfaces count as one receiver and one channel"
         hint = "extract the radio's frames with `tshark -Y 'frame.interface_id == 0' -w`, or by `sll.ifindex`"
-        yield problem(name, f"frames from {len(interfaces)} interfaces count as one receiver and one channel", hint)
-    if capture.host is None and any(row["link"] == "ethernet" or row["reports"] for row in ours):
+        yield problem(name, message, hint)
+
+    looks_like_host = any(row["link"] == "ethernet" or row["reports"] for row in ours)
+    if capture.host is None and looks_like_host:
         message = "looks like a host's capture, but is read as a sniffer's, so the host's own datagrams count as heard"
         yield problem(name, message, "give the run directory, with this file as captures/HOST.pcap")
 
 
 def _check_links(name: str, links: list[Row], captures: CaptureSet) -> Iterator[Diagnostic]:
-    yield from check_placeholders(name, (row[end] for row in links for end in ("signal_min", "signal_max")))
+    levels = []
+    for row in links:
+        levels += [row["signal_min"], row["signal_max"]]
+    yield from check_placeholders(name, levels)
+
     duplicates = _sum(links, "duplicates")
     originals = _sum(links, "originals")
     if duplicates >= max(MIN_EVIDENCE, MIN_DUPLICATE_SHARE * originals):
         message = f"repeats {duplicates:,} of its {originals:,} datagrams without a radio retry, and every copy counts"
         yield problem(name, message, "give the original captures instead of a merged one")
-    if nodes := _nodes(row for row in links if row["ambiguous_gaps"]):
-        message = f"`beacons_missed` may be too low by multiples of {SEQUENCE_MODULUS} (nodes {nodes})"
+
+    ambiguous = _nodes(row for row in links if row["ambiguous_gaps"])
+    if ambiguous:
+        message = f"`beacons_missed` may be too low by multiples of {SEQUENCE_MODULUS} (nodes {ambiguous})"
         yield problem(name, message, "capture for longer")
-    if (run := captures.run) and (timed := [row for row in links if row["first"] is not None]):
-        yield from check_time_span(name, *_span(timed), run.duration)
-        if nodes := _nodes(row for row in timed if row["sender"] not in run.hosts):
-            yield problem(name, f"the tables include nodes that are not in this run ({nodes})")
+
+    run = captures.run
+    timed = [row for row in links if row["first"] is not None]
+    if not run or not timed:
+        return
+    yield from check_time_span(name, *_span(timed), run.duration)
+    outsiders = _nodes(row for row in timed if row["sender"] not in run.hosts)
+    if outsiders:
+        yield problem(name, f"the tables include nodes that are not in this run ({outsiders})")
 
 
 def _check_clock(capture: Capture, links: list[Row], profile: list[Row]) -> Iterator[Diagnostic]:

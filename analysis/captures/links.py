@@ -62,23 +62,32 @@ def link_statistics(datagrams: pa.Table) -> pa.Table:
 
     `datagrams` has a row per captured frame, with the columns that `tables.links` selects.
     """
-    run_id, sender = (datagrams[name][0].as_py() for name in ("run_id", "sender"))
-    datagrams = datagrams.sort_by([(name, "ascending") for name in ("receiver", *_DATAGRAM, "offset")])
+    run_id = datagrams["run_id"][0].as_py()
+    sender = datagrams["sender"][0].as_py()
+    order = [(name, "ascending") for name in ("receiver", *_DATAGRAM, "offset")]
+    datagrams = datagrams.sort_by(order)
     beacons = datagrams.filter(pc.field("beacon").is_valid())
-    sent = [json.loads(text) for text in _aggregate(beacons, [*_DATAGRAM, "beacon"])["beacon"].to_pylist()]
-    lists = [beacon for beacon in sent if beacon.get("heard") is not None]
-    listed = Counter(node for beacon in lists for node in {entry[0] for entry in beacon["heard"]})
+    texts = _aggregate(beacons, [*_DATAGRAM, "beacon"])["beacon"].to_pylist()
+
+    listed: Counter[int] = Counter()  # by node, the beacons that list it as heard
+    neighbor_counts = []
+    for text in texts:
+        beacon = json.loads(text)
+        heard = beacon.get("heard")
+        if heard is not None:
+            listed.update({entry[0] for entry in heard})
+            neighbor_counts.append(beacon.get("heard_count", len(heard)))
     sizes = _aggregate(datagrams, _TRANSMISSION, sizes=("bytes", "count_distinct"))["sizes"].to_numpy()
-    rows = [
-        *({"receiver": str(sender), "sender": node, "said": count} for node, count in listed.items()),
-        {
-            "receiver": str(sender),
-            "beacons_sent": len(sent),
-            "neighbors": max((beacon.get("heard_count", len(beacon["heard"])) for beacon in lists), default=None),
-            "counter_conflicts": int((sizes > 1).sum()),
-        },
-        *beacon_gaps(beacons).to_pylist(),
-    ]
+
+    rows = [{"receiver": str(sender), "sender": node, "said": count} for node, count in listed.items()]
+    own_row = {
+        "receiver": str(sender),
+        "beacons_sent": len(texts),
+        "neighbors": max(neighbor_counts, default=None),
+        "counter_conflicts": int((sizes > 1).sum()),
+    }
+    rows.append(own_row)
+    rows += beacon_gaps(beacons).to_pylist()
     for statistic in (_receptions, _counter_gaps, _duplicates, _clock_lags, _retransmissions):
         rows += statistic(datagrams).to_pylist()
     return pa.Table.from_pylist([{"run_id": run_id, "sender": sender} | row for row in rows], SCHEMA)

@@ -214,15 +214,24 @@ def _add(result: WrittenSplit, rows: pa.Table, run: Run) -> None:
 
 
 def _check_signals(key: str, written: Sequence[WrittenSplit], run: Run) -> Iterator[Diagnostic]:
-    if not (senders := {node for one in written for node in one.senders}):
+    senders = {node for split in written for node in split.senders}
+    if not senders:
         hint = "use `roamcast capture record --monitor`, on a radio that reports signals in dBm"
         if "mininet" not in run.scenario:  # a script's hosts may hear each other only by cable or access point
             yield problem(key, "no frame from another host has a signal strength", hint)
         return
-    yield from check_placeholders(key, (level for one in written for level in one.levels))
-    yield from check_time_span(key, min(one.first for one in written), max(one.last for one in written), run.ended)
-    if outsiders := sorted(senders - run.hosts.keys()):
-        yield problem(key, f"the signals include nodes that are not in this run ({enumerate_briefly(outsiders)})")
+
+    levels = [level for split in written for level in split.levels]
+    yield from check_placeholders(key, levels)
+
+    first = min(split.first for split in written)
+    last = max(split.last for split in written)
+    yield from check_time_span(key, first, last, run.ended)
+
+    outsiders = sorted(senders - run.hosts.keys())
+    if outsiders:
+        nodes = enumerate_briefly(outsiders)
+        yield problem(key, f"the signals include nodes that are not in this run ({nodes})")
 
 
 def _with_fades(received: pa.Table, run: Run, movement: mobility.Movement | None) -> pa.Table:

@@ -88,10 +88,17 @@ def partition(runs: Runs, keys: Sequence[str]) -> list[list[RunSummary]]:
 
 def varying_keys(runs: Runs) -> list[str]:
     """Return the keys that can affect a metric and have several values, except those that vary within a setting."""
-    ignored = frozenset.intersection(*{run.repetition_keys for run in runs}) if runs else frozenset()
-    keys = [key for key in _all_keys(runs) if not key.startswith(IGNORED_KEYS) and key not in ignored]
-    keys.sort(key=lambda key: (key not in LEADING_KEYS, key.startswith(HASH_KEYS)))
-    return [key for key in keys if any(run.value(key) != runs[0].value(key) for run in runs)]
+    if not runs:
+        return []
+    repetition_keys = frozenset.intersection(*{run.repetition_keys for run in runs})
+    varying = []
+    for key in _all_keys(runs):
+        if key.startswith(IGNORED_KEYS) or key in repetition_keys:
+            continue
+        first = runs[0].value(key)
+        if any(run.value(key) != first for run in runs):
+            varying.append(key)
+    return sorted(varying, key=lambda key: (key not in LEADING_KEYS, key.startswith(HASH_KEYS)))
 
 
 def factors(runs: Runs, given: Sequence[str] = ()) -> list[str]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
@@ -70,16 +70,29 @@ class LiveMap:
             snapshot = self._source()
             index = {node: k for k, node in enumerate(sorted(snapshot.hosts))}
             hosts = [snapshot.hosts[node] for node in index]
-            radio, tree = (
-                sorted((index[a], index[b]) for a, b in links if a in index and b in index)
-                for links in (snapshot.radio, snapshot.tree)
-            )
-            rows = [
-                asdict(host) | {key: index.get(getattr(host, key), -1) for key in ("leader", "parent")}
-                for host in hosts
-            ]
-            is_located = 2 * sum(host.position is not None for host in hosts) >= len(hosts)
-            place = _geographic(hosts, snapshot.backdrop) if is_located else self._schematic(len(hosts), radio or tree)
+            radio = _indexed_links(snapshot.radio, index)
+            tree = _indexed_links(snapshot.tree, index)
+            rows = []
+            for host in hosts:
+                row = asdict(host)
+                for key in ("leader", "parent"):
+                    row[key] = index.get(row[key], -1)
+                rows.append(row)
+            located = sum(host.position is not None for host in hosts)
+            if 2 * located >= len(hosts):
+                place = _geographic(hosts, snapshot.backdrop)
+            else:
+                place = self._schematic(len(hosts), radio or tree)
+
+        uptime: list[float] = []
+        broadcasting: list[float] = []
+        leaders: list[float] = []
+        for k, row in enumerate(rows):
+            if row["up"]:
+                uptime += (k, 0, FOREVER)
+            if row["broadcasting"]:
+                broadcasting += (k, 0, FOREVER)
+            leaders += (k, 0, row["leader"], row["repairing"])
         return place | {
             "status": snapshot.status,
             "ended": snapshot.ended,
@@ -88,11 +101,11 @@ class LiveMap:
             "end": FOREVER,
             "names": [f"{host.name} ({host.age:.0f} s ago)" if host.stale else host.name for host in hosts],
             "presence": [None] * len(hosts),
-            "uptime": [x for k, row in enumerate(rows) if row["up"] for x in (k, 0, FOREVER)],
-            "broadcasting": [x for k, row in enumerate(rows) if row["broadcasting"] for x in (k, 0, FOREVER)],
-            "leaders": [x for k, row in enumerate(rows) for x in (k, 0, row["leader"], row["repairing"])],
-            "radio": [x for link in radio for x in (*link, 0, FOREVER)],
-            "tree": [x for link in tree for x in (*link, 0, FOREVER)],
+            "uptime": uptime,
+            "broadcasting": broadcasting,
+            "leaders": leaders,
+            "radio": _permanent_links(radio),
+            "tree": _permanent_links(tree),
             "events": {},
         }
 
@@ -110,6 +123,19 @@ class LiveMap:
             "footprints": [],
             "caption": "Most positions are unknown, so hosts are arranged by their links.",
         }
+
+
+def _indexed_links(links: Iterable[Link], index: Mapping[int, int]) -> list[tuple[int, int]]:
+    """Return the links between known hosts in ascending order, with the hosts' indexes in place of their ids."""
+    return sorted((index[a], index[b]) for a, b in links if a in index and b in index)
+
+
+def _permanent_links(links: Iterable[tuple[int, int]]) -> list[float]:
+    """Return the map's flat list of intervals, in which each of these links is always up."""
+    intervals: list[float] = []
+    for a, b in links:
+        intervals += (a, b, 0, FOREVER)
+    return intervals
 
 
 def _geographic(hosts: list[Host], backdrop: dict[str, Any]) -> dict[str, Any]:

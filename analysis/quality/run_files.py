@@ -40,18 +40,31 @@ def check_fidelity(fidelity: Mapping[str, Any]) -> Iterator[Diagnostic]:
 
 def check_clocks(clocks: Sequence[Mapping[str, Any]]) -> Iterator[Diagnostic]:
     """Yield the accuracy of a field run's clocks, given the manifest's list `clocks`."""
-    two_way = [clock for clock in clocks if clock.get("method") != "one way"]
-    errors = sorted(clock["error"] for clock in two_way if clock.get("error") is not None)
-    if len(clocks) > 1 and all(clock.get("method") in ("reference", "machine") for clock in clocks):
+    one_way = []  # nodes
+    unaligned = []  # nodes
+    errors = []  # s, of the other nodes' clocks
+    for clock in clocks:
+        if clock.get("method") == "one way":
+            one_way.append(clock["node"])
+        elif clock.get("error") is None:
+            unaligned.append(clock["node"])
+        else:
+            errors.append(clock["error"])
+
+    share_a_clock = all(clock.get("method") in ("reference", "machine") for clock in clocks)
+    if len(clocks) > 1 and share_a_clock:
         yield Diagnostic("clock-accuracy", "", "all nodes ran on one machine and share its clock")
     elif len(errors) > 1:
-        skew = max(1000 * sum(errors[-2:]), 0.1)  # two clocks may err in opposite directions
+        largest = sorted(errors)[-2:]  # two clocks may err in opposite directions
+        skew = max(1000 * sum(largest), 0.1)
         message = f"the nodes' clocks agree to {skew:.1f} ms or better; latencies are only that accurate"
         yield Diagnostic("clock-accuracy", "", message)
-    if nodes := list_names((clock["node"] for clock in clocks if clock.get("method") == "one way"), {}):
+    if one_way:
+        nodes = list_names(one_way, {})
         message = f"the clocks of nodes {nodes} were aligned by one-way traffic only, so they lag by an unknown delay"
         yield Diagnostic("unaligned-clocks", "", message)
-    if nodes := list_names((clock["node"] for clock in two_way if clock.get("error") is None), {}):
+    if unaligned:
+        nodes = list_names(unaligned, {})
         message = f"the clocks of nodes {nodes} could not be aligned: times that involve them are unreliable"
         yield Diagnostic("unaligned-clocks", "", message)
 

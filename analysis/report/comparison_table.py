@@ -121,18 +121,31 @@ def build(comparisons: Sequence[Comparison]) -> Table:
     keys = _key_columns(settings)
 
     def row(setting: Setting) -> Row:
+        cells = [column.mean(setting) for column in columns]
         values = [key_labels.value_text(setting.group.runs[0], key, runs) for key in keys]
-        return Row(setting.group.label, [column.mean(setting) for column in columns], values)
+        return Row(setting.group.label, cells, values)
 
     rows = [list(map(row, block)) for block in settings]
     if len(comparisons) == 1:
-        rows[0].append(Row("difference", [column.difference(settings[0][1]) for column in columns]))
+        compared = settings[0][1]
+        differences = [column.difference(compared) for column in columns]
+        rows[0].append(Row("difference", differences))
     if len(columns) > MAX_COLUMNS:
-        labels, cells, _ = zip(*(row for block in rows for row in block), strict=True)
-        rows = [list(map(Row, headings, zip(*cells, strict=True)))]
-        headings = list(labels)
+        headings, rows = _transpose(headings, rows)
         keys = []
-    return Table(title(groups), headings, rows, list(_notes(comparisons)), list(map(key_labels.heading, keys)))
+    notes = list(_notes(comparisons))
+    key_headings = [key_labels.heading(key) for key in keys]
+    return Table(title(groups), headings, rows, notes, key_headings)
+
+
+def _transpose(headings: list[str], row_blocks: list[list[Row]]) -> tuple[list[str], list[list[Row]]]:
+    """Return the headings and the single block of a table with a row for each of the former columns."""
+    rows = [row for block in row_blocks for row in block]
+    transposed = []
+    for index, heading in enumerate(headings):
+        cells = tuple(row.cells[index] for row in rows)
+        transposed.append(Row(heading, cells))
+    return [row.label for row in rows], [transposed]
 
 
 def _key_columns(settings: Sequence[Sequence[Setting]]) -> list[str]:
@@ -253,26 +266,58 @@ def format_seeds(seeds: Sequence[int]) -> str:
 
 def _notes(comparisons: Sequence[Comparison]) -> Iterator[str]:
     """Yield the keys in which the settings differ, the test, and the legend of the verdicts that occur."""
-    differing = list(dict.fromkeys(key for comparison in comparisons for key in comparison.settings))
-    keys = [key for key in differing if not key.startswith(HASH_KEYS)]
-    keys = keys or [f"the content of {key.partition('.')[2]}" for key in differing]
-    more = f" and {len(keys) - MAX_KEYS} more" if len(keys) > MAX_KEYS else ""
-    yield f"The settings differ in {', '.join(keys[:MAX_KEYS])}{more}." if keys else "The settings are the same."
+    yield _differences_note(comparisons)
     tests = dict.fromkeys(f"{comparison.test}-test" for comparison in comparisons if comparison.test)
     if not tests:
         yield "One run per setting cannot tell a difference from chance: give several seeds for a verdict."
         return
-    baselines = [block[0].group.label for block in blocks(comparisons)]
-    baseline = "the first setting of each block" if baselines[1:] else baselines[0]
-    count = comparisons[0].test_count
-    correction = f", Holm's correction for {count} tests" if count > 1 else ""
-    yield f"Compared with {baseline} ({' or '.join(tests)}{correction}):"
+
+    settings = blocks(comparisons)
+    if len(settings) > 1:
+        baseline = "the first setting of each block"
+    else:
+        baseline = settings[0][0].group.label
+    method = " or ".join(tests)
+    test_count = comparisons[0].test_count
+    if test_count > 1:
+        method += f", Holm's correction for {test_count} tests"
+    yield f"Compared with {baseline} ({method}):"
+
     verdicts = {row.verdict for comparison in comparisons for row in comparison.rows}
-    yield from (f"  {mark} {legend}" for verdict, (mark, legend) in _MARKS.items() if verdict in verdicts)
-    unpaired = [set(one.left.seeds) & set(one.right.seeds) for one in comparisons if not one.paired]
+    for verdict, (mark, legend) in _MARKS.items():
+        if verdict in verdicts:
+            yield f"  {mark} {legend}"
+
+    shared = _unpaired_shared_seeds(comparisons)
+    if len(shared) > 1:
+        seeds = ", ".join(map(str, shared))
+        yield f"The settings share the seeds {seeds}: compare only these for a paired test."
+
+
+def _differences_note(comparisons: Sequence[Comparison]) -> str:
+    """Return a sentence that names the keys in which the settings differ."""
+    differing = dict.fromkeys(key for comparison in comparisons for key in comparison.settings)
+    if not differing:
+        return "The settings are the same."
+    keys = [key for key in differing if not key.startswith(HASH_KEYS)]
+    if not keys:
+        keys = [f"the content of {key.partition('.')[2]}" for key in differing]
+    listed = ", ".join(keys[:MAX_KEYS])
+    if len(keys) > MAX_KEYS:
+        listed += f" and {len(keys) - MAX_KEYS} more"
+    return f"The settings differ in {listed}."
+
+
+def _unpaired_shared_seeds(comparisons: Sequence[Comparison]) -> list[int]:
+    """Return the seeds that all settings of the unpaired comparisons have, unless the repetitions are files."""
+    unpaired = [comparison for comparison in comparisons if not comparison.paired]
     is_pooled = comparisons[0].left.runs[0].pooled_files
-    if unpaired and not is_pooled and len(shared := sorted(set.intersection(*unpaired))) > 1:
-        yield f"The settings share the seeds {', '.join(map(str, shared))}: compare only these for a paired test."
+    if not unpaired or is_pooled:
+        return []
+    shared = set(unpaired[0].left.seeds)
+    for comparison in unpaired:
+        shared.intersection_update(comparison.left.seeds, comparison.right.seeds)
+    return sorted(shared)
 
 
 def _wrap(heading: str, width: int) -> list[str]:
@@ -283,16 +328,33 @@ def _text_lines(table: Table, stacked: bool) -> list[str]:
     """Return the aligned lines. Each column ends with two characters for the marks."""
     body: list[list[str]] = []
     for block in table.blocks:
-        body += [[""] * (len(table.headings) + 1)] if body else []
-        for label, cells, _ in block:
-            texts = [cell.value if stacked else f"{cell.value} {cell.interval}".strip() for cell in cells]
-            body.append([label, *(f"{text} {cell.mark:1}" for text, cell in zip(texts, cells, strict=True))])
-            if stacked and any(cell.interval for cell in cells):
-                body.append(["", *(f"{cell.interval}  " for cell in cells)])
+        if body:
+            body.append([""] * (len(table.headings) + 1))  # an empty line between blocks
+        for row in block:
+            body += _row_lines(row, stacked)
     widths = [max(map(len, column)) for column in zip(*body, strict=True)]
-    wrapped = [
-        _wrap(heading, max(width - 2, MIN_HEADING_WIDTH))[::-1]
-        for heading, width in zip(table.headings, widths[1:], strict=True)
-    ]
-    header = [["", *(f"{part}  " for part in parts)] for parts in zip_longest(*wrapped, fillvalue="")][::-1]
-    return align(header + body, gap=" ")
+    return align(_header_lines(table.headings, widths[1:]) + body, gap=" ")
+
+
+def _row_lines(row: Row, stacked: bool) -> list[list[str]]:
+    """Return the texts of a row's line. If `stacked` is set, any intervals get a second line."""
+    values = [row.label]
+    for cell in row.cells:
+        text = cell.value
+        if not stacked:
+            text = f"{cell.value} {cell.interval}".strip()
+        values.append(f"{text} {cell.mark:1}")
+    if stacked and any(cell.interval for cell in row.cells):
+        intervals = [f"{cell.interval}  " for cell in row.cells]
+        return [values, ["", *intervals]]
+    return [values]
+
+
+def _header_lines(headings: Sequence[str], widths: Sequence[int]) -> list[list[str]]:
+    """Return the texts of the header's lines. Headings wrap at their column's width, and all end on the last line."""
+    bottom_up = []
+    for heading, width in zip(headings, widths, strict=True):
+        parts = _wrap(heading, max(width - 2, MIN_HEADING_WIDTH))
+        bottom_up.append([f"{part}  " for part in reversed(parts)])
+    lines = [["", *parts] for parts in zip_longest(*bottom_up, fillvalue="  ")]
+    return lines[::-1]

@@ -93,17 +93,25 @@ def _parts(chart: Chart) -> Iterator[tuple[Chart, str]]:
 
 def _loss_table(groups: Sequence[RunGroup]) -> Table | None:
     """Return each setting's losses by reason, the most frequent reason first, or None if nothing was lost."""
-    shares = {reason: [_lost_share(group, reason) for group in groups] for reason in REASONS}
-    reasons = [reason for reason in shares if any(share > 0 for share in shares[reason])]
+    shares = {}  # by reason, with a value for each group
+    totals = {}
+    for reason in REASONS:
+        shares[reason] = [_lost_share(group, reason) for group in groups]
+        totals[reason] = sum(share for share in shares[reason] if share > 0)  # leaves out NaN
+    reasons = [reason for reason in REASONS if totals[reason] > 0]
     if not reasons:
         return None
-    reasons.sort(key=lambda reason: -sum(share for share in shares[reason] if share > 0))
+    reasons.sort(key=lambda reason: -totals[reason])
+
     rows: list[Row] = []
     for index, group in enumerate(groups):
-        rows.append([group.label, *(format_cell(shares[reason][index], "share") for reason in reasons)])
+        cells = [format_cell(shares[reason][index], "share") for reason in reasons]
+        rows.append([group.label, *cells])
     names = [reason.replace("_", " ") for reason in reasons]
     notes = ["Each number is the mean share of the expected deliveries that did not arrive in time for this reason."]
-    notes += [f"{name}: {require_metric(f'lost_{reason}').description}" for name, reason in zip(names, reasons)]
+    for name, reason in zip(names, reasons):
+        metric = require_metric(f"lost_{reason}")
+        notes.append(f"{name}: {metric.description}")
     return Table("Why events were lost", ["setting", *names], [rows], notes)
 
 

@@ -177,19 +177,14 @@ class Summary(Mapping[str, float]):
     def table(self, brief: bool = False, with_warnings: bool = True) -> str:
         """Return the table as plain text. A `brief` one has `brief_rows`, and omits the single seeds and `infos`."""
         rows = self.brief_rows() if brief else self.rows()
-        label = max((len(r[1]) for r in rows), default=0)
-        value = max((len(r[2]) for r in rows), default=0)
         lines = [self.title]
         if self.setup:
-            lines.append(f"{'Setup':<12} {'; '.join(self.setup)}")
-        section = None
-        for part, name, shown, note in rows:
-            head = part if part != section else ""
-            section = part
-            lines.append(f"{head:<12} {name:<{label}}  {shown:>{value}}  {note}".rstrip())
-        if self.flows and (not brief or len(self.flows[1:]) <= MAX_BRIEF_FLOWS):
-            lines += [f"{'' if k else 'By flow':<12} {line}" for k, line in enumerate(align(self.flows))]
-        lines += [f"{'' if k else 'Routing':<12} {line}" for k, line in enumerate(self.routing)]
+            lines += _under_heading("Setup", ["; ".join(self.setup)])
+        lines += _metric_lines(rows)
+        has_few_flows = len(self.flows[1:]) <= MAX_BRIEF_FLOWS
+        if self.flows and (has_few_flows or not brief):
+            lines += _under_heading("By flow", align(self.flows))
+        lines += _under_heading("Routing", self.routing)
         verdict = "holds" if self.correct else "VIOLATED, see the report"
         lines.append(f"{'Verdict':<12} safety (nothing twice, unpublished, unsubscribed) {verdict}")
         if misordered := [n["misordered"] for n in self.numbers if not math.isnan(n.get("misordered", math.nan))]:
@@ -244,6 +239,29 @@ def world_label(run: Run) -> str:
 def notes_cell(notes: Sequence[object]) -> str:
     """Return the content of the column `notes` in a CSV file, with one note per line."""
     return "\n".join(one_line(str(note)) for note in notes)
+
+
+def _under_heading(heading: str, texts: Sequence[str]) -> list[str]:
+    """Return a line for each text. The first line has the heading in the table's left column."""
+    lines = []
+    for text in texts:
+        lines.append(f"{heading:<12} {text}")
+        heading = ""
+    return lines
+
+
+def _metric_lines(rows: Sequence[Row]) -> list[str]:
+    """Return the rows in aligned columns. Only the first row of a section names the section."""
+    label_width = max((len(label) for _, label, _, _ in rows), default=0)
+    value_width = max((len(value) for _, _, value, _ in rows), default=0)
+    lines = []
+    previous_section = None
+    for section, label, value, explanation in rows:
+        heading = section if section != previous_section else ""
+        previous_section = section
+        line = f"{heading:<12} {label:<{label_width}}  {value:>{value_width}}  {explanation}"
+        lines.append(line.rstrip())
+    return lines
 
 
 def _is_shown(metric: Metric, value: Estimate) -> bool:

@@ -102,10 +102,18 @@ def read_sets(
 
     For the other parameters, see `decode.decode_payloads` and `scan.split_captures`. Raises OSError.
     """
-    by_set = [scan.split_captures(captures, receptions) for captures in sets]
-    splits = [(number, split) for number, own in enumerate(by_set) for split in own]
+    splits = []  # each with the index of its capture set
+    buckets = []  # their number, for each set
+    may_have_copies = False  # of one datagram in several captures
+    for number, captures in enumerate(sets):
+        own = scan.split_captures(captures, receptions)
+        splits += [(number, split) for split in own]
+        size = sum(split.size for split in own)
+        buckets.append(1 + size // BUCKET_BYTES)
+        unfiltered = {split.capture for split in own if not split.dropped_senders}
+        if len(unfiltered) > 1:
+            may_have_copies = True
     partitions = scan.partition([split.size for _, split in splits], parallelism(spark))
-    buckets = [1 + sum(split.size for split in own) // BUCKET_BYTES for own in by_set]
     run_ids = [captures.run_id for captures in sets]
     secrets = [captures.secrets for captures in sets]
     needed = {*schema.names, "offset", "payload", "bytes"}
@@ -113,21 +121,27 @@ def read_sets(
 
     def read(batches: Iterable[pa.RecordBatch]) -> Iterator[tuple[int, pa.RecordBatch]]:
         """Yield the frames of the numbered partitions, each batch with the index of its capture set."""
-        for part in (part for batch in batches for part in batch["id"].to_pylist()):
-            for number, split in (splits[index] for index in partitions[part]):
-                yield from ((number, frames) for frames in scan.read_split(split, undecoded))
+        parts = (part for batch in batches for part in batch["id"].to_pylist())
+        for part in parts:
+            for index in partitions[part]:
+                number, split = splits[index]
+                for frames in scan.read_split(split, undecoded):
+                    yield number, frames
 
     def decode_batch(number: int, frames: pa.RecordBatch) -> pa.RecordBatch:
         with paused_gc():
-            frames = decode.decode_payloads(decode.complete_payloads(frames), schema, secrets[number], with_fields)
+            frames = decode.complete_payloads(frames)
+            frames = decode.decode_payloads(frames, schema, secrets[number], with_fields)
         return frames.add_column(0, _RUN_ID, pa.repeat(run_ids[number], len(frames)))
 
     def read_into_buckets(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
         for number, numbered in groupby(read(batches), itemgetter(0)):
             own = map(itemgetter(1), numbered)
             while block := list(islice(own, _BATCHES_PER_BLOCK)):
-                for bucket, frames in _divide(pa.Table.from_batches(block), buckets[number]):
-                    yield pa.record_batch([[number], [bucket], [frames.serialize().to_pybytes()]], schema=_SHUFFLED)
+                table = pa.Table.from_batches(block)
+                for bucket, frames in _divide(table, buckets[number]):
+                    serialized = frames.serialize().to_pybytes()
+                    yield pa.record_batch([[number], [bucket], [serialized]], schema=_SHUFFLED)
 
     def decode_bucket(rows: pa.Table) -> pa.Table:
         parts = [pa.ipc.read_record_batch(data, undecoded) for data in rows["frames"].to_pylist()]
@@ -136,7 +150,7 @@ def read_sets(
 
     tasks = spark.range(len(partitions), numPartitions=len(partitions))
     result = from_arrow_schema(schema.insert(0, _RUN_ID))
-    if not any(len({split.capture for split in own if not split.dropped_senders}) > 1 for own in by_set):  # no copies
+    if not may_have_copies:
         return tasks.mapInArrow(lambda batches: starmap(decode_batch, read(batches)), result)
     keys = "capture_set", "bucket"
     rows = tasks.mapInArrow(read_into_buckets, from_arrow_schema(_SHUFFLED))

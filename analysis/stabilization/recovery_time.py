@@ -141,38 +141,50 @@ def _with_verdict(episode: Episode, audit: Audit, until: float, interrupted: boo
         return episode._replace(verdict=HARMLESS, explanation=_why_harmless(episode.what))
     if audit.skip_reason:
         return episode._replace(explanation=audit.skip_reason)
+
     during = [error for error in audit.errors if error.down > episode.first and error.up < until]
-    correct_at = max([episode.last, *(error.down for error in during if error.blamed)])
+    blamed = [error for error in during if error.blamed]
+    correct_at = max([episode.last, *(error.down for error in blamed)])
     bound = audit.bound
-    due = episode.last + bound.seconds + TABLE_POLL if bound else math.inf
+    due = math.inf
+    if bound:
+        due = episode.last + bound.seconds + TABLE_POLL
     changes = [error.up for error in during if not error.blamed and error.up > episode.last + TABLE_POLL]
-    disturbed = min(changes, default=math.inf) < (due if correct_at <= due else correct_at)
-    ending = f"{'the next fault struck' if interrupted else 'the run ended'} {until - episode.last:.1f} s later"
-    bound_text = (
-        f"the bound is {bound.seconds:g} s (equation {bound.equation})" if bound else "this strategy has no bound"
-    )
-    if bound and disturbed:
-        bound_text += " for a quiet network, but the tree or the subscriptions changed meanwhile"
+    disturbed = min(changes, default=math.inf) < max(due, correct_at)
+    # The bound holds only for a quiet network.
+    verdict_if_late = INCONCLUSIVE if disturbed else LATE
+
+    cause = "the next fault struck" if interrupted else "the run ended"
+    ending = f"{cause} {until - episode.last:.1f} s later"
+    bound_text = "this strategy has no bound"
+    if bound:
+        bound_text = f"the bound is {bound.seconds:g} s (equation {bound.equation})"
+        if disturbed:
+            bound_text += " for a quiet network, but the tree or the subscriptions changed meanwhile"
+
     if correct_at > until:
-        early = until < due and (bound or correct_at < math.inf or until < episode.last + PROPAGATION_TIME)
-        verdict = INCONCLUSIVE if early else NEVER if correct_at == math.inf else LATE
-        hosts = sorted({error.hop.node for error in during if error.blamed and error.down > until})
-        episode = episode._replace(
-            explanation=f"tables were still wrong (hosts {enumerate_briefly(hosts)}) when {ending}; {bound_text}"
-        )
-    elif correct_at == episode.last and LATENT & set(episode.what) and (until < due or disturbed):
-        return episode._replace(
-            explanation=f"no damage was seen by the time {ending}, but it may have been missed; {bound_text}"
-        )
-    else:
-        verdict = HEALED if correct_at <= due else LATE
-        duration = correct_at - episode.last
-        if duration and any(0 <= correct_at - down <= TABLE_POLL for down in audit.downs):
-            bound_text = f"a host or link went down just then, which may have removed the damage; {bound_text}"
-        episode = episode._replace(
-            explanation=f"every table was right after {duration:.1f} s; {bound_text}", tables=duration
-        )
-    return episode._replace(verdict=INCONCLUSIVE if verdict == LATE and disturbed else verdict)
+        may_heal = bound or correct_at < math.inf or until < episode.last + PROPAGATION_TIME
+        if until < due and may_heal:
+            verdict = INCONCLUSIVE
+        elif correct_at == math.inf:
+            verdict = NEVER
+        else:
+            verdict = verdict_if_late
+        hosts = sorted({error.hop.node for error in blamed if error.down > until})
+        explanation = f"tables were still wrong (hosts {enumerate_briefly(hosts)}) when {ending}; {bound_text}"
+        return episode._replace(verdict=verdict, explanation=explanation)
+
+    may_be_latent = correct_at == episode.last and LATENT & set(episode.what)
+    if may_be_latent and (until < due or disturbed):
+        explanation = f"no damage was seen by the time {ending}, but it may have been missed; {bound_text}"
+        return episode._replace(explanation=explanation)
+
+    verdict = HEALED if correct_at <= due else verdict_if_late
+    duration = correct_at - episode.last
+    if duration and any(0 <= correct_at - down <= TABLE_POLL for down in audit.downs):
+        bound_text = f"a host or link went down just then, which may have removed the damage; {bound_text}"
+    explanation = f"every table was right after {duration:.1f} s; {bound_text}"
+    return episode._replace(verdict=verdict, explanation=explanation, tables=duration)
 
 
 def _why_harmless(what: Sequence[str]) -> str:

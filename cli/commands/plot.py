@@ -93,33 +93,50 @@ def run(args: Arguments) -> int:
 
     first = Path(args.paths[0])
     folder = args.out or (first if len(args.paths) == 1 and is_study(first) else Path())
-    suffix = (f"-over-{args.over}" if args.over else "") + ("-difference" if args.against else "")
+    suffix = ""
+    if args.over:
+        suffix += f"-over-{args.over}"
+    if args.against:
+        suffix += "-difference"
+
     results = load(args, args.paths)
     charts = results.charts(args.metric, x=args.x, by=args.by, over=args.over, against=args.against, panels=args.panels)
-    warnings = [*results.warnings, *dict.fromkeys(warning for chart in charts for warning in chart.warnings)]
+    chart_warnings = dict.fromkeys(warning for chart in charts for warning in chart.warnings)
+    warnings = [*results.warnings, *chart_warnings]
     ylabels = figures.by_metric(charts, "ylabel", args.ylabel)
     yscales = figures.by_metric(charts, "yscale", args.yscale)
     appearance = figures.Appearance(args.title, args.xlabel, args.xscale, ylabels, yscales)
     panels = {key: list(group) for key, group in groupby(charts, lambda chart: chart.metric.key)}
     if len(panels) > 1:
         panels["panels"] = charts
-    files = {
-        name: figures.export(group, folder / f"figure-{name}{suffix}", warnings, appearance)
-        for name, group in panels.items()
-    }
-    figures.write_files({path: content for contents in files.values() for path, content in contents.items()})
+
+    files = {}
+    contents = {}
     for name, group in panels.items():
-        seeds = [count for chart in group for count in chart.points["runs"]]
-        print(
-            f"{'all panels' if name == 'panels' else group[0].metric.name}: {len(seeds)} points, "
-            f"{' to '.join(map(str, sorted({min(seeds), max(seeds)})))} {group[0].repetitions} each, "
-            f"bars are 95 % intervals: {', '.join(map(str, files[name]))}"
-        )
-    for note in dict.fromkeys(note for chart in charts for note in _notes(chart)):
+        exported = figures.export(group, folder / f"figure-{name}{suffix}", warnings, appearance)
+        files[name] = list(exported)
+        contents.update(exported)
+    figures.write_files(contents)
+
+    for name, group in panels.items():
+        title = "all panels" if name == "panels" else group[0].metric.name
+        paths = ", ".join(map(str, files[name]))
+        print(f"{title}: {_describe_points(group)}, bars are 95 % intervals: {paths}")
+    notes = dict.fromkeys(note for chart in charts for note in _notes(chart))
+    for note in notes:
         print(f"note: {note}")
     for warning in warnings:
         warn(warning)
     return 0
+
+
+def _describe_points(charts: list[Chart]) -> str:
+    """Return the number of points, and the number of repetitions behind each."""
+    counts = [count for chart in charts for count in chart.points["runs"]]
+    repetitions = str(min(counts))
+    if max(counts) > min(counts):
+        repetitions += f" to {max(counts)}"
+    return f"{len(counts)} points, {repetitions} {charts[0].repetitions} each"
 
 
 def _notes(chart: Chart) -> Iterator[str]:

@@ -99,8 +99,9 @@ def evaluate(loaded: Mapping[IncarnationId, Record], clocks: Clocks, network: Ne
     loaded = {name: record for name, record in loaded.items() if name in clocks}
     if not loaded:
         return None
-    zero = median(clocks[name].run_time(record["start"]) for name, record in loaded.items())
-    span = between(zero, zero + max(record["duration"] for record in loaded.values()), clocks, network)
+    start = median(clocks[name].run_time(record["start"]) for name, record in loaded.items())
+    duration = max(record["duration"] for record in loaded.values())
+    span = between(start, start + duration, clocks, network)
     running = span.clocks if span else {}
     loaded = {name: record for name, record in loaded.items() if name in running}
     if span is None or not loaded:
@@ -108,20 +109,36 @@ def evaluate(loaded: Mapping[IncarnationId, Record], clocks: Clocks, network: Ne
 
     aligned = [name for name in loaded if math.isfinite(clocks[name].error)]
     times = np.linspace(0.0, span.duration, SKEW_SAMPLES)
-    lags = {name: np.array([running[name].run_time(loaded[name]["start"] + t) - t for t in times]) for name in aligned}
-    skew, behind, ahead = max(
-        ((float((lags[a] - lags[b]).max()), a[0], b[0]) for a in lags for b in lags), default=(0, 0, 0)
-    )
-    uncertainty = sum(sorted(clocks[name].error for name in aligned)[-2:])
+    lags = {}
+    for name in aligned:
+        clock = running[name]
+        local_start = loaded[name]["start"]
+        lags[name] = np.array([clock.run_time(local_start + t) - t for t in times])
+    skew, behind, ahead = _largest_skew(lags)
+    errors = sorted(clocks[name].error for name in aligned)
+    uncertainty = sum(errors[-2:])  # two clocks may err in opposite directions
+
     problems = []
     if skew + uncertainty > MAX_SKEW:
         problems.append(
             f"node {behind} followed the trace {1000 * skew:,.0f} ± {1000 * uncertainty:,.0f} ms behind node {ahead}, "
             f"and the limit is {1000 * MAX_SKEW:.0f} ms"
         )
-    if unaligned := {node for node, _ in loaded.keys() - aligned}:
+    unaligned = {node for node, _ in loaded.keys() - aligned}
+    if unaligned:
         problems.append(f"too few datagrams of {format_nodes(unaligned)} were heard to measure the skew")
-    if unfiltered := {node for node, _ in running.keys() - loaded.keys()}:
+    unfiltered = {node for node, _ in running.keys() - loaded.keys()}
+    if unfiltered:
         problems.append(f"{format_nodes(unfiltered)} ran without a contact schedule")
     hosts = {node: record["scenario_host"] for (node, _), record in loaded.items()}
     return DeskRun(span, hosts, skew, uncertainty, problems)
+
+
+def _largest_skew(lags: Mapping[IncarnationId, np.ndarray]) -> tuple[float, int, int]:
+    """Return the largest difference (s) between two lags at one time, the node that was behind, and the one ahead."""
+    skews = []
+    for (behind, _), own_lags in lags.items():
+        for (ahead, _), other_lags in lags.items():
+            skew = float((own_lags - other_lags).max())
+            skews.append((skew, behind, ahead))
+    return max(skews, default=(0, 0, 0))

@@ -39,32 +39,54 @@ def write_inputs(folder: Path, settings: Tables, histories: Sequence[History], n
     tables["run"]["ignore_warnings"] = sorted(ignored.union(tables["run"].get("ignore_warnings") or ()))
     tables["hosts"] = {"names": [names[node] for node in hosts], "numbers": "ids"}
     own_tables = settings.get("hosts", {})
-    tables["hosts"] |= {str(host): own_tables[str(node)] for node, host in hosts.items() if str(node) in own_tables}
+    for node, host in hosts.items():
+        if str(node) in own_tables:
+            tables["hosts"][str(host)] = own_tables[str(node)]
+
     tables["mobility"] = {"model": "none"}
-    tables["radio"] = tables.get("radio", {}) | {rate: tables["node"][rate] for rate in ("base_rate", "data_rate")}
-    tables["radio"]["links"] = LINKS
+    radio = tables.setdefault("radio", {})
+    for rate in ("base_rate", "data_rate"):
+        radio[rate] = tables["node"][rate]
+    radio["links"] = LINKS
     tables["node"]["root"] = hosts.get(tables["node"]["root"], 0)
     tables["node"]["seeds"] = ""  # addresses in the real network
-    tables["faults"] = [fault for host, own in incarnations.items() for fault in _outages(host, own, duration)]
-    subscriptions = [table for host, own in incarnations.items() for table in _subscriptions(host, own)]
-    tables["workload"] = {"kinds": 0, "subscribe": subscriptions}
-    published = [record for history in histories for record in history.records("published")]
-    retained = {record["event"]: record for history in histories for record in history.records("retained")}
-    if published:
-        with (folder / PUBLICATIONS).open("w", encoding="utf-8") as file:
-            for record in sorted(published, key=lambda record: record["t"]):
-                print(json.dumps(_publication(record, names[record["node"]], retained.get(record["event"]))), file=file)
+
+    tables["faults"] = []
+    tables["workload"] = {"kinds": 0, "subscribe": []}
+    for host, own in incarnations.items():
+        tables["faults"] += _outages(host, own, duration)
+        tables["workload"]["subscribe"] += _subscriptions(host, own)
+    if _write_publications(folder / PUBLICATIONS, histories, names):
         tables["workload"]["log"] = PUBLICATIONS
 
-    resolved = tomllib.loads(loader.build(tables, folder / "scenario.toml").to_toml(LINKS, PUBLICATIONS))
+    scenario = loader.build(tables, folder / "scenario.toml")
+    resolved = tomllib.loads(scenario.to_toml(LINKS, PUBLICATIONS))
     resolved["run"]["world"] = settings["run"]["world"]
     return resolved
 
 
+def _write_publications(path: Path, histories: Sequence[History], names: Mapping[NodeId, str]) -> bool:
+    """Write the recorded publications in order of time. Return False, and write no file, if there are none."""
+    published = [record for history in histories for record in history.records("published")]
+    if not published:
+        return False
+    retained = {record["event"]: record for history in histories for record in history.records("retained")}
+    with path.open("w", encoding="utf-8") as file:
+        for record in sorted(published, key=lambda record: record["t"]):
+            publication = _publication(record, names[record["node"]], retained.get(record["event"]))
+            print(json.dumps(publication), file=file)
+    return True
+
+
 def check(histories: Sequence[History]) -> Iterator[str]:
     """Report publications that the replay cannot deliver."""
-    published = (record for history in histories for record in history.records("published"))
-    if count := sum(any(item["name"] in (AREA, RADIUS) for item in record["attributes"]) for record in published):
+    count = 0
+    for history in histories:
+        for record in history.records("published"):
+            names = {attribute["name"] for attribute in record["attributes"]}
+            if AREA in names or RADIUS in names:
+                count += 1
+    if count:
         yield f"{count:,} events were sent to an area; they reach nobody in a replay, whose hosts have no positions"
 
 

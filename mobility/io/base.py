@@ -48,8 +48,13 @@ class Head:
     @cached_property
     def numbers(self) -> list[list[float]]:
         """`lines` as rows of numbers; empty unless all their words are numbers."""
-        rows = [line.split() for line in self.lines]
-        return [list(map(float, row)) for row in rows] if all(is_number(word) for row in rows for word in row) else []
+        rows = []
+        for line in self.lines:
+            words = line.split()
+            if not all(map(is_number, words)):
+                return []
+            rows.append([float(word) for word in words])
+        return rows
 
     @cached_property
     def tags(self) -> list[str]:

@@ -51,14 +51,23 @@ class WallIndex:
     """The walls of one or more footprints, indexed. Losses add up, but a free-standing wall counts only once."""
 
     def __init__(self, footprints: Sequence[Footprint]) -> None:
-        walls = [np.vstack([np.hstack((at[:-1], at[1:])) for at in footprint.outlines()]) for footprint in footprints]
         self._tree = shapely.STRtree([footprint.shape for footprint in footprints])
+        walls = []  # for each footprint, a row per wall with the coordinates of both ends
+        for footprint in footprints:
+            outlines = [np.hstack((corners[:-1], corners[1:])) for corners in footprint.outlines()]
+            walls.append(np.vstack(outlines))
         self._count = np.array([len(edges) for edges in walls])
         self._first = np.cumsum(self._count) - self._count
-        self._tail, self._head = np.vstack(walls).view(complex).T.copy()  # points as x + iy
-        self._wall_loss = np.repeat([footprint.wall_loss for footprint in footprints], self._count)
-        self._free = np.repeat([footprint.free_standing for footprint in footprints], self._count)
-        self._depth_loss = np.repeat([footprint.depth_loss * footprint.solid for footprint in footprints], self._count)
+        ends = np.vstack(walls).view(complex)  # points as x + iy
+        self._tail, self._head = ends.T.copy()
+
+        # Each wall has the properties of its footprint.
+        wall_losses = [footprint.wall_loss for footprint in footprints]
+        free_standing = [footprint.free_standing for footprint in footprints]
+        depth_losses = [footprint.depth_loss * footprint.solid for footprint in footprints]
+        self._wall_loss = np.repeat(wall_losses, self._count)
+        self._free = np.repeat(free_standing, self._count)
+        self._depth_loss = np.repeat(depth_losses, self._count)
 
     def losses(self, start: np.ndarray, ends: np.ndarray) -> np.ndarray:
         """Return the losses (k,) in dB for the lines from `start` (2,) to each of `ends` (k, 2), in m; k >= 1.

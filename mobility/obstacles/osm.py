@@ -46,29 +46,40 @@ class _Item:
 def read(path: Path) -> Iterator[Feature]:
     """Yield the multipolygons, and the ways that are not merely a part of one. Raises TraceError."""
     nodes, ways, relations = _parse(path)
-    lines = {
-        number: [nodes[node] for node in way.members]
-        for number, way in ways.items()
-        if len(way.members) > 1 and all(node in nodes for node in way.members)
-    }
+    lines = {}  # of the ways whose nodes are all in the file
+    for number, way in ways.items():
+        if len(way.members) > 1 and all(node in nodes for node in way.members):
+            lines[number] = [nodes[node] for node in way.members]
+
     areas = {number: item for number, item in relations.items() if item.tags.get("type") == "multipolygon"}
-    if sum(len(lines.get(way, ())) for area in areas.values() for way in area.members) > MAX_CORNERS:
+    members = [member for area in areas.values() for member in area.members]
+    corner_count = sum(len(lines.get(member, ())) for member in members)
+    if corner_count > MAX_CORNERS:
         raise TraceError(path, None, TOO_MANY_CORNERS)
-    parts = {way for area in areas.values() for way in area.members if way in ways and not ways[way].tags}
+
+    parts = {member for member in members if member in ways and not ways[member].tags}
     for number, area in areas.items():
-        is_complete = area.members and all(way in lines for way in area.members)
-        shapes = _polygons([lines[way] for way in dict.fromkeys(area.members)]) if is_complete else []
+        shapes = []
+        if area.members and all(member in lines for member in area.members):
+            shapes = _polygons([lines[member] for member in dict.fromkeys(area.members)])
         if shapes:
             corners = {point for shape in shapes for point in shape.exterior.coords}
-            outer = {way: ways[way] for way in area.members if corners.issuperset(lines[way])}
+            outer = {member: ways[member] for member in area.members if corners.issuperset(lines[member])}
             if not area.class_tags() and (tags := _outline_tags(list(outer.values()))):
                 area.tags |= tags
-                parts.update(way for way in area.members if ways[way].tags == tags)
-            parts.update(way for way, item in outer.items() if _is_same_feature(item, area))
+                parts.update(member for member in area.members if ways[member].tags == tags)
+            for member, way in outer.items():
+                if _is_same_feature(way, area):
+                    parts.add(member)
         yield Feature(f"relation {number}", area.tags, shapes)
-    for number, item in ways.items():
-        if number not in parts:
-            yield Feature(f"way {number}", item.tags, _way_shapes(item.tags, lines[number]) if number in lines else [])
+
+    for number, way in ways.items():
+        if number in parts:
+            continue
+        shapes = []
+        if number in lines:
+            shapes = _way_shapes(way.tags, lines[number])
+        yield Feature(f"way {number}", way.tags, shapes)
 
 
 def _outline_tags(outer_ways: list[_Item]) -> dict[str, str]:

@@ -158,18 +158,23 @@ def _contradict(group: Sequence[Constraint]) -> bool:
 
 def _disjoint(kind: str, sets: Sequence[_Set]) -> bool:
     """Whether these sets of one type have an empty intersection."""
-    candidates = next((one.low for one in sets if one.shape == "values"), None)
-    if candidates is not None:  # finite sets are intersected at once, not value by value
-        candidates = candidates.intersection(*(one.low for one in sets if one.shape == "values"))
+    finite = [one.low for one in sets if one.shape == "values"]
+    if finite:  # finite sets are intersected at once, not value by value
+        candidates = finite[0].intersection(*finite)
         sets = [one for one in sets if one.shape != "values"]
     elif kind == "number":  # the minimum of the intersection is one of these
-        candidates = [
-            -_LARGEST,
-            *(one.low if one.shape == "between" else math.nextafter(one.low, math.inf) for one in sets),
-        ]
-    if candidates is not None:
-        return not any(all(_contains(one, value) for one in sets) for value in candidates)
-    return any(_texts_disjoint(one, other) for one, other in permutations(sets, 2))
+        candidates = [-_LARGEST]
+        for one in sets:
+            if one.shape == "between":
+                candidates.append(one.low)
+            else:
+                candidates.append(math.nextafter(one.low, math.inf))
+    else:
+        return any(_texts_disjoint(one, other) for one, other in permutations(sets, 2))
+    for value in candidates:
+        if all(_contains(one, value) for one in sets):
+            return False
+    return True
 
 
 def _texts_disjoint(one: _Set, other: _Set) -> bool:

@@ -16,6 +16,8 @@ Merged = tuple[tuple[Filter, Group], ...]  # (merger, members)
 MergeCache = dict[Group, Merged]
 
 _MERGEABLE = ("=", "in", "<", ">")  # the operators whose unions `merge` can find
+# Sorting a filter into the result costs this many steps of the work budget.
+_INSERT_STEPS = 2
 
 
 def mergers(filters: Iterable[Filter], cache: MergeCache | None = None) -> dict[Filter, Group]:
@@ -39,7 +41,7 @@ def merge_job(filters: Iterable[Filter], found: dict[Filter, Group], cache: Merg
     cache.clear()
     for f in sorted(filters, key=lambda f: f.hash):
         found[f] = (f,)
-        yield 2
+        yield _INSERT_STEPS
     for position in range(max((len(f.constraints) for f in found), default=0)):
         for similar in (yield from _differing_at(position, found)):
             merged = []

@@ -198,14 +198,24 @@ def parameter_values(values: Mapping[str, Any]) -> dict[str, Any]:
 
 def _parameter_errors(values: Mapping[str, Any]) -> Iterator[Finding]:
     """Accept the parameters of unselected plugins too, so that a study can compare strategies on one base."""
-    choices = (choice for name in PLUGIN_KEYS for choice in keys()[name].choices.values())
-    known = {name: key for choice in choices for name, key in choice.parameters.items()} | declared_parameters(values)
+    known: dict[str, Key] = {}
+    for plugin_key in PLUGIN_KEYS:
+        for choice in keys()[plugin_key].choices.values():
+            known.update(choice.parameters)
+    known.update(declared_parameters(values))
+
     for name, value in values.get("parameters", {}).items():
-        if (key := known.get(name)) is None:
-            other = f"node.{name}, without parameters" if name in keys() else alternatives(known) if known else None
-            yield f"parameters.{name}", "an unknown parameter", other or f"one of {PLUGIN_HINT}"
-        elif error := key.error(value):
-            yield error
+        if name in known:
+            if error := known[name].error(value):
+                yield error
+            continue
+        if name in keys():
+            expected = f"node.{name}, without parameters"
+        elif known:
+            expected = alternatives(known)
+        else:
+            expected = f"one of {PLUGIN_HINT}"
+        yield f"parameters.{name}", "an unknown parameter", expected
 
 
 def suitable_trees(strategy: object) -> list[str]:

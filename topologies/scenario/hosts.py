@@ -133,14 +133,27 @@ class Naming:
 
 def _numberings(names: Sequence[str]) -> Iterator[list[int | None]]:
     """Yield each numbering that the names suggest: by the last number that varies, or by any that is unique."""
-    parsed = [[int(number) for number in _NUMBER.findall(name)] for name in names]
-    while sum(map(bool, parsed)) > 1 and len({numbers[-1] for numbers in parsed if numbers}) == 1:
-        parsed = [numbers[:-1] for numbers in parsed]  # pi1.lan24, pi2.lan24
-    yield [numbers[-1] if numbers else None for numbers in parsed]
+    parsed = [list(map(int, _NUMBER.findall(name))) for name in names]
+    while _share_last_number(parsed):  # pi1.lan24, pi2.lan24
+        parsed = [numbers[:-1] for numbers in parsed]
+    yield _numbers_at(-1, parsed)
+
     numbered = [numbers for numbers in parsed if numbers]
     for index, column in enumerate(zip(*numbered)):
-        if len(set(column)) == len(numbered):
-            yield [numbers[index] if numbers else None for numbers in parsed]
+        is_unique = len(set(column)) == len(numbered)
+        if is_unique:
+            yield _numbers_at(index, parsed)
+
+
+def _share_last_number(parsed: list[list[int]]) -> bool:
+    """Return whether several names have numbers, and the last number is the same in all of those."""
+    last = [numbers[-1] for numbers in parsed if numbers]
+    return len(last) > 1 and len(set(last)) == 1
+
+
+def _numbers_at(index: int, parsed: list[list[int]]) -> list[int | None]:
+    """Return each name's number at this index, or None for a name without numbers."""
+    return [numbers[index] if numbers else None for numbers in parsed]
 
 
 def _is_number(text: str) -> bool:

@@ -17,8 +17,12 @@ class Inputs:
     """The files of some scenarios. Each run reads them anew, so a sweep must notice a change."""
 
     def __init__(self, scenarios: Iterable[Tables]) -> None:
-        names = {name for scenario in scenarios for table, key in _places(scenario) for name in files_in(table[key])}
-        self._stamps = {path: _stamp(path) for name in sorted(names) for path in files_of(Path(name))}
+        names: set[str] = set()
+        for scenario in scenarios:
+            for table, key in _places(scenario):
+                names.update(files_in(table[key]))
+        paths = [path for name in sorted(names) for path in files_of(Path(name))]
+        self._stamps = {path: _stamp(path) for path in paths}
 
     def files(self) -> list[Path]:
         """Return the files, including the side files of a trace and the content of a folder."""

@@ -154,9 +154,9 @@ def _offsets(
 
 def _around(jump: Jump, offsets: Sequence[Bound]) -> tuple[list[Bound], list[Bound]]:
     """Return the nearest samples before and after a jump."""
-    return [item for item in offsets if item[0] < jump.at][-SAMPLES_PER_SIDE:], [
-        item for item in offsets if item[0] >= jump.at
-    ][:SAMPLES_PER_SIDE]
+    before = [(t, offset) for t, offset in offsets if t < jump.at]
+    after = [(t, offset) for t, offset in offsets if t >= jump.at]
+    return before[-SAMPLES_PER_SIDE:], after[:SAMPLES_PER_SIDE]
 
 
 def _is_boot(jump: Jump, observed: Observations, local: Sequence[Jump], published: float) -> bool:
@@ -177,13 +177,28 @@ def _classify(
     before, after = _around(jump, offsets)
     if not before or not after:
         return None
-    gained = median_low(offset for _, offset in after) - median_low(offset for _, offset in before)
-    first, last = before[(len(before) - 1) // 2], after[len(after) // 2]  # as far as the medians reach
-    steps = [item.step for item in local if item != jump and first[0] < item.at <= last[0]]
-    steps += [-item.step for item in remote if sum(first) < item.at <= sum(last)]
-    if len(steps) > MAX_OTHER_JUMPS or MAX_DRIFT * (last[0] - first[0]) > jump.step / 2:
+    offset_before = median_low(offset for _, offset in before)
+    offset_after = median_low(offset for _, offset in after)
+    gained = offset_after - offset_before
+
+    # The other jumps matter as far as the medians reach.
+    start, start_offset = before[(len(before) - 1) // 2]
+    end, end_offset = after[len(after) // 2]
+    remote_start = start + start_offset
+    remote_end = end + end_offset
+    steps = [other.step for other in local if other != jump and start < other.at <= end]
+    steps += [-other.step for other in remote if remote_start < other.at <= remote_end]
+    if len(steps) > MAX_OTHER_JUMPS or MAX_DRIFT * (end - start) > jump.step / 2:
         return None
-    residuals = [gained - sum(slept) for count in range(len(steps) + 1) for slept in combinations(steps, count)]
-    slack = min(SLACK + MAX_DRIFT * (after[-1][0] - before[0][0] + jump.step), jump.step / 2)
-    is_sleep, is_set = (any(abs(rest - step) < slack for rest in residuals) for step in (jump.step, 0.0))
-    return None if is_sleep == is_set else is_sleep
+
+    residuals = []  # the gain that remains for each choice of the other jumps that were suspensions
+    for count in range(len(steps) + 1):
+        for slept in combinations(steps, count):
+            residuals.append(gained - sum(slept))
+    elapsed = after[-1][0] - before[0][0] + jump.step
+    slack = min(SLACK + MAX_DRIFT * elapsed, jump.step / 2)
+    is_sleep = any(abs(residual - jump.step) < slack for residual in residuals)
+    is_set = any(abs(residual) < slack for residual in residuals)
+    if is_sleep == is_set:
+        return None
+    return is_sleep

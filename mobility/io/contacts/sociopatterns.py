@@ -13,15 +13,31 @@ SLOT = 20  # s
 def _recognize(head: Head) -> Match:
     """Match for certain only with the two columns of groups, because three whole numbers could be anything."""
     rows = [split_fields(line) for line in head.lines]
-    rows = rows[1:] if rows and is_header(rows[0]) else rows
-    if not rows or not all(len(row) >= 3 and all(word.isdecimal() for word in row[:3]) for row in rows):
+    if rows and is_header(rows[0]):
+        rows = rows[1:]
+    if not rows or not all(map(_is_contact, rows)):
         return Match.NO
-    if len({len(row) for row in rows}) > 1 or len(rows[0]) > 5 or any(row[1] == row[2] for row in rows):
+    widths = {len(row) for row in rows}
+    if len(widths) > 1 or max(widths) > 5:
         return Match.NO
-    grouped = all(
-        len(row) == 5 and all(any(map(str.isalpha, word)) and not is_number(word) for word in row[3:]) for row in rows
-    )
-    return Match.SURE if grouped and len({float(row[0]) % SLOT for row in rows}) == 1 else Match.MAYBE
+    phases = {float(row[0]) % SLOT for row in rows}
+    if len(phases) == 1 and all(map(_has_groups, rows)):
+        return Match.SURE
+    return Match.MAYBE
+
+
+def _is_contact(row: list[str]) -> bool:
+    """Return whether a row begins with a time and two different hosts, all of them whole numbers."""
+    if len(row) < 3:
+        return False
+    time, one, other = row[:3]
+    return time.isdecimal() and one.isdecimal() and other.isdecimal() and one != other
+
+
+def _has_groups(row: list[str]) -> bool:
+    """Return whether the contact is followed by exactly two names, such as those of school classes."""
+    groups = row[3:]
+    return len(groups) == 2 and all(any(map(str.isalpha, word)) and not is_number(word) for word in groups)
 
 
 def _read(source: Source) -> Movement:

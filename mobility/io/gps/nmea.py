@@ -11,6 +11,7 @@ from datetime import UTC, datetime
 from functools import partial, reduce
 from operator import xor
 from pathlib import Path
+from typing import NamedTuple
 
 import numpy as np
 
@@ -31,7 +32,19 @@ _MODES = {"RMC": 12, "GGA": 6, "GLL": 7}  # the field that says how the position
 _DAY = 86400.0  # s
 _YEAR_2070 = 3155760000.0  # s
 _TOLERANCE = 1e-5  # degrees, about 1 m: sentences that differ less agree
-_Record = tuple[float, float, float, float, float]  # time of day, its midnight, longitude, latitude, height
+
+
+class _Record(NamedTuple):
+    """The content of a sentence, or of all sentences of an epoch. A missing value is NaN."""
+
+    clock: float  # s since midnight
+    midnight: float  # s since 1970
+    longitude: float  # degrees
+    latitude: float  # degrees
+    height: float  # m
+
+
+_RECORD_SIZE = len(_Record._fields)
 
 
 def _recognize(head: Head) -> Match:
@@ -91,7 +104,7 @@ def _parse_sentence(collector: FixCollector, fields: list[str]) -> _Record | Non
     if not math.isnan(height) and "".join(fields[10:11]).upper() not in ("M", ""):
         height = math.nan
     x, y = _degrees(lon, {"E": 1, "W": -1}[east]), _degrees(lat, {"N": 1, "S": -1}[north])
-    return 3600 * hours + 60 * minutes + seconds, midnight, x, y, height
+    return _Record(3600 * hours + 60 * minutes + seconds, midnight, x, y, height)
 
 
 def _resolution(fields: list[str]) -> float:
@@ -100,11 +113,24 @@ def _resolution(fields: list[str]) -> float:
     return 0.1 ** min(len(fields[k].partition(".")[2]) for k in (index, index + 2)) / 60
 
 
+def _is_simultaneous(one: _Record, other: _Record) -> bool:
+    """Return whether two records have the same time of day, and the same date if both have one."""
+    if one.clock != other.clock:
+        return False
+    return one.midnight == other.midnight or math.isnan(one.midnight) or math.isnan(other.midnight)
+
+
+def _fill_missing(epoch: _Record, record: _Record) -> _Record:
+    """Return the epoch, with the record's values in place of its missing ones."""
+    return _Record._make(new if math.isnan(old) else old for old, new in zip(epoch, record))
+
+
 def _epochs(collector: FixCollector) -> np.ndarray:
     """Return the (k, 6) line and record of each epoch. A receiver spreads one epoch over several sentences."""
     rows = array("d")
-    seen = set[str]()
-    resolution = 0.0
+    epoch: _Record | None = None  # the record of the last row
+    seen = set[str]()  # the types of that epoch's sentences
+    resolution = 0.0  # degrees, of that epoch's position
     for line, fields in _sentences(collector):
         try:
             record = _parse_sentence(collector, fields)
@@ -113,14 +139,17 @@ def _epochs(collector: FixCollector) -> np.ndarray:
             continue
         if record is None:
             continue
-        if rows and rows[-5] == record[0] and fields[0] not in seen and not abs(rows[-4] - record[1]) > 0:  # or NaN
-            offset = max(abs(old - new) for old, new in zip(rows[-3:-1], record[2:4]))
-            if (finer := _resolution(fields)) < resolution and offset <= max(_TOLERANCE, resolution):
-                rows[-3:-1] = array("d", record[2:4])
-                resolution = finer
-            rows[-5:] = array("d", (new if math.isnan(old) else old for old, new in zip(rows[-5:], record)))
+        if epoch is not None and fields[0] not in seen and _is_simultaneous(epoch, record):
+            offset = max(abs(epoch.longitude - record.longitude), abs(epoch.latitude - record.latitude))
+            new_resolution = _resolution(fields)
+            if new_resolution < resolution and offset <= max(_TOLERANCE, resolution):
+                epoch = epoch._replace(longitude=record.longitude, latitude=record.latitude)
+                resolution = new_resolution
+            epoch = _fill_missing(epoch, record)
+            rows[-_RECORD_SIZE:] = array("d", epoch)
         else:
-            collector.buffer(rows, (line, *record))
+            epoch = record
+            collector.buffer(rows, (line, *epoch))
             seen = set()
             resolution = _resolution(fields)
         seen.add(fields[0])

@@ -304,13 +304,25 @@ def _assign_roles(headings: Sequence[str]) -> dict[str, int]:
 
 def _infer_headings(cells: Sequence[str]) -> list[str]:
     """Return the headings of a row with a time, a host and a state in words. Of two numbers, the time is first."""
-    states = [column for column, cell in enumerate(cells[:3]) if _word(cell) in _IS_UP and not is_number(cell)]
-    others = [column for column in range(min(len(cells), 3)) if column not in states]
-    clocks = [column for column in others if TIME_OF_DAY.match(cells[column]) or _DATE.match(cells[column])]
-    times = clocks or [column for column in others if is_number(cells[column])]
-    if len(states) != 1 or len(others) != 2 or not times:
+    states = []
+    others = []
+    for column, cell in enumerate(cells[:3]):
+        if _word(cell) in _IS_UP and not is_number(cell):
+            states.append(column)
+        else:
+            others.append(column)
+    if len(states) != 1 or len(others) != 2:
         return []
-    return ["state" if column in states else "time" if column == times[0] else "node" for column in range(3)]
+
+    times = [column for column in others if TIME_OF_DAY.match(cells[column]) or _DATE.match(cells[column])]
+    if not times:
+        times = [column for column in others if is_number(cells[column])]
+    if not times:
+        return []
+    headings = ["node"] * 3
+    headings[states[0]] = "state"
+    headings[times[0]] = "time"
+    return headings
 
 
 def _join_dates(cells: list[str]) -> list[str]:

@@ -41,6 +41,8 @@ MAX_ROUTE = 64  # brokers, likewise
 MAX_TRIES = 6  # requests over one link after a trigger; the pauses between them double
 REQUEST_TIMEOUT = 10.0  # s that a request blocks a link if no reply comes
 MAX_QUEUED = 64  # messages in the work queue
+# Handling a message costs this many steps of the work budget, apart from the zones that it makes the broker measure.
+MESSAGE_STEPS = 64
 CACHE_SIZE = 32
 TOLERANCE = 1e-9  # sizes that differ by less than this fraction are equal
 
@@ -141,7 +143,7 @@ class Associativity(Optimizer):
 
     def _handle(self, handler: Handler, link: LinkId, message: wire.Message) -> Job:
         self._queued -= 1
-        yield 64
+        yield MESSAGE_STEPS
         yield from self._synchronize()
         if link in self._links and (link in self._zones or type(message) is wire.Zone):
             yield from handler(link, message) or ()

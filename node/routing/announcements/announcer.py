@@ -19,6 +19,9 @@ from roamcast.node.routing.table import FilterHash, SubscriptionTable
 from roamcast.node.types import LinkId
 from roamcast.node.util.workqueue import Job, Lane
 
+# Looking up a filter and its demand costs this many steps of the work budget.
+LOOKUP_STEPS = 2
+
 
 class Demand(Protocol):
     """Read-only queries about the filters that a link needs; see subscription.py."""
@@ -155,7 +158,7 @@ class Announcer:
     # ---- the algorithm
     def _offer(self, key: FilterHash, since: float | None) -> Job:
         """Announce a filter unless an announced one covers it, and withdraw those that it covers."""
-        yield 2
+        yield LOOKUP_STEPS
         if not self._is_missing(key):
             return
         announced = self._announced
@@ -186,7 +189,7 @@ class Announcer:
         """Withdraw a filter that is no longer needed, after announcing the filters that it covered."""
         announced = self._announced
         demand = self._demand
-        yield 2
+        yield LOOKUP_STEPS
         subscription = announced.filters.get(key)
         if subscription is None or demand.is_deferred(key):
             return
