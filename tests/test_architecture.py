@@ -265,6 +265,7 @@ def test_no_module_imports_a_test_module():
     assert not wrong
 
 
+@pytest.mark.extended
 def test_no_loop_runs_over_a_conditional_expression():
     """`for item in items if condition else ()` hides an `if`. Write the `if`, or name the value before the loop."""
     wrong = []
