@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import html
 import math
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import ExitStack
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -14,10 +15,10 @@ from roamcast.analysis.comparison import compare, groups, repetitions
 from roamcast.analysis.comparison.confidence import estimate
 from roamcast.analysis.definitions.registry import BY_KEY, require_metric
 from roamcast.analysis.errors import AnalysisError, file_errors
-from roamcast.analysis.io import catalog, records
+from roamcast.analysis.io import catalog, collection, compaction, records, runs_table
 from roamcast.analysis.io.catalog import RunSummary
 from roamcast.analysis.io.filesystem import AnyPath, PathLike
-from roamcast.analysis.io.schema import TABLES, column_name
+from roamcast.analysis.io.schema import RUN_TABLES, TABLES, column_name
 from roamcast.analysis.io.warehouse import Warehouse, is_warehouse, read_table
 from roamcast.analysis.report import flow_table, line_styles
 from roamcast.analysis.report.setup_labels import setup_labels
@@ -57,7 +58,8 @@ def analyse(
 
     Args:
         paths: Run directories, folders of them, studies or warehouses. Wildcards and `s3://` URIs are allowed.
-        out: A warehouse for the tables. By default, each run keeps its own in `tables/`.
+        out: A warehouse for the tables. Studies and other warehouses are copied into it. By default, each run keeps
+            its own in `tables/`.
         reports: Whether each run gets an HTML report. By default, it does if there are at most ten runs.
         notify: Called with a status message if any run needs an analysis.
         spark: Your own session, which is never stopped or reconfigured. By default, Spark runs embedded.
@@ -73,38 +75,56 @@ def analyse(
         notify("Analysing (Spark) ...")
         return _session(spark, master, remote)
 
+    def analyse_directories(directories: Sequence[AnyPath], reports: bool) -> dict[AnyPath, list[RunSummary]]:
+        from roamcast.analysis.spark.scheduling import analyse_runs
+
+        with default_progress():
+            statuses = analyse_runs(start_spark, directories, warehouse, reports=reports)
+        analysed = {}
+        for path, status in zip(directories, statuses, strict=True):
+            if status.tables and (run := catalog.read_run(status.tables)):
+                analysed[path] = [replace(run, path=path, report=status.report)]
+            else:
+                failed.append(status.error)
+        return analysed
+
+    def collect(warehouse: Warehouse, runs: Sequence[RunSummary]) -> list[RunSummary]:
+        places = collection.collect(warehouse, runs)
+        report_paths = {}
+        # Kept records are analysed again if the rules or the plug-ins have changed since the sweep.
+        if kept := _kept_directories(warehouse, places):
+            report_paths = {run.run_id: run.report for [run] in analyse_directories(kept, bool(reports)).values()}
+        collected = [run for run in catalog.read_warehouse(warehouse.root) if run.place in places]
+        return [replace(run, report=report_paths.get(run.run_id)) for run in collected]
+
+    warehouse = None if out is None else Warehouse(out)
     sources: dict[AnyPath, list[RunSummary]] = {}
     directories = []
     failed = []
     patterns = paths if isinstance(paths, Iterable) and not isinstance(paths, str) else [paths]
     found = catalog.find(patterns)
-    if out is not None or reports:  # both need a new analysis of the records
+    if reports and warehouse is None:  # a report needs a new analysis of the records
         found = catalog.expand_studies(found)
     for path in dict.fromkeys(found):
         with file_errors(path):
-            if not catalog.is_study(path) and not is_warehouse(path):
-                sources[path] = []
-                directories.append(path)
-            elif out is not None:
-                raise AnalysisError(f"{path}: already has its tables; only run directories can be added to a warehouse")
-            elif catalog.is_study(path):
+            if catalog.is_study(path):
                 sources[path], failures = catalog.read_study(path)
                 failed += failures
-            else:
+            elif is_warehouse(path):
                 sources[path] = catalog.read_warehouse(path)
-    if directories:
-        from roamcast.analysis.spark.scheduling import analyse_runs
-
-        reports = len(directories) <= MAX_DEFAULT_REPORTS if reports is None else reports
-        warehouse = None if out is None else Warehouse(out)
-        with default_progress():
-            statuses = analyse_runs(start_spark, directories, warehouse, reports=reports)
-        for path, status in zip(directories, statuses, strict=True):
-            if status.tables and (run := catalog.read_run(status.tables)):
-                sources[path] = [replace(run, path=path, report=status.report)]
             else:
-                failed.append(status.error)
-    if not (runs := _distinct_runs(sources)):
+                sources[path] = []
+                directories.append(path)
+    with ExitStack() as stack:
+        if warehouse is not None:
+            stack.enter_context(file_errors(warehouse.root))
+            stack.enter_context(compaction.updating(warehouse))
+            if given := catalog.combine(sources.values()):
+                sources = {warehouse.root: collect(warehouse, given)}
+        if directories:
+            has_reports = len(directories) <= MAX_DEFAULT_REPORTS if reports is None else reports
+            sources |= analyse_directories(directories, has_reports)
+    if not (runs := catalog.combine(_note_conflicts(sources))):
         raise AnalysisError("\n".join(failed[:10]) or "found no run; give run directories, a study or a warehouse")
     return Results(runs, failed, spark, master, remote)
 
@@ -127,7 +147,8 @@ class Results:
     """A set of analysed runs. In a notebook or with `print`, it shows the main metrics of each setting.
 
     A *key* is a scenario key, written as `churn.uptime`, `churn_uptime` or just `uptime`. Studies also have the keys
-    `setting` and `label`. Times are in seconds, and shares run from 0 to 1. All methods raise `AnalysisError`.
+    `study`, `setting` and `label`. A run that several studies share belongs to each of them, and counts once in any
+    mean. Times are in seconds, and shares run from 0 to 1. All methods raise `AnalysisError`.
 
     Attributes:
         runs: For each run, its `run_id`, `seed`, `keys`, `metrics`, `path` and `report`.
@@ -142,10 +163,11 @@ class Results:
         master: str | None = None,
         remote: str | None = None,
     ) -> None:
-        self.runs = list(runs)
+        self._members = list(runs)  # a run that studies share occurs once for each study
+        self.runs = list({run.run_id: run for run in runs}.values())
         self.failed = list(failed)
         self._deployment = (spark, master, remote)
-        self._loaded = self.runs  # before any selection, which must not change the colors
+        self._loaded = self._members  # before any selection, which must not change the colors
         self._views: Views | None = None
         self._bins: dict[str, pd.DataFrame] = {}
 
@@ -167,20 +189,16 @@ class Results:
     @property
     def warnings(self) -> list[Diagnostic]:
         """The warnings about these runs, condensed. The table `warnings` has each run's full list."""
-        warnings = groups.check_validity(self.runs) + diagnostics.warnings(groups.check_runs(self.runs))
-        if self.failed:
-            more = f" (and {len(self.failed) - 1} more)" if self.failed[1:] else ""
-            warnings.insert(0, Diagnostic("excluded-runs", "", f"failed and left out: {self.failed[0]}{more}"))
-        return warnings
+        return _warnings(catalog.distinct(self._members), self.failed)
 
     def where(self, values: Mapping[str, Any] = {}, /, **keys: Any) -> Results:
         """Return the runs with the given values, as in `where(churn_uptime=60)`.
 
         A set means any of its members. So does a list, unless the key's own values are lists, as for `mobility.area`.
         """
-        runs = self.runs
+        runs = self._members
         for name, value in {**values, **keys}.items():
-            [key] = groups.resolve_keys(self.runs, name)
+            [key] = groups.resolve_keys(self._members, name)
             present = [_selecting_texts(run, key) for run in runs]
             is_one_value = any(texts[0].startswith("[") or groups.format_value(value) in texts for texts in present)
             is_choice = isinstance(value, set) or (isinstance(value, list | tuple | range) and not is_one_value)
@@ -192,17 +210,20 @@ class Results:
 
     def settings(self) -> dict[str, Results]:
         """Return the runs of each setting, by label. The runs of a setting differ only in their seed."""
-        return {group.label: self._select(group.runs) for group in self._groups()}
+        return {group.label: self._select(group.members) for group in self._groups()}
 
     def metrics(self) -> pd.DataFrame:
-        """Return the table `runs`: a row per run, with its seed, scenario keys and metrics. This needs no Spark."""
-        return catalog.runs_table(self.runs).to_pandas()
+        """Return a row for each run of each `study`, with its seed, scenario keys and metrics. This needs no Spark.
+
+        A run that studies share has a row for each of them. `to_pandas("runs")` has every run once.
+        """
+        return runs_table.by_study(self._members).to_pandas()
 
     def to_pandas(self, name: str, columns: Keys | None = None) -> pd.DataFrame:
         """Read a table or view into memory. Only views need Spark."""
         columns = [columns] if isinstance(columns, str) else columns
-        if name == "runs":
-            frame = self.metrics()
+        if name in RUN_TABLES:
+            frame = runs_table.build(name, self._members).to_pandas()
         elif name in TABLES or name in records.schemas():
             frame = read_table(catalog.partitions(self.runs, name), name, columns).to_pandas()
         else:
@@ -242,8 +263,8 @@ class Results:
         """
         import pandas as pd
 
-        keys = groups.resolve_keys(self.runs, by)
-        runs = repetitions.pool_files(self.runs, keys)
+        keys = groups.resolve_keys(self._members, by)
+        runs = repetitions.pool_files(self._members, keys)
         keys = keys or groups.factors(runs)
         repetitions.refuse_averaging(runs, keys, "add {key} to `by=`, or choose one of its values with where()")
         rows = []
@@ -271,9 +292,9 @@ class Results:
         from roamcast.analysis.metrics.flows import OUTCOME_COLUMNS, by_flow
 
         frames = {}
-        for run, row in zip(self.runs, catalog.runs_table(self.runs).to_pylist(), strict=True):
+        for run, row in zip(self.runs, runs_table.build("settings", self._members).to_pylist(), strict=True):
             outcomes = read_table(catalog.partitions([run], "outcomes"), "outcomes", OUTCOME_COLUMNS)
-            frames[run.run_id, run.setting, run.seed] = by_flow(outcomes, row["run_window"], row["run_grace"])
+            frames[run.run_id, row["setting"], run.seed] = by_flow(outcomes, row["run_window"], row["run_grace"])
         names = ["run_id", "setting", "seed"]
         return pd.concat(frames, names=names).reset_index(names).reset_index(drop=True)
 
@@ -334,17 +355,17 @@ class Results:
         if other is None:
             if self.failed and not groups.factors(self.runs):  # the other setting is probably among the failed runs
                 raise AnalysisError(self.failed[0])
-            keys = groups.resolve_keys(self.runs, by)
-            pairs, warnings = compare.pair_by(repetitions.pool_files(self.runs, keys), keys)
+            keys = groups.resolve_keys(self._members, by)
+            pairs, warnings = compare.pair_by(repetitions.pool_files(self._members, keys), keys)
             comparisons = compare.compare(pairs, metrics)
             tested = [row.metric.key for row in comparisons[0].rows]
             warnings += repetitions.check_seeds([group for pair in pairs for group in pair], tested)
             return ComparisonReport(
                 comparisons, warnings + self.warnings, line_styles.of_runs(self._loaded), self.failed
             )
-        both = Results(self.runs + other.runs, self.failed + other.failed)
+        warnings = _warnings(self.runs + other.runs, self.failed + other.failed)
         comparisons = compare.compare([compare.pair_sides(self.runs, other.runs)], metrics)
-        return ComparisonReport(comparisons, both.warnings, line_styles.of_runs(self._loaded + other._loaded))
+        return ComparisonReport(comparisons, warnings, line_styles.of_runs(self._loaded + other._loaded))
 
     def write_report(self, path: str | Path, warnings: Sequence[str] = ()) -> None:
         """Write one HTML report of all runs, as `sweep` does. It shows `warnings` beside those of the runs."""
@@ -406,13 +427,13 @@ class Results:
         """Return the data of each panel that `plot` draws. `options` are those of `chart`."""
         from roamcast.analysis.report import key_labels
 
-        panel_keys = groups.resolve_keys(self.runs, panels or ())
-        parts = groups.group_runs(self.runs, panel_keys)
+        panel_keys = groups.resolve_keys(self._members, panels or ())
+        parts = groups.group_runs(self._members, panel_keys)
         metrics = [metric] if isinstance(metric, str) else metric
         if not metrics and not options.get("over"):
             metrics = [key for key in PLOTTED_METRICS if all(part.values(key) for part in parts)]
-        selections = {part.label: self._select(part.runs) if panels else self for part in parts}
-        titles = key_labels.group_names(self.runs, panel_keys)
+        selections = {part.label: self._select(part.members) if panels else self for part in parts}
+        titles = key_labels.group_names(self._members, panel_keys)
         return [
             replace(selection.chart(key, **options), panel=titles[label])
             for key in dict.fromkeys(metrics or ["ratio"])
@@ -432,16 +453,18 @@ class Results:
         from roamcast.analysis.metrics.bins import AXIS_LABELS
         from roamcast.analysis.report import axes, points
 
-        keys = groups.resolve_keys(self.runs, by)
+        keys = groups.resolve_keys(self._members, by)
         styles = line_styles.of_runs(self._loaded)
         if over is None:
-            return points.require_legible(axes.chart_runs(self.runs, metric, x, keys, against, styles))
+            return points.require_legible(axes.chart_runs(self._members, metric, x, keys, against, styles))
         if over not in AXIS_LABELS or x is not None:
             raise AnalysisError(f"over: give one of {', '.join(AXIS_LABELS)}, and no x")
         if over not in self._bins:
             query = f"SELECT * FROM delivery_bins WHERE dimension = '{over}'"
             self._bins[over] = self._query(lambda views: views.sql(query).toPandas())
-        return points.require_legible(axes.chart_bins(self.runs, self._bins[over], metric, over, keys, against, styles))
+        return points.require_legible(
+            axes.chart_bins(self._members, self._bins[over], metric, over, keys, against, styles)
+        )
 
     def _select(self, runs: Sequence[RunSummary], failed: Sequence[str] = ()) -> Results:
         selection = Results(runs, failed, *self._deployment)
@@ -449,7 +472,7 @@ class Results:
         return selection
 
     def _groups(self) -> list[groups.RunGroup]:
-        return groups.group_runs(self.runs, groups.factors(self.runs))
+        return groups.group_runs(self._members, groups.factors(self.runs))
 
     def _query(self, action: Callable[[Views], T]) -> T:
         spark = self.spark  # checks PySpark's version before the imports
@@ -457,7 +480,7 @@ class Results:
         from roamcast.analysis.sql.views import Views
 
         if self._views is None or self._views.spark is not spark:
-            self._views = Views(spark, self.runs)
+            self._views = Views(spark, self._members)
         with running_jobs(spark):
             return action(self._views)
 
@@ -468,18 +491,38 @@ def _selecting_texts(run: RunSummary, key: str) -> list[str]:
     return [*files, *groups.spellings(run.value(key))]
 
 
-def _distinct_runs(sources: Mapping[AnyPath, Sequence[RunSummary]]) -> list[RunSummary]:
-    """Return each run once. A study that is repeated with other code has the same ids, which earns a warning."""
-    runs: dict[str, RunSummary] = {}
+def _kept_directories(warehouse: Warehouse, places: Iterable[tuple[str, str]]) -> list[AnyPath]:
+    """Return the run directories of the collected runs that still have one."""
+    directories = []
+    for run_id in sorted({run_id for _, run_id in places}):
+        run = catalog.read_run(warehouse.partition(run_id))
+        if run and run.path and run.path.name in run_id and run.path.is_dir():
+            directories.append(run.path)
+    return directories
+
+
+def _note_conflicts(sources: Mapping[AnyPath, Sequence[RunSummary]]) -> Iterator[list[RunSummary]]:
+    """Yield each source's runs. A study that is repeated with other code has the same ids, which earns a warning."""
+    earlier: dict[str, RunSummary] = {}
     for path, source in sources.items():
+        message = (
+            f"runs occur twice with different results, so means average the two, and tables have only those of {path}; "
+            "compare the two with `other=`, or collect them in one warehouse"
+        )
+        runs = []
         for run in source:
-            if runs.get(run.run_id, run).metrics != run.metrics:
-                message = (
-                    f"runs occur twice with different results, and only {path} is used; compare the two with `other=`"
-                )
+            if not earlier.setdefault(run.run_id, run).has_results_of(run):
                 run = replace(run, diagnostics=[*run.diagnostics, Diagnostic("mixed-runs", "", message)])
-            runs[run.run_id] = run
-    return list(runs.values())
+            runs.append(run)
+        yield runs
+
+
+def _warnings(runs: Sequence[RunSummary], failed: Sequence[str]) -> list[Diagnostic]:
+    warnings = groups.check_validity(runs) + diagnostics.warnings(groups.check_runs(runs))
+    if failed:
+        more = f" (and {len(failed) - 1} more)" if failed[1:] else ""
+        warnings.insert(0, Diagnostic("excluded-runs", "", f"failed and left out: {failed[0]}{more}"))
+    return warnings
 
 
 def _session(spark: SparkSession | None, master: str | None, remote: str | None) -> SparkSession:

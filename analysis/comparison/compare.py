@@ -25,6 +25,7 @@ from roamcast.analysis.comparison.groups import (
 from roamcast.analysis.comparison.relevant_metrics import MAIN_METRICS, following_keys
 from roamcast.analysis.definitions.registry import BUILTIN_METRICS, Metric, require_metric, with_counters
 from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.io.catalog import STUDY_KEYS
 from roamcast.diagnostics import Diagnostic
 
 ALPHA = 1 - CONFIDENCE
@@ -120,12 +121,11 @@ def pair_by(runs: Runs, by: Sequence[str] = ()) -> tuple[list[Pair], list[Diagno
         )
     pairs = []
     unpaired = []
-    labels = {
-        run.run_id: group.label for group in group_runs(runs, [*keys, *factors(runs, keys)]) for run in group.runs
-    }
+    settings = group_runs(runs, [*keys, *factors(runs, keys)])
+    labels = {run.place: group.label for group in settings for run in group.members}
     for stratum in group_runs(runs, factors(runs, keys)):
         first, *others = (
-            RunGroup(labels[group.runs[0].run_id], group.runs) for group in group_runs(stratum.runs, keys)
+            RunGroup(labels[group.runs[0].place], group.runs) for group in group_runs(stratum.members, keys)
         )
         pairs += [(first, other) for other in others]
         unpaired += [] if others else [first.label]
@@ -135,7 +135,7 @@ def pair_by(runs: Runs, by: Sequence[str] = ()) -> tuple[list[Pair], list[Diagno
             f"{names}: no two settings differ in this alone; the runs differ in {', '.join(factors(runs)) or 'seeds'}"
         )
     warnings = [Diagnostic("excluded-runs", names, f"no partner for {'; '.join(unpaired)}")] if unpaired else []
-    if by and not {"setting", "label"} & set(by):
+    if by and not set(STUDY_KEYS) & set(by):
         related = (*HASH_KEYS, *(key.partition(".")[0] for key in by))
         differing = {key for left, right in pairs for key in varying_keys([left.runs[0], right.runs[0]])}
         if confounders := sorted(key for key in differing if not key.startswith(related)):

@@ -8,10 +8,11 @@ import math
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
+from functools import cached_property
 
 from roamcast.analysis.comparison.confidence import Repetition
 from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.io.catalog import RunSummary
+from roamcast.analysis.io.catalog import STUDY_KEYS, RunSummary, distinct, join_names
 from roamcast.analysis.io.schema import column_name
 from roamcast.diagnostics import Diagnostic
 
@@ -36,7 +37,12 @@ class RunGroup:
     """Runs under a short label."""
 
     label: str
-    runs: Runs
+    members: Runs  # a run that studies share occurs once for each study
+
+    @cached_property
+    def runs(self) -> Runs:
+        """Each run once."""
+        return distinct(self.members)
 
     @property
     def seeds(self) -> list[int]:
@@ -58,7 +64,7 @@ class RunGroup:
 
 def resolve_keys(runs: Runs, names: str | Iterable[str]) -> list[str]:
     """Return the dotted keys for names such as `churn.uptime`, `churn_uptime` or `uptime`. Raises AnalysisError."""
-    known = ["setting", "label", *_all_keys(runs)]
+    known = [*STUDY_KEYS, *_all_keys(runs)]
     keys = []
     for name in [names] if isinstance(names, str) else names:
         matches = [key for key in known if name in (key, column_name(key))]
@@ -112,15 +118,25 @@ def group_runs(runs: Runs, keys: Sequence[str]) -> list[RunGroup]:
     if not keys:
         return [RunGroup("", part) for part in parts]
     described = [", ".join(describe_value(part[0], key, runs) for key in keys) for part in parts]
-    candidates = (
-        [{run.value("label") for run in part} for part in parts],
-        [{run.setting for run in part} for part in parts],
+    candidates: tuple[list[set[str]], ...] = (
+        [_study_names(part, "label") for part in parts],
+        [_study_names(part, "setting") for part in parts],
         [{label if len(label) <= MAX_LABEL else ""} for label in described],
         [{run.name for run in part} for part in parts],
         [{f"setting {number}"} for number in range(1, len(parts) + 1)],
     )
+    if "study" in keys:  # a study's own labels do not name the study
+        candidates = ([{label} for label in described], *candidates)
     labels = next(sets for sets in candidates if sum(map(len, sets)) == len(set().union(*sets) - {""}) == len(parts))
     return [RunGroup(label, part) for (label,), part in zip(labels, parts, strict=True)]
+
+
+def _study_names(runs: Runs, key: str) -> set[str]:
+    """Return the runs' values of `label` or `setting`. If each study has one name for them all, join these names."""
+    names = {(run.study, run.value(key)) for run in runs}
+    if len(names) == len({run.study for run in runs}) and all(name for _, name in names):
+        return {join_names(name for _, name in names)}
+    return {name for _, name in names}
 
 
 def format_value(value: object) -> str:
@@ -191,7 +207,7 @@ def describe_value(run: RunSummary, key: str, runs: Runs) -> str:
     if value and key.startswith(HASH_KEYS):
         versions = [*dict.fromkeys(filter(None, (other.value(key) for other in runs)))]
         return f"{name} {versions.index(value) + 1}" if versions[1:] else name
-    if isinstance(value, str) and (key == "label" or value[:1].isalpha()):
+    if isinstance(value, str) and (key in ("study", "label") or value[:1].isalpha()):
         return value
     if value is None and any(other.startswith(f"{key}[") for other in run.keys):
         return name  # a list of tables, which is empty in other runs

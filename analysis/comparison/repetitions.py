@@ -14,6 +14,7 @@ from dataclasses import replace
 
 from roamcast.analysis.comparison.groups import RunGroup, Runs, factors, partition, varying_keys
 from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.io.catalog import distinct
 from roamcast.diagnostics import Diagnostic
 from roamcast.topologies.scenario.file_names import SEED, placeholders
 from roamcast.topologies.scenario.keys import PATH_KEYS
@@ -33,7 +34,7 @@ def pool_files(runs: Runs, named: Sequence[str]) -> Runs:
     if not file_keys:
         return runs
     others = factors(runs, file_keys)
-    has_one_seed = len(partition(runs, factors(runs))) == len(runs)
+    has_one_seed = len(partition(runs, factors(runs))) == len(distinct(runs))
     if not named and not (others and has_one_seed):
         return runs
     labels = ["label"] if all(run.has_label for run in runs) else []

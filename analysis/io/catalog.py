@@ -3,26 +3,32 @@
 from __future__ import annotations
 
 import math
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-import pyarrow as pa
-
 from roamcast.analysis.errors import AnalysisError, file_errors
-from roamcast.analysis.io import study_table
+from roamcast.analysis.io import membership, study_table
 from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path, expand
+from roamcast.analysis.io.membership import Member
 from roamcast.analysis.io.schema import TABLES
-from roamcast.analysis.io.warehouse import REPORT_FILE, RunTables, Warehouse, is_warehouse, read_table
+from roamcast.analysis.io.warehouse import REPORT_FILE, RunTables, Warehouse, is_warehouse
 from roamcast.diagnostics import Diagnostic
 from roamcast.topologies.scenario.file_names import placeholders
+from roamcast.topologies.scenario.schema.aliases import PAIRS
 
 MAX_DEPTH = 3  # of the search for runs, as in runs/PROTOCOL/RATE/SEED
+STUDY_KEYS = ("study", "setting", "label")  # A study gives these to its runs, besides the keys of their scenarios.
+# A study may vary one end of a range, as with `mobility.maxspeed`. This gives the range's key and the end's index.
+_HALVES = {
+    f"mobility.{name}": (f"mobility.{pair}", index) for pair, names in PAIRS.items() for index, name in enumerate(names)
+}
 
 
 @dataclass(frozen=True)
 class RunSummary:
-    """The settings and metrics of one analysed run."""
+    """The settings and metrics of one analysed run. A run that studies share has a summary for each of them."""
 
     run_id: str
     name: str  # of the scenario
@@ -40,9 +46,26 @@ class RunSummary:
     files: Mapping[str, str] = field(default_factory=dict, repr=False)  # its input files; `keys` has their families
     repetition_keys: frozenset[str] = field(default=frozenset(), repr=False)  # vary within a setting, as a seed does
     pooled_files: str = field(default="", repr=False)  # set if files are the repetitions (comparison/repetitions.py)
+    study: str = ""
+    study_folder: str = field(default="", repr=False)  # tells studies of the same name apart
+    study_values: Mapping[str, Any] = field(default_factory=dict, repr=False)  # of the keys that the study sets
+    marker: Mapping[str, Any] = field(default_factory=dict, repr=False, compare=False)  # of its tables
 
     def __str__(self) -> str:
         return str(self.path) if self.path and not self.setting else f"{self.setting or self.name}, seed {self.seed}"
+
+    @property
+    def place(self) -> tuple[str, str]:
+        """The study and the id, which together tell the summaries of a shared run apart."""
+        return self.study, self.run_id
+
+    def has_results_of(self, other: RunSummary) -> bool:
+        """Return whether the metrics that both runs have are equal. Other code, or real time, gives other results."""
+        for key in self.metrics.keys() & other.metrics.keys():
+            own, theirs = self.metrics[key], other.metrics[key]
+            if own != theirs and not math.isnan(own) and not math.isnan(theirs):
+                return False
+        return True
 
     @property
     def repetition(self) -> int | str:
@@ -56,9 +79,9 @@ class RunSummary:
 
     def value(self, key: str) -> Any:
         """Return the value of a dotted key, or None. `label` is `setting` without the values of the study's grid."""
-        if key in ("setting", "label"):
-            return self.setting if key == "setting" else self.setting.partition(": ")[0]
-        return self.keys.get(key)
+        if key == "label":
+            return study_table.label_of(self.setting)
+        return getattr(self, key) if key in STUDY_KEYS else self.keys.get(key)
 
 
 def find(patterns: Iterable[PathLike]) -> Iterator[AnyPath]:
@@ -107,13 +130,18 @@ def expand_studies(paths: Iterable[AnyPath]) -> Iterator[AnyPath]:
 
 def is_study(path: AnyPath) -> bool:
     """Return whether the folder is the output of a sweep."""
-    return (path / study_table.NAME).is_file() or (path / "study").is_file()
+    return (path / study_table.NAME).is_file() or (path / study_table.STUDY_FILE).is_file()
 
 
 def read_run(tables: RunTables) -> RunSummary | None:
     """Return a run's summary from its commit marker, or None if the run is not committed."""
     if (marker := tables.marker()) is None:
         return None
+    return summarize(tables, marker)
+
+
+def summarize(tables: RunTables, marker: Mapping[str, Any]) -> RunSummary:
+    """Return a run's summary, given the content of its commit marker."""
     summary = marker["summary"]
     provenance = marker.get("provenance", {})
     files = marker.get("input_files", {})
@@ -132,24 +160,80 @@ def read_run(tables: RunTables) -> RunSummary | None:
         diagnostics=tuple(map(Diagnostic.from_dict, summary["diagnostics"])),
         invalid_because=tuple(summary["invalid_because"]),
         tables=tables,
-        path=as_path(marker["path"]),
+        path=as_path(marker["path"]) if marker["path"] else None,
         files=files,
+        study=marker.get("study", ""),
+        marker=marker,
     )
 
 
 def read_warehouse(root: AnyPath) -> list[RunSummary]:
-    """Return the committed runs of a warehouse, ordered by setting, scenario name and seed."""
-    runs = filter(None, map(read_run, Warehouse(root).partitions()))
-    ordered = sorted(runs, key=lambda run: (run.setting, run.name, run.seed, str(run.path)))
-    return _with_repetition_keys([run for run in ordered if run.setting]) + [run for run in ordered if not run.setting]
+    """Return the committed runs of a warehouse: each study's in its order, and then the others by name and seed."""
+    warehouse = Warehouse(root)
+    stored = {run.run_id: run for run in map(read_run, warehouse.partitions()) if run}
+    own_folder = str(warehouse.root.parent)
+    by_study = defaultdict(list)
+    unlisted = dict(stored)
+    for study in membership.read_all(warehouse):
+        for member in study.members:
+            if member.run_id in stored:
+                run = _as_member(stored[member.run_id], member)
+                by_study[study.study].append(replace(run, study=study.study, study_folder=study.folder or own_folder))
+                unlisted.pop(member.run_id, None)
+    others = []
+    for run in sorted(unlisted.values(), key=lambda run: (run.setting, run.name, run.seed, str(run.path))):
+        if run.study:  # its sweep has not finished
+            by_study[run.study].append(replace(run, study_folder=own_folder))
+        else:
+            others.append(run)
+    return combine([*map(_with_repetition_keys, by_study.values()), others])
+
+
+def combine(sources: Iterable[Sequence[RunSummary]]) -> list[RunSummary]:
+    """Return the runs of several studies or warehouses, with a name of its own for each study, and comparable keys."""
+    runs = [run for source in sources for run in source]
+    folders = defaultdict(set)
+    for run in runs:
+        if run.study:
+            folders[run.study].add(run.study_folder)
+    aliases = {key for run in runs for key in run.study_values if key in _HALVES}
+    combined = []
+    for run in runs:
+        if len(namesakes := folders.get(run.study, set())) > 1:
+            is_enough = len({as_path(folder).name for folder in namesakes}) == len(namesakes)
+            run = replace(run, study=as_path(run.study_folder).name if is_enough else run.study_folder)
+        for key in aliases - run.keys.keys():  # or the settings of two studies would differ in this key alone
+            pair, index = _HALVES[key]
+            if isinstance(values := run.keys.get(pair), list):
+                half = {key: values[index]}
+                run = replace(run, keys={**run.keys, **half}, study_values={**run.study_values, **half})
+        combined.append(run)
+    return combined
+
+
+def distinct(runs: Iterable[RunSummary]) -> list[RunSummary]:
+    """Return the runs with one summary for a run that studies share, unless they have different results for it."""
+    by_id: dict[str, list[RunSummary]] = defaultdict(list)
+    kept = []
+    for run in runs:
+        if not any(map(run.has_results_of, by_id[run.run_id])):
+            by_id[run.run_id].append(run)
+            kept.append(run)
+    return kept
+
+
+def join_names(names: Iterable[str]) -> str:
+    """Return one text for the names that several studies give to the same run, whatever their order."""
+    return " | ".join(sorted(set(names) - {""}))
 
 
 def read_study(folder: AnyPath) -> tuple[list[RunSummary], list[str]]:
     """Return the runs of a study in its order, and one line for each failed run. Raises AnalysisError."""
     warehouse = Warehouse(folder / study_table.WAREHOUSE)
+    table = study_table.read(folder)
     runs = []
     failed = []
-    for row in study_table.read(folder).rows:
+    for row in table.rows:
         description = f"{row.setting}, seed {row.seed}" if row.setting else f"seed {row.seed}"
         if row.failed:
             failed.append(f"{description}: {row.failed}")
@@ -157,26 +241,28 @@ def read_study(folder: AnyPath) -> tuple[list[RunSummary], list[str]]:
             is_kept = run.path is not None and run.path.name == row.run_id
             path = folder / study_table.RUN_DIRECTORIES / row.run_id if is_kept else None
             report = path / REPORT_FILE if path and (path / REPORT_FILE).is_file() else None
-            runs.append(replace(_with_study_values(run, row), path=path, report=report))
+            member = Member(row.run_id, run.name, row.setting, row.values)
+            runs.append(replace(_as_member(run, member), path=path, report=report))
         else:
             run = RunSummary(f"{folder}: {description}", folder.name, row.seed, row.values, row.numbers, row.setting)
             warnings = [Diagnostic("recording-problem", "", line) for line in row.notes.splitlines()]
             runs.append(replace(run, diagnostics=warnings))
+    runs = [replace(run, study=table.study or folder.name, study_folder=str(folder.resolve())) for run in runs]
     return _with_repetition_keys(runs), failed
 
 
-def _with_study_values(run: RunSummary, row: study_table.Row) -> RunSummary:
+def _as_member(run: RunSummary, member: Member) -> RunSummary:
     """Return the run under its study's label and file names, with the study's keys before the others."""
-    keys = {**row.values, **run.keys}
+    keys = {**member.values, **run.keys}
     files = dict(run.files)
-    for key, value in row.values.items():
+    for key, value in member.values.items():
         if key in files:  # a run is reused after its file was renamed
             files[key] = value
         is_family = key in files and placeholders(run.keys[key])
         is_encoded = isinstance(value, str) and not isinstance(run.keys.get(key), str | None)  # such as a list
         if not is_family and not is_encoded:
             keys[key] = value
-    return replace(run, setting=row.setting, keys=keys, files=files)
+    return replace(run, name=member.name, setting=member.setting, keys=keys, files=files, study_values=member.values)
 
 
 def _with_repetition_keys(runs: Sequence[RunSummary]) -> list[RunSummary]:
@@ -191,25 +277,14 @@ def _with_repetition_keys(runs: Sequence[RunSummary]) -> list[RunSummary]:
 
 
 def partitions(runs: Sequence[RunSummary], table: str) -> list[RunTables]:
-    """Return the partition of each run, in order to read `table`. Raises AnalysisError if a run did not keep it."""
-    for run in runs:
+    """Return the partition of each run once, in order to read `table`. Raises AnalysisError if a run lacks it."""
+    by_id = {run.run_id: run for run in runs}
+    for run in by_id.values():
         if run.tables is None:
             raise AnalysisError(f"{run.run_id}: has metrics but no tables; repeat `roamcast sweep` to create them")
         if run.path is None and table not in TABLES:
             raise AnalysisError(f'{table}: the study kept no records; repeat the sweep with `keep="records"`')
-    return [run.tables for run in runs if run.tables]
-
-
-def runs_table(runs: Sequence[RunSummary]) -> pa.Table:
-    """Return the table `runs` with the column `label`. Paths and settings are updated, since users rename both."""
-    table = read_table(partitions(runs, "runs"), "runs")
-    if len(table) != len(runs):
-        raise AnalysisError("files of the table `runs` are missing; delete the tables and analyse the runs again")
-    paths = [str(run.path) if run.path else None for run in runs]
-    for name, values in (("path", paths), ("setting", [run.setting for run in runs])):
-        table = table.set_column(table.column_names.index(name), name, pa.array(values, pa.string()))
-    labels = pa.array([run.value("label") for run in runs], pa.string())
-    return table.add_column(table.column_names.index("setting") + 1, "label", labels)
+    return [run.tables for run in by_id.values() if run.tables]
 
 
 def flatten(table: object, prefix: str = "") -> dict[str, Any]:

@@ -1,76 +1,169 @@
-"""Merges the many small files of a local warehouse into a few for each table.
+"""Give each table of a warehouse one layout and one schema, so that other tools can read its folder.
 
-The runs that are merged together form a *generation*. It has one file for each table and schema, since the columns of
-`runs` depend on the scenario. A compaction writes these files, then notes each run's slices in its commit marker, and
-only then deletes the earlier files. Readers follow the markers, so an interruption at any point loses nothing.
+A local warehouse's many small files are merged into a few for each table. The runs that are merged together form a
+*generation*, which has one file for each table. A compaction writes these files, then notes each run's slices in its
+commit marker, and only then deletes the earlier files. Roamcast's readers follow the markers, so an interruption at any
+point loses nothing. In an object store, the runs keep their folders.
+
+The columns of RUN_TABLES depend on all runs, so each of these tables is one file, which every compaction derives anew.
 """
 
 from __future__ import annotations
 
+import fcntl
+import io
 import os
 import secrets
 from collections import Counter
-from collections.abc import Sequence
-from contextlib import ExitStack
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import BinaryIO
+from typing import IO, BinaryIO
 
 import pyarrow as pa
 import pyarrow.parquet as pq
 
-from roamcast.analysis.io import records
-from roamcast.analysis.io.filesystem import remove_tree
-from roamcast.analysis.io.schema import TABLES
-from roamcast.analysis.io.warehouse import BATCH_ROWS, RunTables, Warehouse, table_folder
+from roamcast.analysis.io import catalog, records, runs_table
+from roamcast.analysis.io.filesystem import remove_tree, write_atomic
+from roamcast.analysis.io.schema import RUN_TABLES, TABLES, arrow_schema
+from roamcast.analysis.io.warehouse import (
+    BATCH_ROWS,
+    RUN_ID,
+    RunTables,
+    Warehouse,
+    conform,
+    is_warehouse,
+    schema_digest,
+    table_folder,
+)
+from roamcast.util.stages import stage
 
 MAX_GENERATIONS = 4  # up to this number, extending a study rewrites none of its earlier runs
+ALL_RUNS_FILE = "all.parquet"
+LOCK_FILE = "_lock"
 _Slice = tuple[str, int, int, int]  # a warehouse.Slice with the file's name for its path
 
 
+@contextmanager
+def updating(warehouse: Warehouse) -> Iterator[None]:
+    """Let the caller change a warehouse, and compact it afterwards, also after an error or Ctrl-C. Raises OSError.
+
+    Several processes may add runs to a local warehouse at once. The last one to finish compacts it.
+    """
+    with _lock_file(warehouse) as file:
+        _lock(file, fcntl.LOCK_SH)
+
+        def finish() -> None:
+            _lock(file, fcntl.LOCK_UN)
+            if is_warehouse(warehouse.root) and _lock(file, fcntl.LOCK_EX | fcntl.LOCK_NB):
+                with stage("merge the runs' files"):
+                    compact(warehouse)
+
+        try:
+            yield
+        except BaseException:
+            with suppress(OSError):  # the first error says more
+                finish()
+            raise
+        finish()
+
+
+@contextmanager
+def _lock_file(warehouse: Warehouse) -> Iterator[IO[bytes] | None]:
+    """Yield the open lock file, or None for an object store. A folder that stayed empty is removed again."""
+    if not isinstance(root := warehouse.root, Path):
+        yield None
+        return
+    is_new = not root.exists()
+    root.mkdir(parents=True, exist_ok=True)
+    with (root / LOCK_FILE).open("a+b") as file:
+        try:
+            yield file
+        finally:
+            if is_new and os.listdir(root) == [LOCK_FILE] and _lock(file, fcntl.LOCK_EX | fcntl.LOCK_NB):
+                remove_tree(root)
+
+
+def _lock(file: IO[bytes] | None, operation: int) -> bool:
+    """Apply an operation of flock(2), and return False if another process is in its way."""
+    try:
+        if file is not None:
+            fcntl.flock(file, operation)
+    except BlockingIOError:
+        return False
+    except OSError:  # a file system that has no locks
+        pass
+    return True
+
+
 def compact(warehouse: Warehouse) -> None:
-    """Merge the files of all committed runs. No other process may write to the warehouse. Raises OSError."""
+    """Leave exactly the committed runs in each table's folder. No other process may write meanwhile. Raises OSError."""
+    if isinstance(warehouse.root, Path):
+        _merge(warehouse)
+    _write_run_tables(warehouse)
+
+
+def _write_run_tables(warehouse: Warehouse) -> None:
+    runs = catalog.read_warehouse(warehouse.root)
+    for table in RUN_TABLES:
+        rows = runs_table.build(table, runs)
+        buffer = io.BytesIO()
+        with pq.ParquetWriter(buffer, rows.schema) as writer:
+            writer.write_table(rows)
+        folder = table_folder(warehouse.root, table)
+        path = folder / ALL_RUNS_FILE
+        if not path.is_file() or path.read_bytes() != buffer.getvalue():
+            write_atomic(path, buffer.getvalue())
+        for other in list(folder.iterdir()):
+            if other.name.startswith("run_id="):
+                remove_tree(other)
+            elif other.name.startswith("merged-"):
+                other.unlink()
+
+
+def _merge(warehouse: Warehouse) -> None:
     folders = {table: Path(str(table_folder(warehouse.root, table))) for table in (*TABLES, *records.schemas())}
-    folders = {table: folder for table, folder in folders.items() if folder.is_dir()}
+    # A table that no run has still gets a file, so that other tools find it empty instead of missing.
+    tables = [table for table in TABLES if table not in RUN_TABLES]
+    tables += [kind for kind in records.schemas() if folders[kind].is_dir()]
     try:
         if runs := _runs_to_merge(warehouse):
             generation = secrets.token_hex(4)
-            slices = {table: _merge_table(runs, table, folder, generation) for table, folder in folders.items()}
+            slices = {}
+            for table in tables:
+                slices[table] = _merge_table(runs, table, folders[table] / f"merged-{generation}-0.parquet")
             for run in runs:
                 own = {table: by_run[run] for table, by_run in slices.items() if run in by_run}
-                merged = {"generation": generation, "runs": len(runs), "slices": own}
+                merged = {"generation": generation, "runs": len(runs), "schema": schema_digest(), "slices": own}
                 run.commit(**(run.marker() or {}) | {"merged": merged})
     finally:
-        _remove_unused(warehouse, list(folders.values()))
+        _remove_unused(warehouse, [folders[table] for table in tables if folders[table].is_dir()])
 
 
 def _runs_to_merge(warehouse: Warehouse) -> list[RunTables]:
-    """Return the runs with files of their own, and those whose generation also holds superseded rows."""
+    """Return the runs with files of their own, and those whose generation has superseded rows or an earlier schema."""
     markers = {run: marker for run in warehouse.partitions() if (marker := run.marker())}
     merged = {run: marker["merged"] for run, marker in markers.items() if "merged" in marker}
     sizes = Counter(entry["generation"] for entry in merged.values())
-    intact = {run: entry["generation"] for run, entry in merged.items() if sizes[entry["generation"]] == entry["runs"]}
+    intact = {}
+    for run, entry in merged.items():
+        if sizes[entry["generation"]] == entry["runs"] and entry.get("schema") == schema_digest():
+            intact[run] = entry["generation"]
     pending = [run for run in markers if run not in intact]
     return list(markers) if pending and len(set(intact.values())) >= MAX_GENERATIONS else pending
 
 
-def _merge_table(runs: Sequence[RunTables], table: str, folder: Path, generation: str) -> dict[RunTables, list[_Slice]]:
-    """Write the runs' rows of one table into new files, and return the slices of each run that has the table."""
+def _merge_table(runs: Sequence[RunTables], table: str, path: Path) -> dict[RunTables, list[_Slice]]:
+    """Write the runs' rows of one table into a new file, and return the slices of each run that has the table."""
     slices: dict[RunTables, list[_Slice]] = {}
-    files: dict[pa.Schema, _MergedFile] = {}
-    with ExitStack() as stack:
-
-        def append(run: RunTables, rows: pa.Table) -> _Slice:
-            rows = run.with_run_id(rows)
-            if rows.schema not in files:
-                file = stack.enter_context((folder / f"merged-{generation}-{len(files)}.parquet").open("xb"))
-                files[rows.schema] = _MergedFile(file, stack.enter_context(pq.ParquetWriter(file, rows.schema)))
-            return files[rows.schema].append(rows)
-
+    path.parent.mkdir(exist_ok=True)
+    with path.open("xb") as file, pq.ParquetWriter(file, arrow_schema(table).append(RUN_ID)) as writer:
+        merged_file = _MergedFile(file, writer)
         for run in runs:
-            if run.sources(table):  # an empty table keeps a file too, for other tools
-                slices[run] = [append(run, rows) for rows in run.batches(table)] or [append(run, run.read(table))]
-        for merged_file in files.values():
-            merged_file.finish()
+            if run.sources(table):
+                slices[run] = [merged_file.append(run.with_run_id(conform(rows, table))) for rows in run.batches(table)]
+                slices[run] = slices[run] or [(path.name, 0, 0, 0)]  # tells an empty table from a deleted one
+        merged_file.finish()
     return slices
 
 
@@ -94,7 +187,8 @@ class _MergedFile:
 
     def finish(self) -> None:
         """Complete the file on disk, since the originals of its rows will be deleted."""
-        self._write_row_group()
+        if self._pending:
+            self._write_row_group()
         self._writer.close()
         self._file.flush()
         os.fsync(self._file.fileno())
@@ -107,12 +201,13 @@ class _MergedFile:
 
 
 def _remove_unused(warehouse: Warehouse, folders: Sequence[Path]) -> None:
-    """Delete the folders of merged runs, and the generations that no marker names."""
-    merged = {run.run_id: entry for run in warehouse.partitions() if (entry := (run.marker() or {}).get("merged"))}
-    generations = {entry["generation"] for entry in merged.values()}
+    """Delete the folders of merged runs and of unfinished analyses, and the generations that no marker names."""
+    merged = {run.run_id: (run.marker() or {}).get("merged") for run in warehouse.partitions()}
+    generations = {entry["generation"] for entry in merged.values() if entry}
+    unmerged = {f"run_id={run_id}" for run_id, entry in merged.items() if not entry}
     for folder in folders:
         for path in list(folder.iterdir()):
-            if path.name.removeprefix("run_id=") in merged:
+            if path.name.startswith("run_id=") and path.name not in unmerged:
                 remove_tree(path)
             elif path.match("merged-*-*.parquet") and path.name.split("-")[1] not in generations:
                 path.unlink()

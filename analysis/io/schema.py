@@ -37,20 +37,47 @@ def _interval(*ends: Column) -> tuple[Column, ...]:
 
 _I, _J = Column("i", "int64", "", "the host with the lower id"), Column("j", "int64", "", "the other host")
 _LINK = Column("link", "string", "", "the tree link, `low-high.nonce`")
+_NAMES = (
+    Column(
+        "setting",
+        "string",
+        "",
+        "the name of a study's setting; empty outside studies. If studies share the run, `|` separates their names",
+    ),
+    Column("label", "string", "", "`setting` without the values of the study's grid; likewise"),
+    Column("seed", "int64", "", "the run's seed"),
+)
+# These tables describe whole runs, and are derived from the commit markers (runs_table.py).
+RUN_TABLES = ("runs", "settings", "study_runs")
 TABLES = {
     "runs": Table(
         "one row per run. Besides the columns below, there is one for each [metric](metrics.md), and one for each "
-        "scenario key, with `_` for `.` (`churn_uptime`). Lists of numbers are arrays, and other lists are JSON text. "
-        "A key or metric that a run lacks is null",
+        "scenario key, with `_` for `.` (`churn_uptime`). Lists of numbers are arrays. Other lists are JSON text, and "
+        "so is a key whose values have several types. A key or metric that a run lacks is null",
         (
-            Column("path", "string", "", "the run directory at the time of the analysis"),
-            Column("name", "string", "", "the scenario's name"),
+            Column("path", "string", "", "the run directory; null if a sweep did not keep it"),
+            Column("name", "string", "", "the name of the scenario or study"),
+            Column("studies", "list<string>", "", "the studies that have this run; see `study_runs`"),
+            *_NAMES,
             Column("world", "string", "", "the world that it ran in"),
-            Column("setting", "string", "", "the label of a study's setting; empty outside studies"),
-            Column("seed", "int64", "", "the run's seed"),
             Column("hosts", "int64", "", "the number of hosts"),
+            Column("version", "string", "", "the version of Roamcast that made the run"),
+            Column("commit", "string", "", "the Git commit of that version; null if it did not run from a checkout"),
             Column("correct", "bool", "", "no safety property was violated"),
             Column("valid", "bool", "", "the machine kept up with real time, as far as the world needs that"),
+        ),
+    ),
+    "settings": Table(
+        "one row per run, with the columns below and the scenario keys of `runs`. It has no metrics, so a join with "
+        "any other table has no ambiguous name. For the same reason, a study's parameter `speed` is `parameter_speed`",
+        _NAMES,
+    ),
+    "study_runs": Table(
+        "one row per study and run. A run that two studies share has two rows, so group by `study` after a join",
+        (
+            Column("study", "string", "", "the study's name, or its folder if two studies have the same name"),
+            Column("study_setting", "string", "", "the name of the run's setting in this study"),
+            Column("study_label", "string", "", "that name without the values of the study's grid"),
         ),
     ),
     "outcomes": Table(
@@ -243,12 +270,17 @@ RECORD_HEADER = (
 def arrow_schema(table: str) -> pa.Schema:
     """Return the schema of a table in TABLES or of a record kind, without `run_id`. Raises KeyError."""
     if table in TABLES:
-        return pa.schema([(column.name, pa.type_for_alias(column.type)) for column in TABLES[table].columns])
+        return pa.schema([(column.name, _arrow_type(column.type)) for column in TABLES[table].columns])
     return table_schema(table)
 
 
+def _arrow_type(name: str) -> pa.DataType:
+    return pa.list_(pa.string()) if name == "list<string>" else pa.type_for_alias(name)
+
+
+@cache
 def column_name(key: str) -> str:
-    """Return the column of `runs` for a dotted scenario key."""
+    """Return the column for a dotted scenario key, which is the same in every table."""
     return re.sub(r"\W", "_", key).lower()
 
 

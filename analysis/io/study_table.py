@@ -4,6 +4,7 @@
     runs.csv       the same rows, for spreadsheets
     columns.csv    the unit and meaning of each column
 
+A scenario key has the same column as in the warehouse, such as `churn_uptime`, and its dotted form in the metadata.
 Equal rows give equal bytes. The table also tells which runs of the study's warehouse belong to its latest sweep.
 """
 
@@ -23,9 +24,11 @@ import pyarrow.parquet as pq
 from roamcast.analysis.definitions.registry import UNITS, with_counters
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io.filesystem import AnyPath
+from roamcast.analysis.io.schema import column_name
 from roamcast.util.atomic_write import write_atomic
 
 NAME = "runs.parquet"
+STUDY_FILE = "study"  # holds the study's name
 WAREHOUSE, RUN_DIRECTORIES = "tables", "runs"  # subfolders of a study
 
 
@@ -46,17 +49,30 @@ class Row(NamedTuple):
     failed: str = ""  # the reason
     notes: str = ""  # warnings, one per line
     run_id: str = ""
+    version: str | None = None  # of the Roamcast that made the run
+    commit: str | None = None
 
 
 class Table(NamedTuple):
     keys: list[Column]  # the scenario keys that the study sets
     rows: list[Row]
+    study: str = ""  # the name
+
+
+def label_of(setting: str) -> str:
+    """Return the name of a setting without the values of its study's grid."""
+    return setting.partition(": ")[0]
 
 
 def write(folder: Path, table: Table) -> None:
     """Write the three files. Raises OSError."""
     rows = table.rows
-    arrays = {Column("setting", "", "", "label of the setting"): pa.array([row.setting for row in rows])}
+    labels = [label_of(row.setting) for row in rows]
+    arrays = {
+        Column("study", "", "", "name of the study"): pa.array([table.study] * len(rows)),
+        Column("setting", "", "", "name of the setting"): pa.array([row.setting for row in rows]),
+        Column("label", "", "", "that name without the grid's values"): pa.array(labels),
+    }
     arrays |= {key: _key_array([row.values.get(key.name) for row in rows]) for key in table.keys}
     arrays[Column("seed", "", "", "seed of all random streams")] = pa.array([row.seed for row in rows])
     for metric in with_counters(key for row in rows for key in row.numbers):
@@ -66,18 +82,24 @@ def write(folder: Path, table: Table) -> None:
         ("failed", "why the run failed; empty if it did not"),
         ("notes", "warnings from the run's analysis, one per line"),
         ("run_id", "the run's partition in the study's tables"),
+        ("version", "version of Roamcast that made the run"),
+        ("commit", "Git commit of that version; empty if it did not run from a checkout"),
     ):
-        arrays[Column(name, "", "", description)] = pa.array([getattr(row, name) for row in rows])
+        arrays[Column(name, "", "", description)] = pa.array([getattr(row, name) for row in rows], pa.string())
     fields = []
+    descriptions = []
     for column, array in arrays.items():
-        metadata = dict(zip(("unit", "better", "says"), column[1:])) | {"is": "key" if column in table.keys else ""}
-        fields.append(pa.field(column.name, array.type, metadata=metadata))
+        key = column.name if column in table.keys else ""
+        name = column_name(key) if key else column.name
+        metadata = dict(zip(("unit", "better", "says"), column[1:])) | {"key": key}
+        fields.append(pa.field(name, array.type, metadata=metadata))
+        descriptions.append(column._replace(name=name))
     arrow = pa.table(list(arrays.values()), schema=pa.schema(fields))
     buffer = io.BytesIO()
     pq.write_table(arrow, buffer)
     write_atomic(folder / NAME, buffer.getvalue())
     write_atomic(folder / "runs.csv", _csv([arrow.column_names, *(row.values() for row in arrow.to_pylist())]))
-    write_atomic(folder / "columns.csv", _csv([("column", "unit", "better", "meaning"), *arrays]))
+    write_atomic(folder / "columns.csv", _csv([("column", "unit", "better", "meaning"), *descriptions]))
 
 
 def read(folder: AnyPath) -> Table:
@@ -87,23 +109,26 @@ def read(folder: AnyPath) -> Table:
             # An Arrow thread that still holds a Python file would abort the process at exit.
             arrow = pq.ParquetFile(file, pre_buffer=False).read(use_threads=False)
         keys = [
-            Column(field.name, *(field.metadata[name].decode() for name in (b"unit", b"better", b"says")))
+            Column(*(field.metadata[name].decode() for name in (b"key", b"unit", b"better", b"says")))
             for field in arrow.schema
-            if (field.metadata or {}).get(b"is") == b"key"
+            if (field.metadata or {}).get(b"key")
         ]
         metrics = [metric.key for metric in with_counters(arrow.column_names) if metric.key in arrow.column_names]
         rows = [
             Row(
                 row["setting"],
-                {key.name: row[key.name] for key in keys},
+                {key.name: row[column_name(key.name)] for key in keys},
                 row["seed"],
                 {key: math.nan if row[key] is None else row[key] for key in metrics},
                 row["failed"],
                 row["notes"],
-                row.get("run_id", ""),
+                row["run_id"],
+                row["version"],
+                row["commit"],
             )
             for row in arrow.to_pylist()
         ]
+        study = arrow["study"][0].as_py()
     except FileNotFoundError:
         raise AnalysisError(
             f"{folder}: has no {NAME} yet; let `roamcast sweep` finish, or give {folder / WAREHOUSE} instead"
@@ -113,7 +138,7 @@ def read(folder: AnyPath) -> Table:
         raise AnalysisError(
             f"{folder / NAME}: cannot be read ({reason}); let `roamcast sweep` write it again"
         ) from None
-    return Table(keys, rows)
+    return Table(keys, rows, study)
 
 
 def _key_array(values: list[Any]) -> pa.Array:

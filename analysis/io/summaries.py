@@ -70,7 +70,7 @@ COUNTED = {
     "radio_overflow": (["host", "t"], ["frames"], []),
     "channel_saturated": ([], ["seconds", "fresh", "recovery"], []),
     "queueing": (["t"], ["dropped"], ["max_delay"]),
-    "settings_differ": (["setting"], [], []),
+    "settings_differ": (["key"], [], []),
     "diameter_exceeded": ([], [], ["hops"]),
     "interface": (["state"], [], []),
     "records_lost": ([], ["records"], []),

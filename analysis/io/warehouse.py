@@ -4,6 +4,9 @@
     ROOT/records/KIND/run_id=ID/part-N.parquet
     ROOT/_commits/ID.json                         the commit marker
     ROOT/TABLE/merged-NAME-N.parquet              the rows of many runs, in place of their folders (compaction.py)
+    ROOT/TABLE/all.parquet                        the same for the tables in schema.RUN_TABLES
+    ROOT/_studies/NAME.json                       the runs of a study (membership.py)
+    ROOT/_unused/                                 the runs that a study no longer has (collection.py)
 
 An analysis deletes a run's marker first and writes it last, and readers list only runs with a marker. File names are
 fixed, so a retried task overwrites its own output. This needs no renames or locks, which object stores lack.
@@ -14,7 +17,6 @@ from __future__ import annotations
 import hashlib
 import json
 import re
-from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -27,7 +29,7 @@ import pyarrow.parquet as pq
 from roamcast.analysis.io import records
 from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path, remove_tree, write_atomic
 from roamcast.analysis.io.schema import TABLES, arrow_schema
-from roamcast.analysis.io.study_table import RUN_DIRECTORIES
+from roamcast.analysis.io.study_table import RUN_DIRECTORIES, STUDY_FILE
 from roamcast.node import schema as node_schema
 from roamcast.node.schema import plugins
 from roamcast.util.metric_plugins import METRIC_PLUGINS
@@ -69,6 +71,18 @@ class Warehouse:
     def partition(self, run_id: str) -> RunTables:
         """Return the tables of one run, which need not exist yet."""
         return RunTables(self.root, run_id)
+
+    def partition_of(self, run: Run) -> RunTables:
+        """Return the tables for a run directory. A study's run keeps its id wherever the study's tables are."""
+        path = run.path.resolve()
+        if path.parent == self.root.parent / RUN_DIRECTORIES and (self.root.parent / STUDY_FILE).is_file():
+            return self.partition(path.name)
+        if path.parent.name == RUN_DIRECTORIES and (path.parent.parent / STUDY_FILE).is_file():
+            copies = [self.partition(marker.stem) for marker in (self.root / COMMITS).glob(f"{path.name}*.json")]
+            for tables in copies:
+                if (tables.marker() or {}).get("path") == str(path):
+                    return tables
+        return self.partition(run_id(run))
 
     def partitions(self) -> list[RunTables]:
         """Return the tables of each committed run."""
@@ -225,6 +239,8 @@ def begin_analysis(run: Run, tables: RunTables) -> str:
     if tables.is_inside(run):
         for previous in Warehouse(tables.root).partitions():
             previous.clear()
+        for table in (*TABLES, "records"):  # they may have been merged
+            remove_tree(tables.root / table)
         (run.path / SUMMARY_FILE).unlink(missing_ok=True)
     tables.clear()
     tables.report_path(run).unlink(missing_ok=True)
@@ -261,28 +277,29 @@ def _read_row_group(path: AnyPath, index: int, columns: tuple[str, ...] | None) 
 
 
 def read_table(partitions: Sequence[RunTables], table: str, columns: Sequence[str] | None = None) -> pa.Table:
-    """Return the rows of several runs, with `run_id` as the first column.
-
-    A column that a run lacks is null there. One with incompatible types, such as a scenario key that is a number in one
-    run and a range in another, becomes text.
-    """
+    """Return the rows of several runs, with `run_id` as the first column. For RUN_TABLES, use runs_table.py."""
     batches = [(tables.run_id, batch) for tables in partitions for batch in tables.batches(table, columns)]
     parts = [
         pa.table([pa.repeat(run_id, len(batch)), *batch.columns], names=["run_id", *batch.column_names])
         for run_id, batch in batches or [("", _empty_table(table, columns))]
     ]
-    types = defaultdict(set)
-    for part in parts:
-        for field in part.schema:
-            types[field.name].add(pa.float64() if field.type == pa.int64() else field.type)
-    for name in (name for name in types if len(types[name]) > 1):
-        parts = [_as_text(part, name) if name in part.column_names else part for part in parts]
     return pa.concat_tables(parts, promote_options="permissive")
 
 
-def _as_text(table: pa.Table, name: str) -> pa.Table:
-    text = [value if isinstance(value, str | None) else json.dumps(value) for value in table[name].to_pylist()]
-    return table.set_column(table.column_names.index(name), name, pa.array(text, pa.string()))
+def conform(rows: pa.Table, table: str) -> pa.Table:
+    """Return rows in the table's current schema. A column that an earlier version did not write is null."""
+    schema = arrow_schema(table)
+    columns = []
+    for field in schema:
+        is_present = field.name in rows.column_names
+        columns.append(rows[field.name].cast(field.type) if is_present else pa.nulls(len(rows), field.type))
+    return pa.table(columns, schema=schema)
+
+
+@cache
+def schema_digest() -> str:
+    """Return a digest of the columns of all tables and records."""
+    return _digest([str(list(arrow_schema(table))) for table in (*TABLES, *records.schemas())])[:16]
 
 
 def _empty_table(table: str, columns: Sequence[str] | None) -> pa.Table:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import math
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
 from typing import Any
 
 import pyarrow as pa
@@ -13,11 +12,11 @@ import pyarrow as pa
 from roamcast.analysis.captures.signal import write_signals
 from roamcast.analysis.delivery.event import EVENT_FIELDS
 from roamcast.analysis.errors import file_errors
-from roamcast.analysis.io import ingest, splits, warehouse
+from roamcast.analysis.io import catalog, ingest, runs_table, splits, warehouse
 from roamcast.analysis.io.filesystem import PathLike, write_atomic
 from roamcast.analysis.io.provenance import as_written, input_files, provenance, user_scenario
 from roamcast.analysis.io.run import Run, read
-from roamcast.analysis.io.schema import arrow_schema, column_name
+from roamcast.analysis.io.schema import RUN_TABLES, arrow_schema
 from roamcast.analysis.io.warehouse import RunTables
 from roamcast.analysis.metrics.result import RunResult
 from roamcast.analysis.network import uptime
@@ -29,13 +28,14 @@ def analyse_run(
     run: Run | PathLike,
     tables: RunTables | None = None,
     *,
+    study: str = "",
     setting: str = "",
     keep_records: bool = True,
     report: bool = False,
 ) -> RunResult:
     """Analyse a run without Spark, and replace its `tables` (default: those in the run directory).
 
-    `setting` labels the run within a study. Raises AnalysisError, and then leaves the run uncommitted.
+    `study` and `setting` name the run in a sweep. Raises AnalysisError, and then leaves the run uncommitted.
     """
     run = run if isinstance(run, Run) else read(run)
     with file_errors(run.path):
@@ -56,12 +56,18 @@ def analyse_run(
 
         signals = write_signals(network.run, network.movement, tables)
         result = stages.build_result(network, evaluated, signals, tables)
-        commit_result(result, inputs, setting=setting, keep_records=keep_records, report=report)
+        commit_result(result, inputs, study=study, setting=setting, keep_records=keep_records, report=report)
     return result
 
 
 def commit_result(
-    result: RunResult, inputs: str, *, setting: str = "", keep_records: bool = True, report: bool = False
+    result: RunResult,
+    inputs: str,
+    *,
+    study: str = "",
+    setting: str = "",
+    keep_records: bool = True,
+    report: bool = False,
 ) -> None:
     """Write the remaining tables and files, and then the commit marker. `inputs` comes from `begin_analysis`."""
     run = result.run
@@ -74,7 +80,22 @@ def commit_result(
     if result.order is not None:
         tables.write("misordered", result.order.violations)
     tables.write("warnings", pa.Table.from_pylist(summary["diagnostics"], arrow_schema("warnings")))
-    tables.write("runs", _runs_row(run, setting, summary))
+    marker = {
+        "path": str(run.path.resolve()) if keep_records else None,
+        "inputs": inputs,
+        "study": study,
+        "setting": setting,
+        "scenario": user_scenario(run),
+        "hosts": len(run.hosts),
+        "as_written": as_written(run),
+        "input_files": input_files(run),
+        "provenance": provenance(run),
+        "version": run.manifest.get("roamcast"),
+        "commit": run.manifest.get("commit"),
+        "summary": summary,
+    }
+    for table in RUN_TABLES:
+        tables.write(table, runs_table.build(table, [catalog.summarize(tables, marker)]).drop_columns("run_id"))
     if report:
         from roamcast.analysis.report import html  # slow to import
 
@@ -83,17 +104,7 @@ def commit_result(
         write_atomic(run.path / warehouse.SUMMARY_FILE, json.dumps(summary, indent=1) + "\n")
     if not keep_records:
         tables.drop_records()
-    tables.commit(
-        path=str(run.path.resolve()),
-        inputs=inputs,
-        setting=setting,
-        scenario=user_scenario(run),
-        input_files=input_files(run),
-        provenance=provenance(run),
-        version=run.manifest.get("roamcast"),
-        commit=run.manifest.get("commit"),
-        summary=summary,
-    )
+    tables.commit(**marker)
 
 
 def _summary(result: RunResult) -> dict[str, Any]:
@@ -117,33 +128,3 @@ def _summary(result: RunResult) -> dict[str, Any]:
         "infos": summary.infos,
         "diagnostics": [diagnostic.to_dict() for diagnostic in result.diagnostics],
     }
-
-
-def _runs_row(run: Run, setting: str, summary: Mapping[str, Any]) -> pa.Table:
-    fixed = {
-        "path": [str(run.path.resolve())],
-        "name": [run.name],
-        "world": [run.world],
-        "setting": [setting],
-        "seed": [run.seed],
-        "hosts": [len(run.hosts)],
-        "correct": [summary["correct"]],
-        "valid": [not run.invalid_because],
-    }
-    metrics = {key: pa.array([value], pa.float64()) for key, value in summary["numbers"].items()}
-    window = {"run_window": [list(run.window)]}  # shorter than the scenario's if the run was cut short
-    keys = dict(_scenario_columns(user_scenario(run) | as_written(run) | input_files(run)))
-    return pa.table(fixed | keys | fixed | window | metrics)
-
-
-def _scenario_columns(table: Mapping[str, Any], prefix: str = "") -> Iterator[tuple[str, pa.Array]]:
-    for key, value in table.items():
-        name = column_name(prefix + key)
-        if isinstance(value, dict):
-            yield from _scenario_columns(value, f"{name}.")
-        elif isinstance(value, str | int | float):
-            yield name, pa.array([value])
-        elif isinstance(value, list) and all(type(item) in (int, float) for item in value):
-            yield name, pa.array([list(map(float, value))], pa.list_(pa.float64()))
-        else:
-            yield name, pa.array([json.dumps(value, default=str)])

@@ -144,7 +144,7 @@ def _check_queues(counts: Tables, names: Names) -> Iterator[Diagnostic]:
 def _check_network(counts: Tables, names: Names) -> Iterator[Diagnostic]:
     if len(rows := counts["settings_differ"]):
         keys = enumerate_briefly(
-            "node.root or node.tree" if key == "root" else f"node.{key}" for key in sorted(set(rows["setting"]))
+            "node.root or node.tree" if key == "root" else f"node.{key}" for key in sorted(set(rows["key"]))
         )
         message = (
             f"{list_hosts(rows['node'], names)} had neighbors with a different {keys}, so events may have been lost"

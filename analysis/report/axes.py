@@ -43,6 +43,7 @@ def chart_runs(
     lines = by or _line_keys(runs, keys)
     repetitions.refuse_averaging(runs, [*keys, *lines], _AVERAGING_REMEDY)
     frame["line"] = _labels(runs, lines)
+    frame = frame.assign(run_id=[run.run_id for run in runs]).drop_duplicates()  # studies may share a run
     chart = summarize(
         frame, metric, x=name, by="line" if lines else (), against=against, position=position, xlabel=xlabel
     )
@@ -67,7 +68,7 @@ def chart_bins(
     lines = by or _line_keys(runs, ())
     repetitions.refuse_averaging(runs, lines, _AVERAGING_REMEDY)
     frame = pd.DataFrame([(run.run_id, run.repetition) for run in runs], columns=["run_id", "seed"])
-    frame = frame.assign(line=_labels(runs, lines)).merge(bins)
+    frame = frame.assign(line=_labels(runs, lines)).drop_duplicates().merge(bins)
     frame[over] = pd.Categorical(frame["bin"], bins.sort_values("low")["bin"].unique(), ordered=True)
     chart = summarize(frame, metric, x=over, by="line" if lines else (), against=against, xlabel=AXIS_LABELS[over])
     return replace(
@@ -141,5 +142,5 @@ def _numeric_axis(runs: Runs, key: str) -> tuple[list[float], str] | None:
 
 
 def _labels(runs: Runs, keys: Sequence[str]) -> list[str]:
-    labels = {run.run_id: group.label for group in group_runs(runs, keys) for run in group.runs}
-    return [labels[run.run_id] for run in runs]
+    labels = {run.place: group.label for group in group_runs(runs, keys) for run in group.members}
+    return [labels[run.place] for run in runs]

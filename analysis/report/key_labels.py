@@ -7,7 +7,7 @@ import re
 from collections.abc import Sequence
 
 from roamcast.analysis.comparison.groups import HASH_KEYS, Runs, describe_value, factors, group_runs, spellings
-from roamcast.analysis.io.catalog import RunSummary
+from roamcast.analysis.io.catalog import STUDY_KEYS, RunSummary
 from roamcast.topologies.scenario import study
 from roamcast.topologies.scenario.file_names import NO_CHURN
 
@@ -78,7 +78,7 @@ def group_names(runs: Runs, keys: Sequence[str]) -> dict[str, str]:
 def _assignment(run: RunSummary, key: str, runs: Runs) -> str:
     text = value_text(run, key, runs)
     is_word = text[:1].isalpha() and text not in ("true", "false", "inf", "none")
-    if key in ("label", "setting") or is_word:
+    if key in STUDY_KEYS or is_word:
         return text
     return f"{name_of(key)} = {text} {unit_of(key)}".strip()
 

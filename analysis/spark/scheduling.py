@@ -7,6 +7,7 @@ The kernels are imported only inside tasks, which keeps the driver small and qui
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 import pyarrow as pa
@@ -15,7 +16,7 @@ from roamcast.analysis.captures.files import CaptureSet
 from roamcast.analysis.errors import AnalysisError, file_errors
 from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path
 from roamcast.analysis.io.run import Run, read
-from roamcast.analysis.io.warehouse import RunTables, Warehouse, run_id, run_tables
+from roamcast.analysis.io.warehouse import RunTables, Warehouse, run_tables
 from roamcast.util import sudo
 from roamcast.util.metric_plugins import METRIC_PLUGINS
 from roamcast.util.stages import PROGRESS, stage
@@ -61,7 +62,7 @@ def analyse_runs(
         try:
             with file_errors(path):
                 run = source if isinstance(source, Run) else read(path)
-                tables = warehouse.partition(run_id(run)) if warehouse else run_tables(run)
+                tables = warehouse.partition_of(run) if warehouse else run_tables(run)
                 if not tables.is_current(run) or (reports and not tables.report_path(run).is_file()):
                     sizes[tables] = sum(log.stat().st_size for log in run.logs) + CaptureSet.with_signals(run).size
                     pending[tables] = run
@@ -80,6 +81,10 @@ def analyse_runs(
         if len(runs) > 1:
             progress(f"{len(pending)} of {len(runs)} runs need analysis")
         errors = _run_jobs(session, paths, sizes, reports, progress)
+        for tables in errors:  # other tools would read the rows that a failed analysis has left
+            if tables.marker() is None:
+                with suppress(OSError):
+                    tables.clear()
 
     def status(run: Run, tables: RunTables) -> RunStatus:
         if tables in errors or (marker := tables.marker()) is None:

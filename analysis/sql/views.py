@@ -11,8 +11,8 @@ from pyspark.errors import AnalysisException
 from pyspark.sql import DataFrame, SparkSession
 
 from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.io import catalog, records
-from roamcast.analysis.io.schema import TABLES, arrow_schema
+from roamcast.analysis.io import catalog, records, runs_table
+from roamcast.analysis.io.schema import RUN_TABLES, TABLES, arrow_schema
 from roamcast.analysis.spark.parquet import from_arrow, read_parquet
 from roamcast.analysis.spark.session import is_connect
 from roamcast.analysis.sql import VIEWS, functions
@@ -87,8 +87,8 @@ class Views:
             return self.replace(others).sql(self._custom[name])
         if name in VIEWS:
             return self.sql(VIEWS[name])
-        if name == "runs":
-            return from_arrow(self.spark, catalog.runs_table(self._runs))
+        if name in RUN_TABLES:
+            return from_arrow(self.spark, runs_table.build(name, self._runs))
         if name == "bins":
             from roamcast.analysis.metrics.bins import bins_table
 

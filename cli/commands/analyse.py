@@ -41,7 +41,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "runs",
         nargs="+",
         metavar="RUN",
-        help="a run directory or a folder of them; may have wildcards or start with s3://; unchanged runs are skipped",
+        help="a run directory, a folder of them or a study; may have wildcards or start with s3://; "
+        "unchanged runs are skipped",
     )
     parser.add_argument(
         "--warehouse", metavar="DIR", help="write the tables of all runs to this folder or URI (default: RUN/tables)"

@@ -151,5 +151,5 @@ class SettingsCheck(Component):
     def _compare(self, neighbor: NodeId, key: str, ours: str, theirs: str) -> None:
         if theirs != ours and self._reported.add_if_new((neighbor, key)):
             self._endpoint.env.record(
-                "settings_differ", neighbor=neighbor, setting=key, ours=ours, theirs=_printable(theirs)
+                "settings_differ", neighbor=neighbor, key=key, ours=ours, theirs=_printable(theirs)
             )

@@ -151,9 +151,9 @@ class HostEnvironment(Environment):
             )
         elif kind == "settings_differ":
             self._warn_once(
-                f"node.{fields['setting']} is {fields['ours']} here but {fields['theirs']} at neighbor "
+                f"node.{fields['key']} is {fields['ours']} here but {fields['theirs']} at neighbor "
                 f"{fields['neighbor']}, so events may be lost; give all nodes the same "
-                + ("node.tree and node.root" if fields["setting"] == "root" else "value")
+                + ("node.tree and node.root" if fields["key"] == "root" else "value")
             )
         elif kind == "traffic":
             for problem in filter(None, (INCOMPATIBLE.get(row["reason"]) for row in fields["dropped"])):

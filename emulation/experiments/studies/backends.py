@@ -178,13 +178,20 @@ def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
             manifest = path / "manifest.json"
             manifest.write_text(manifest.read_text().replace(json.dumps(root)[1:-1], ""))
         result = analyse_run(
-            path, tables, setting=params["setting"], keep_records=bool(folder), report=params.get("report", False)
+            path,
+            tables,
+            study=params.get("study", ""),
+            setting=params["setting"],
+            keep_records=bool(folder),
+            report=params.get("report", False),
         )
         files = [file for file in (scratch / WAREHOUSE).rglob("*") if file.is_file()]
         return {
             "numbers": {key: None if math.isnan(value) else value for key, value in result.numbers.items()},
             "notes": notes + [str(item) for item in result.diagnostics if item.level == "warning"],
             "cpu": round(cpu, 3),
+            "version": result.run.manifest.get("roamcast"),
+            "commit": result.run.manifest.get("commit"),
             "files": {str(file.relative_to(scratch / WAREHOUSE)): file.read_bytes() for file in files},
         }
 

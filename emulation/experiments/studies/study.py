@@ -25,7 +25,9 @@ from roamcast.analysis.api import MAX_DEFAULT_REPORTS, Results
 from roamcast.analysis.comparison.confidence import estimate
 from roamcast.analysis.definitions.registry import BY_KEY, find_metric
 from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.io import catalog, compaction, filesystem, study_table
+from roamcast.analysis.io import catalog, collection, compaction, filesystem, study_table
+from roamcast.analysis.io.membership import Member, Membership
+from roamcast.analysis.io.schema import arrow_schema
 from roamcast.analysis.io.warehouse import COMMITS, REPORT_FILE, Warehouse
 from roamcast.emulation import runner
 from roamcast.emulation.experiments.studies import backends, engine, store
@@ -55,7 +57,7 @@ KEEP = ("tables", "records", "captures")  # each includes the earlier ones
 # Each setting's first run gets a report of its own in a study of up to this many settings, if its records are kept.
 MAX_REPORTED_SETTINGS = 30
 # The tables of runs have these columns besides the metrics, so a parameter cannot have such a name.
-RESERVED_PARAMETERS = ("setting", "name", "world", "path", "study", "failed", "notes", "valid", "correct")
+RESERVED_PARAMETERS = (*arrow_schema("runs").names, "study", "run_id", "failed", "notes")
 OTHER_CODE = "other code made this run: the code changed during the sweep"
 
 
@@ -262,6 +264,18 @@ class _Sweep:
     def outcome(self) -> Outcome:
         self._check_same_study()
         self._check_plugins_are_current()
+        with compaction.updating(self._warehouse):
+            planned, count, widest = self._run_seeds()
+            with stage("write the table"):
+                table = self._table(planned)
+                study_table.write(self._out, table)
+                collection.set_members(self._warehouse, _membership(table))
+        with stage("write the report"):
+            self._write_report(table)
+        return Outcome(table, self._done, self._reused, self._other_code, count, widest)
+
+    def _run_seeds(self) -> tuple[list[PlannedRun], int, float]:
+        """Run seeds until the stopping rule is met. Return the runs, and the `seeds` and `widest` of the outcome."""
         seeds = self._study.seeds
         stop = self._study.stop
         widest = math.nan
@@ -279,14 +293,7 @@ class _Sweep:
             if widest <= stop.half_width or count == len(seeds):
                 break
             count = min(len(seeds), _next_seed_count(count, widest / stop.half_width))
-        with stage("write the table"):
-            table = self._table(planned)
-            study_table.write(self._out, table)
-        with stage("merge the runs' files"):
-            compaction.compact(self._warehouse)
-        with stage("write the report"):
-            self._write_report(table)
-        return Outcome(table, self._done, self._reused, self._other_code, count, widest)
+        return planned, count, widest
 
     def _plan(self, seeds: Sequence[int]) -> Iterator[PlannedRun]:
         for setting, tables in zip(self._study.settings, self._tables, strict=True):
@@ -327,6 +334,7 @@ class _Sweep:
         """Load or compute the result of each run."""
         pending = []
         for run in planned:
+            collection.restore(self._warehouse, run.run_id)
             stored = store.lookup(self._folder / f"{run.key}.json", self._code)
             if isinstance(stored, dict) and stored.get("plugins") != self._plugin_digests[run.setting.label]:
                 stored = store.Miss.OTHER_CODE
@@ -403,6 +411,7 @@ class _Sweep:
             "virtual_time": run.virtual_time,
             "key": run.key,
             "run_id": run.run_id,
+            "study": self._study.name,
             "setting": run.setting.label,
             "folder": str(self._out.resolve()) if is_kept else None,
             "report": is_kept and (is_example or self._study.runs <= MAX_DEFAULT_REPORTS),
@@ -419,7 +428,8 @@ class _Sweep:
         wanted = ["nodes" if self._keep == "records" else "captures"]
         if run.setting.scenario.run.journal:
             wanted.append("journals")
-        return Path(marker["path"]).name == run.run_id and all(any((directory / name).glob("*")) for name in wanted)
+        is_kept = Path(marker["path"] or "").name == run.run_id
+        return is_kept and all(any((directory / name).glob("*")) for name in wanted)
 
     def _store_tables(self, run_id: str, files: dict[str, bytes]) -> None:
         """Write the files that a worker returned, with the commit marker last."""
@@ -446,8 +456,14 @@ class _Sweep:
             failure = one_line(result.get("failed", ""))
             warnings = "\n".join(map(one_line, result.get("notes", ())))
             values = _values(run.setting.by_seed[run.seed], names) if run.setting.by_seed else shared[label]
-            rows.append(study_table.Row(label, values, run.seed, _numbers(result), failure, warnings, run.run_id))
-        return study_table.Table(keys, rows)
+            row = study_table.Row(label, values, run.seed, _numbers(result), failure, warnings, run.run_id)
+            rows.append(row._replace(version=result.get("version"), commit=result.get("commit")))
+        return study_table.Table(keys, rows, self._study.name)
+
+
+def _membership(table: study_table.Table) -> Membership:
+    members = [Member(row.run_id, table.study, row.setting, row.values) for row in table.rows if not row.failed]
+    return Membership(table.study, "", members)
 
 
 def _families(names: FileNames) -> list[str]:

@@ -10,21 +10,22 @@ import pyarrow as pa
 import pytest
 
 from roamcast.analysis.io import compaction
-from roamcast.analysis.io.compaction import MAX_GENERATIONS, compact
+from roamcast.analysis.io.compaction import MAX_GENERATIONS, compact, updating
 from roamcast.analysis.io.schema import arrow_schema
-from roamcast.analysis.io.warehouse import RunTables, Warehouse
+from roamcast.analysis.io.warehouse import RunTables, Warehouse, conform
+from tests.analysis.support.summaries import marker
 
-TABLES = ("runs", "uptime", "moves", "outcomes")
+TABLES = ("uptime", "moves", "outcomes")
 
 
-def add(warehouse: Warehouse, name: str, nodes=(1, 2, 3), **keys) -> None:
+def add(warehouse: Warehouse, name: str, nodes=(1, 2, 3)) -> None:
     tables = warehouse.partition(name)
     tables.clear()
     for part, node in enumerate(nodes):
-        tables.write("uptime", pd.DataFrame({"node": [node], "up": [0.0], "down": [float(ord(name))]}), part)
-    tables.write("runs", pa.Table.from_pylist([keys or {"speed": 1.0}]))
+        intervals = pa.table({"node": [node], "up": [0.0], "down": [float(ord(name))]})
+        tables.write("uptime", conform(intervals, "uptime"), part)
     tables.write("moves", pd.DataFrame())
-    tables.commit(setting=name)
+    tables.commit(**marker(setting=name))
 
 
 def rows(warehouse: Warehouse) -> dict:
@@ -40,20 +41,49 @@ def warehouse(tmp_path, monkeypatch):
     monkeypatch.setattr(compaction, "BATCH_ROWS", 4)  # so that a run spans row groups
     warehouse = Warehouse(tmp_path / "tables")
     add(warehouse, "a")
-    add(warehouse, "b", speed=[1.0, 2.0], churn=60)
+    add(warehouse, "b")
     add(warehouse, "c", nodes=(7,))
     return warehouse
 
 
-def test_each_run_keeps_its_rows_and_types_in_one_file_per_schema(warehouse):
+def test_each_run_keeps_its_rows_in_one_file_per_table(warehouse):
     before = rows(warehouse)
     compact(warehouse)
     assert rows(warehouse) == before
-    assert [len(files(warehouse, table)) for table in TABLES] == [2, 1, 1, 0]
+    assert [len(files(warehouse, table)) for table in TABLES] == [1, 1, 1]
     assert warehouse.partition("b").marker()["setting"] == "b"
     assert warehouse.partition("c").read("uptime", ["node", "absent"]).to_pylist() == [{"node": 7}]
     assert list(pd.read_parquet(warehouse.root / "uptime")["run_id"]) == list("aaabbbc")
     assert pd.read_parquet(warehouse.root / "moves").empty
+    assert list(pd.read_parquet(warehouse.root / "outcomes")) == [*arrow_schema("outcomes").names, "run_id"]
+    assert list(pd.read_parquet(warehouse.root / "runs")["setting"]) == list("abc")
+
+
+def test_the_rows_of_an_unfinished_analysis_are_deleted(warehouse):
+    add(warehouse, "d")
+    (warehouse.root / "_commits/d.json").unlink()
+    compact(warehouse)
+    assert set(pd.read_parquet(warehouse.root / "uptime")["run_id"]) == set("abc")
+
+
+def test_runs_of_an_earlier_schema_get_the_current_one(warehouse, monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setattr(compaction, "schema_digest", lambda: "earlier")
+        patch.setattr(compaction, "arrow_schema", lambda table: arrow_schema(table).remove(2))
+        patch.setattr(compaction, "conform", lambda rows, table: rows.remove_column(2))
+        compact(warehouse)
+    add(warehouse, "d")
+    compact(warehouse)
+    assert len(files(warehouse)) == 1
+    assert list(pd.read_parquet(warehouse.root / "uptime")["down"].notna()) == [False] * 7 + [True] * 3
+
+
+def test_the_last_of_two_writers_compacts(warehouse):
+    with updating(warehouse):
+        with updating(warehouse):
+            add(warehouse, "d")
+        assert not list(warehouse.root.glob("uptime/merged-*"))
+    assert len(files(warehouse)) == 1
 
 
 def test_new_runs_leave_earlier_files_alone_until_there_are_too_many(warehouse):

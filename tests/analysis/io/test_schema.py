@@ -8,7 +8,7 @@ import pytest
 from roamcast.analysis.captures import signal
 from roamcast.analysis.delivery.outcomes import OUTCOMES
 from roamcast.analysis.io import records
-from roamcast.analysis.io.schema import TABLES, arrow_schema, record_fields
+from roamcast.analysis.io.schema import RUN_TABLES, TABLES, arrow_schema, record_fields
 from roamcast.analysis.pipeline.driver import analyse_run
 from tests.analysis.support import reference
 
@@ -21,7 +21,7 @@ def test_every_stored_table_has_its_documented_schema(tmp_path):
     assert stored.keys() >= TABLES.keys() - {"signals"}
     for table, schema in stored.items():
         documented = list(arrow_schema(table))
-        assert list(schema)[: len(documented) if table == "runs" else -1] == documented, table
+        assert list(schema)[: len(documented) if table in RUN_TABLES else -1] == documented, table
         assert schema.names[-1] == "run_id"
 
 

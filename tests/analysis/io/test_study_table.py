@@ -18,6 +18,8 @@ def test_a_table_round_trips_and_documents_its_columns(tmp_path):
     assert (tmp_path / "runs.parquet").read_bytes() == content
     rows, columns = pd.read_csv(tmp_path / "runs.csv"), pd.read_csv(tmp_path / "columns.csv", index_col="column")
     assert list(rows) == list(columns.index)
+    assert list(rows)[:5] == ["study", "setting", "label", "node_reconcile", "churn_uptime"]
+    assert set(rows.label) == {"old", "new"}
     assert columns.unit["latency_median"] == "s"
     assert list(rows.ratio) == pytest.approx([row.numbers["ratio"] for row in written.rows])
 

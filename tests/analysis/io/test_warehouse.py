@@ -5,7 +5,6 @@ from __future__ import annotations
 import shutil
 
 import pandas as pd
-import pyarrow as pa
 import pytest
 
 from roamcast.analysis.io import warehouse
@@ -45,16 +44,6 @@ def test_pandas_reads_a_table_folder_directly(tmp_path):
 @pytest.mark.parametrize("table", ["moves", "delivered"])
 def test_an_absent_table_is_empty_with_its_schema(tmp_path, table):
     assert Warehouse(tmp_path).read(table).drop_columns("run_id") == arrow_schema(table).empty_table()
-
-
-def test_runs_with_different_keys_and_types_share_a_table(tmp_path):
-    store = Warehouse(tmp_path)
-    rows = {"a": {"range": 100, "speed": 2.0}, "b": {"range": 1.5, "speed": [1.0, 2.0], "churn": 60.0}}
-    for name, row in rows.items():
-        store.partition(name).write("runs", pa.Table.from_pylist([row]))
-        store.partition(name).commit()
-    expected = {"run_id": ["a", "b"], "range": [100.0, 1.5], "speed": ["2.0", "[1.0, 2.0]"], "churn": [None, 60.0]}
-    assert store.read("runs").to_pydict() == expected
 
 
 def test_a_run_id_depends_on_content_and_not_on_location(tmp_path):

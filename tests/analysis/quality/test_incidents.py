@@ -42,7 +42,7 @@ def result(tmp_path_factory):
     log.add(-1, 10.0, "radio_overflow", host=3, frames=2)
     log.add(0, 11.0, "table_resynced", link="0-1.00000001", added=2, removed=1)
     log.add(1, 12.0, "table_resynced", link="0-1.00000001", added=3, removed=0)
-    log.add(3, 12.2, "settings_differ", neighbor=2, setting="lease", ours="30", theirs="5")
+    log.add(3, 12.2, "settings_differ", neighbor=2, key="lease", ours="30", theirs="5")
     log.add(3, 12.5, "diameter_exceeded", hops=3)
     log.add(0, 13.0, "link_abandoned", reconfiguration_id="0-1.00000001")
     log.add(0, 1.0, "interface", name="wlan0", state="up", address="10.77.0.1")

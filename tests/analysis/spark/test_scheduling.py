@@ -6,6 +6,7 @@ import functools
 import logging
 import re
 
+import pyarrow.parquet as pq
 import pytest
 
 from roamcast.analysis.errors import AnalysisError
@@ -44,7 +45,7 @@ def test_one_job_analyses_all_runs_but_the_damaged_one(spark, tmp_path, capsys, 
     assert job_count(spark) - before == 1
     [failure] = [line for line in capsys.readouterr().err.splitlines() if "failed" in line]
     assert str(unreadable) in failure
-    rows = warehouse.read("runs", ["seed", "ratio"]).to_pylist()
+    rows = pq.read_table(warehouse.root / "runs").to_pylist()
     assert {row["seed"]: row["ratio"] for row in rows} == {seed: 0.5 for seed in range(count) if seed != 7}
 
 

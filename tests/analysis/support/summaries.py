@@ -25,6 +25,21 @@ def samples(values, keys=(), metric="ratio", first_seed=1, **fields):
     ]
 
 
+def marker(scenario=(), numbers=(), **fields):
+    """Return the content of a commit marker."""
+    summary = {"scenario": "park", "world": "sim", "seed": 1, "window": [0, 9], "title": "", "correct": True}
+    summary |= {"diagnostics": [], "invalid_because": [], "numbers": dict(numbers)}
+    defaults = {
+        "summary": summary,
+        "scenario": dict(scenario),
+        "setting": "",
+        "version": "1",
+        "commit": "",
+        "path": None,
+    }
+    return defaults | fields
+
+
 def write_grid(folder):
     """Write and return the table of a study with two protocols, three uptimes and three seeds."""
     rows = [
@@ -38,7 +53,7 @@ def write_grid(folder):
         for uptime in (20.0, 30.0, 60.0)
         for seed in (1, 2, 3)
     ]
-    table = study_table.Table([study_table.Column(key, "", "", "a key") for key in rows[0].values], rows)
+    table = study_table.Table([study_table.Column(key, "", "", "a key") for key in rows[0].values], rows, "grid")
     study_table.write(folder, table)
     return table
 

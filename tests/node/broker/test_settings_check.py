@@ -49,8 +49,8 @@ def test_both_ends_report_each_difference_once(first, second, differences):
         change(0, 1)
         world.run(15)
     assert len(world.of_kind("link_gained", 0)) == 2
-    assert [(one["setting"], one["ours"], one["theirs"]) for one in world.of_kind("settings_differ", 0)] == differences
-    assert [(one["setting"], one["theirs"], one["ours"]) for one in world.of_kind("settings_differ", 1)] == differences
+    assert [(one["key"], one["ours"], one["theirs"]) for one in world.of_kind("settings_differ", 0)] == differences
+    assert [(one["key"], one["theirs"], one["ours"]) for one in world.of_kind("settings_differ", 1)] == differences
 
 
 @pytest.mark.parametrize("strategies", list(permutations(("subscription", "hierarchical", "event"), 2)))
@@ -122,7 +122,7 @@ def test_a_flooding_node_detects_a_tree_from_beacons_alone():
     world.link(0, 1)
     world.link(1, 2)
     world.run(10)
-    assert [(one["node"], one["setting"]) for one in world.of_kind("settings_differ")] == [(2, "tree")]
+    assert [(one["node"], one["key"]) for one in world.of_kind("settings_differ")] == [(2, "tree")]
 
 
 @pytest.mark.parametrize(
@@ -146,9 +146,7 @@ def test_different_recoveries_and_optimizers_are_distinguished_once_they_are_act
     for broker in (world.brokers[0], world.brokers[1]):
         broker.publish("app", {"a": 1})
     world.run(8)
-    found = sorted(
-        (one["node"], one["setting"], one["ours"], one["theirs"]) for one in world.of_kind("settings_differ")
-    )
+    found = sorted((one["node"], one["key"], one["ours"], one["theirs"]) for one in world.of_kind("settings_differ"))
     assert found == [(0, key, first, second), (1, key, second, first)] * (first != second)
     sent = {one["type"] for record in world.of_kind("traffic") for one in record["sent"]}
     assert ("SETTINGS" in sent) == (first != second)
@@ -167,10 +165,10 @@ def test_different_reconcilers_are_distinguished_after_a_repair(reconcile):
     world.run(4)
     world.unlink(2, 3)
     world.run(8)
-    found = {(one["node"] == 1, one["setting"], one["theirs"]) for one in world.of_kind("settings_differ")}
+    found = {(one["node"] == 1, one["key"], one["theirs"]) for one in world.of_kind("settings_differ")}
     assert found == {(False, "reconcile", "timed"), (True, "reconcile", reconcile)}
 
 
 def test_the_values_of_another_strategy_are_not_mistaken_for_other_keys():
     world = pair(LEASED, {"recovery": "push", "reconcile": "strawman"})
-    assert [one["setting"] for one in world.of_kind("settings_differ")] == ["strategy"] * 2
+    assert [one["key"] for one in world.of_kind("settings_differ")] == ["strategy"] * 2

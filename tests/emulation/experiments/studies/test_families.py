@@ -45,7 +45,7 @@ def folder(tmp_path_factory, spark):
 
 def test_each_point_has_the_interval_and_the_paired_test_of_its_traces(folder):
     table = pd.read_csv(folder / "studies/speed/runs.csv")
-    fast = table[table["speed"] == 15].pivot(index="seed", columns="node.strategy", values="airtime_per_delivery")
+    fast = table[table["speed"] == 15].pivot(index="seed", columns="node_strategy", values="airtime_per_delivery")
     results = roamcast.load(folder / "studies/speed")
     chart = results.chart("airtime_per_delivery")
     assert (chart.xlabel, len(chart.points)) == ("speed (m/s)", 4)
