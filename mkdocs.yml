@@ -60,6 +60,7 @@ nav:
       - how-to/deploy/fixed-networks.md
   - Guides for analysis:
       - how-to/analyse/analysis.md
+      - how-to/analyse/warehouses.md
       - how-to/analyse/captures.md
       - how-to/analyse/clusters.md
   - Concepts:

@@ -292,7 +292,7 @@ class Results:
         from roamcast.analysis.metrics.flows import OUTCOME_COLUMNS, by_flow
 
         frames = {}
-        for run, row in zip(self.runs, runs_table.build("settings", self._members).to_pylist(), strict=True):
+        for run, row in zip(self.runs, runs_table.build("run_settings", self._members).to_pylist(), strict=True):
             outcomes = read_table(catalog.partitions([run], "outcomes"), "outcomes", OUTCOME_COLUMNS)
             frames[run.run_id, row["setting"], run.seed] = by_flow(outcomes, row["run_window"], row["run_grace"])
         names = ["run_id", "setting", "seed"]

@@ -1,4 +1,4 @@
-"""Build the tables that describe whole runs: `runs`, `settings` and `study_runs`.
+"""Build the tables that describe whole runs: `runs`, `run_settings` and `study_runs`.
 
 Their columns and types depend on all runs together, so they are derived from the commit markers. The functions take a
 `RunSummary` for each run of each study, and a run that studies share may thus occur several times.
@@ -18,7 +18,7 @@ from roamcast.analysis.io import catalog
 from roamcast.analysis.io.catalog import RunSummary
 from roamcast.analysis.io.schema import arrow_schema, column_name
 
-# In `settings`, this precedes a study's parameter, since a name such as `speed` also occurs in other tables.
+# In `run_settings`, this precedes a study's parameter, since a name such as `speed` also occurs in other tables.
 PARAMETER_PREFIX = "parameter_"
 Row = dict[str, Any]
 
@@ -32,7 +32,7 @@ def build(table: str, runs: Sequence[RunSummary]) -> pa.Table:
     by_id = defaultdict(list)
     for run in runs:
         by_id[run.run_id].append(run)
-    if table == "settings":
+    if table == "run_settings":
         return _to_table([_settings_row(same) for same in by_id.values()], arrow_schema(table))
     return _with_metrics([_runs_row(same) for same in by_id.values()], [same[-1] for same in by_id.values()])
 
@@ -55,7 +55,7 @@ def _study_row(run: RunSummary) -> Row:
 
 
 def _names(same: Sequence[RunSummary]) -> Row:
-    """Return the columns that `runs` and `settings` begin with. `same` has one run as each of its studies names it."""
+    """Return the columns that `runs` and `run_settings` begin with. `same` has one run as each of its studies names it."""
     return {
         "run_id": same[-1].run_id,
         "setting": catalog.join_names(run.setting for run in same),

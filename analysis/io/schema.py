@@ -48,7 +48,7 @@ _NAMES = (
     Column("seed", "int64", "", "the run's seed"),
 )
 # These tables describe whole runs, and are derived from the commit markers (runs_table.py).
-RUN_TABLES = ("runs", "settings", "study_runs")
+RUN_TABLES = ("runs", "run_settings", "study_runs")
 TABLES = {
     "runs": Table(
         "one row per run. Besides the columns below, there is one for each [metric](metrics.md), and one for each "
@@ -67,7 +67,7 @@ TABLES = {
             Column("valid", "bool", "", "the machine kept up with real time, as far as the world needs that"),
         ),
     ),
-    "settings": Table(
+    "run_settings": Table(
         "one row per run, with the columns below and the scenario keys of `runs`. It has no metrics, so a join with "
         "any other table has no ambiguous name. For the same reason, a study's parameter `speed` is `parameter_speed`",
         _NAMES,

@@ -12,6 +12,7 @@ import copy
 import json
 import pkgutil
 import re
+import runpy
 import textwrap
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
@@ -39,6 +40,7 @@ from roamcast.topologies.scenario.schema.middleware import Middleware
 from roamcast.topologies.scenario.schema.mobility import NoPositions, PluginModel, Static, Trace
 
 DOCS = Path(__file__).resolve().parents[1]
+TABLE_DIAGRAM = DOCS / "reference/table-joins.svg"
 BLOCK = re.compile(r"<!-- generated: ([\w-]+) -->\n.*?<!-- end -->", re.DOTALL)
 SCENARIO_TABLES: dict[str, type[BaseModel]] = {
     "[run]": run.Run,
@@ -84,7 +86,11 @@ def outdated_pages() -> dict[Path, str]:
         return "\n\n".join([f"<!-- generated: {match[1]} -->", *GENERATORS[match[1]](), "<!-- end -->"])
 
     texts = {page: page.read_text(encoding="utf-8") for page in sorted(DOCS.rglob("*.md"))}
-    return {page: new for page, old in texts.items() if (new := BLOCK.sub(block, old)) != old}
+    outdated = {page: new for page, old in texts.items() if (new := BLOCK.sub(block, old)) != old}
+    diagram = runpy.run_path(str(DOCS / "_hooks/table_diagram.py"))["draw"]()
+    if not TABLE_DIAGRAM.is_file() or TABLE_DIAGRAM.read_text(encoding="utf-8") != diagram:
+        outdated[TABLE_DIAGRAM] = diagram
+    return outdated
 
 
 def _table(heading: str, rows: Iterable[tuple[str, ...]]) -> str:

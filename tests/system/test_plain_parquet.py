@@ -29,7 +29,7 @@ BASE = """
 run = { duration = 12, warm_up = 2, deadline = 2, grace = 1, capture = false }
 hosts.count = 3
 mobility = { area = [100, 100], speed = [1, 2] }
-workload = { kinds = 1, publish_interval = 1 }
+workload = { kinds = 2, publish_interval = 1 }
 churn = { uptime = 30, downtime = 5 }
 """
 MIXED = """
@@ -47,10 +47,10 @@ label = "a trace"
 mobility.trace = "walk.movements"
 """
 PLUGIN = """
-from roamcast.analysis.definitions.facts import Delivery
-from roamcast.analysis.definitions.registry import Metric, of
+from roamcast.analysis.definitions.facts import Delivered
+from roamcast.analysis.definitions.registry import LOWER, Metric, of
 
-METRICS = [Metric("mine", "Mine", "mine", "count", "", of(Delivery, lambda facts: 7), "a constant")]
+METRICS = [Metric("mine", "Mine", "mine", "count", LOWER, of(Delivered, lambda facts: 7), "a constant")]
 """
 # A program that knows nothing of Roamcast.
 PLAIN_SPARK = """
@@ -61,9 +61,9 @@ builder = SparkSession.builder.master("local[1]").config("spark.sql.shuffle.part
 spark = builder.config("spark.ui.enabled", False).config("spark.sql.codegen.wholeStage", False).getOrCreate()
 folders, collected = json.loads(sys.argv[1])
 ids = {folder: [row.run_id for row in spark.read.parquet(folder).collect()] for folder in folders}
-for table in ("outcomes", "runs", "settings", "study_runs"):
+for table in ("outcomes", "runs", "run_settings", "study_runs"):
     spark.read.parquet(f"{collected}/{table}").createTempView(table)
-pooled = spark.sql('''SELECT count(*), count(delivered) FROM outcomes JOIN settings USING (run_id)
+pooled = spark.sql('''SELECT count(*), count(delivered) FROM outcomes JOIN run_settings USING (run_id)
     WHERE churn_uptime = 30 AND churn_downtime = 5''')
 curves = spark.sql("SELECT study, count(ratio) FROM runs JOIN study_runs USING (run_id) GROUP BY study")
 print(json.dumps({"ids": ids, "pooled": pooled.first()[0], "curves": dict(curves.collect())}))
@@ -196,7 +196,7 @@ def test_pandas_finds_every_run_once(history, state, count):
     runs = pd.read_parquet(warehouse / "runs")
     assert len(runs) == runs["run_id"].nunique() == count
     assert set(runs["version"]) == {roamcast.__version__}
-    outcomes = pd.read_parquet(warehouse / "outcomes").merge(pd.read_parquet(warehouse / "settings"), on="run_id")
+    outcomes = pd.read_parquet(warehouse / "outcomes").merge(pd.read_parquet(warehouse / "run_settings"), on="run_id")
     counted = outcomes[~outcomes["local"] & ~outcomes["node_down"]]
     assert Counter(counted["run_id"]) == Counter(dict(zip(runs["run_id"], runs["expected"]))) != Counter()
     for table, folder in table_folders(warehouse).items():
@@ -267,16 +267,14 @@ def test_a_study_spells_its_keys_as_its_warehouse_does(history):
 
 def test_queries_count_a_shared_run_once_and_join_the_settings_with_everything(history):
     results = roamcast.load([history.folder / "by-uptime", history.folder / "by-downtime"])
-    query = (
-        "SELECT study, count(*) FROM outcomes JOIN settings USING (run_id) JOIN study_runs USING (run_id) GROUP BY ALL"
-    )
+    query = "SELECT study, count(*) FROM outcomes JOIN run_settings USING (run_id) JOIN study_runs USING (run_id) GROUP BY ALL"
     pairs = {
         name: len(roamcast.load(history.folder / name).to_pandas("outcomes")) for name in ("by-uptime", "by-downtime")
     }
     assert dict(results.sql(query).collect()) == pairs
     assert results.table("outcomes").count() == len(pd.read_parquet(history.state("collected") / "outcomes"))
     with_records = results.where(study="by-downtime")
-    added = {*results.table("settings").columns, *results.table("study_runs").columns} - {"run_id"}
+    added = {*results.table("run_settings").columns, *results.table("study_runs").columns} - {"run_id"}
     for name in set(NAMES) - {*RUN_TABLES, *CAPTURE_VIEWS}:
         assert added.isdisjoint(with_records.table(name).columns), name
 

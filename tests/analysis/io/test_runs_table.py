@@ -43,8 +43,8 @@ def test_a_metric_that_only_some_runs_have_is_null_in_the_others():
 
 def test_settings_and_study_runs_share_only_the_id_with_other_tables():
     content = marker({"faults": []}, {"delivered": 3}, as_written={"speed": 10}, study="mine")
-    assert build("runs", content)["speed"] == build("settings", content)["parameter_speed"] == [10]
-    for table in ("settings", "study_runs"):
+    assert build("runs", content)["speed"] == build("run_settings", content)["parameter_speed"] == [10]
+    for table in ("run_settings", "study_runs"):
         for other in {*TABLES, *records.schemas()} - {table, "runs"}:
             assert build(table, content).keys().isdisjoint(arrow_schema(other).names), (table, other)
     assert build("study_runs", content).keys() & build("runs", content).keys() == {"run_id"}
