@@ -55,7 +55,7 @@ def _study_row(run: RunSummary) -> Row:
 
 
 def _names(same: Sequence[RunSummary]) -> Row:
-    """Return the columns that `runs` and `run_settings` begin with. `same` has one run as each of its studies names it."""
+    """Return the columns that name a run. `same` has the run's summary in each of its studies."""
     return {
         "run_id": same[-1].run_id,
         "setting": catalog.join_names(run.setting for run in same),

@@ -51,9 +51,10 @@ _NAMES = (
 RUN_TABLES = ("runs", "run_settings", "study_runs")
 TABLES = {
     "runs": Table(
-        "one row per run. Besides the columns below, there is one for each [metric](metrics.md), and one for each "
-        "scenario key, with `_` for `.` (`churn_uptime`). Lists of numbers are arrays. Other lists are JSON text, and "
-        "so is a key whose values have several types. A key or metric that a run lacks is null",
+        "one row per run with its keys and metrics. Besides the columns below, there is one for each "
+        "[metric](metrics.md), and one for each scenario key, with `_` for `.` (`churn_uptime`). Lists of numbers are "
+        "arrays. Other lists are JSON text, and so is a key whose values have several types. A key or metric that a "
+        "run lacks is null",
         (
             Column("path", "string", "", "the run directory; null if a sweep did not keep it"),
             Column("name", "string", "", "the name of the scenario or study"),
@@ -68,8 +69,9 @@ TABLES = {
         ),
     ),
     "run_settings": Table(
-        "one row per run, with the columns below and the scenario keys of `runs`. It has no metrics, so a join with "
-        "any other table has no ambiguous name. For the same reason, a study's parameter `speed` is `parameter_speed`",
+        "one row per run with only its keys. Besides the columns below, it has the scenario keys of `runs`. A join "
+        "with any table but `runs` has no ambiguous name. To that end, a study's parameter `speed` is called "
+        "`parameter_speed` here",
         _NAMES,
     ),
     "study_runs": Table(

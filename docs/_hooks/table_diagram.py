@@ -7,6 +7,7 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from roamcast.analysis.captures import decode
 from roamcast.analysis.io.schema import RUN_TABLES, TABLES
 
 
@@ -30,12 +31,12 @@ _HOST_COLUMNS = (
 )
 KEYS = (
     Key("run", 365, "#1f2937", ["run_id"]),
-    Key("host", 505, "#0072b2", _HOST_COLUMNS.split()),
-    Key("event", 680, "#b45309", ["event", "after"]),
-    Key("tree link", 790, "#047857", ["link", "new_link"]),
+    Key("host", 528, "#0072b2", _HOST_COLUMNS.split()),
+    Key("event", 706, "#b45309", ["event", "after"]),
+    Key("tree link", 822, "#047857", ["link", "new_link"]),
 )
 # These are lengths in px.
-WIDTH = 860
+WIDTH = 896
 TOP = 46
 ROW_HEIGHT = 38
 CHARACTER_WIDTH = 7.3
@@ -62,11 +63,12 @@ def draw() -> str:
 
 def _rows() -> Iterator[Row]:
     for name, table in TABLES.items():
-        content = re.split(r"[.,:;]", table.description)[0]
+        content = re.split(r"[.,:;] ", table.description)[0].replace("`", "")
         if len(content) > MAX_CONTENT:
             content = content[:MAX_CONTENT].rpartition(" ")[0] + " …"
         yield Row(name, content, ["run_id", *(column.name for column in table.columns)])
-    yield Row("records/KIND", "one row per record; only some kinds have event or link", ["run_id", "node", "event", "link"])
+    yield Row("frames", "one row per captured packet", ["run_id", *(column[0] for column in decode.COLUMNS)])
+    yield Row("records/KIND", "one row per record; some kinds have event or link", ["run_id", "node", "event", "link"])
 
 
 def _band(row: Row, top: int) -> Iterator[str]:
