@@ -24,7 +24,7 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 
 from roamcast.analysis.io import catalog, records, runs_table
-from roamcast.analysis.io.filesystem import remove_tree, write_atomic
+from roamcast.analysis.io.filesystem import AnyPath, remove_tree, write_atomic
 from roamcast.analysis.io.schema import RUN_TABLES, TABLES, arrow_schema
 from roamcast.analysis.io.warehouse import (
     BATCH_ROWS,
@@ -114,7 +114,8 @@ def _write_run_tables(warehouse: Warehouse) -> None:
         path = folder / ALL_RUNS_FILE
         if not path.is_file() or path.read_bytes() != buffer.getvalue():
             write_atomic(path, buffer.getvalue())
-        for other in list(folder.iterdir()):
+        others: list[AnyPath] = [*folder.iterdir()]
+        for other in others:
             if other.name.startswith("run_id="):
                 remove_tree(other)
             elif other.name.startswith("merged-"):

@@ -7,7 +7,6 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from roamcast.analysis.captures import decode
 from roamcast.analysis.io.schema import RUN_TABLES, TABLES
 
 
@@ -67,7 +66,7 @@ def _rows() -> Iterator[Row]:
         if len(content) > MAX_CONTENT:
             content = content[:MAX_CONTENT].rpartition(" ")[0] + " …"
         yield Row(name, content, ["run_id", *(column.name for column in table.columns)])
-    yield Row("frames", "one row per captured packet", ["run_id", *(column[0] for column in decode.COLUMNS)])
+    yield Row("frames", "one row per captured packet", ["run_id", "sender"])
     yield Row("records/KIND", "one row per record; some kinds have event or link", ["run_id", "node", "event", "link"])
 
 

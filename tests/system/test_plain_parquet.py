@@ -267,7 +267,8 @@ def test_a_study_spells_its_keys_as_its_warehouse_does(history):
 
 def test_queries_count_a_shared_run_once_and_join_the_settings_with_everything(history):
     results = roamcast.load([history.folder / "by-uptime", history.folder / "by-downtime"])
-    query = "SELECT study, count(*) FROM outcomes JOIN run_settings USING (run_id) JOIN study_runs USING (run_id) GROUP BY ALL"
+    joins = "JOIN run_settings USING (run_id) JOIN study_runs USING (run_id)"
+    query = f"SELECT study, count(*) FROM outcomes {joins} GROUP BY ALL"
     pairs = {
         name: len(roamcast.load(history.folder / name).to_pandas("outcomes")) for name in ("by-uptime", "by-downtime")
     }
