@@ -85,7 +85,7 @@ class RunSummary:
 
 
 def find(patterns: Iterable[PathLike]) -> Iterator[AnyPath]:
-    """Expand wildcards, and replace each other folder with the run directories below it. Raises AnalysisError."""
+    """Expand wildcards, and replace each other folder with the runs and studies below it. Raises AnalysisError."""
     paths = [path for pattern in patterns for path in expand(pattern)]
     for path in paths:
         if not path.is_dir():
@@ -101,12 +101,12 @@ def find(patterns: Iterable[PathLike]) -> Iterator[AnyPath]:
 
 
 def _runs_below(folder: AnyPath, depth: int) -> Iterator[AnyPath]:
-    """Yield the run directories down to `depth` levels. A study that has kept its runs stands for them."""
+    """Yield the run directories and the finished studies down to `depth` levels."""
     children: list[AnyPath] = [*folder.iterdir()]
     for child in sorted(children, key=lambda child: (len(child.name), child.name)):  # s2 before s10
         if child.name.startswith("."):
             continue
-        if _is_run(child) or _has_kept_runs(child):
+        if _is_run(child) or (child / study_table.NAME).is_file():
             yield child
         elif depth > 1 and child.is_dir() and not is_study(child) and not is_warehouse(child):
             yield from _runs_below(child, depth - 1)

@@ -39,8 +39,8 @@ def test_a_repeated_run_counts_once_and_warns_if_its_results_differ(tmp_path, se
     assert len(results.warnings) == warnings
 
 
-def test_a_folder_yields_the_studies_that_kept_their_runs(tmp_path):
+def test_a_folder_yields_its_studies_with_or_without_their_records(tmp_path):
     for name in ("kept/runs", "discarded/tables"):
         (tmp_path / name).mkdir(parents=True)
         (tmp_path / name).with_name("runs.parquet").touch()
-    assert list(find([tmp_path])) == [tmp_path / "kept"]
+    assert list(find([tmp_path])) == [tmp_path / "kept", tmp_path / "discarded"]
