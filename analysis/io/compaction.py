@@ -24,9 +24,11 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 
 from roamcast.analysis.io import catalog, records, runs_table
+from roamcast.analysis.io.comments import store_comments, table_comments
 from roamcast.analysis.io.filesystem import AnyPath, remove_tree, write_atomic
 from roamcast.analysis.io.schema import RUN_TABLES, TABLES, arrow_schema
 from roamcast.analysis.io.warehouse import (
+    ALL_RUNS_FILE,
     BATCH_ROWS,
     RUN_ID,
     RunTables,
@@ -39,7 +41,6 @@ from roamcast.analysis.io.warehouse import (
 from roamcast.util.stages import stage
 
 MAX_GENERATIONS = 4  # up to this number, extending a study rewrites none of its earlier runs
-ALL_RUNS_FILE = "all.parquet"
 LOCK_FILE = "_lock"
 _Slice = tuple[str, int, int, int]  # a warehouse.Slice with the file's name for its path
 
@@ -109,6 +110,7 @@ def _write_run_tables(warehouse: Warehouse) -> None:
         rows = runs_table.build(table, runs)
         buffer = io.BytesIO()
         with pq.ParquetWriter(buffer, rows.schema) as writer:
+            store_comments(writer, table_comments(table, rows.column_names))
             writer.write_table(rows)
         folder = table_folder(warehouse.root, table)
         path = folder / ALL_RUNS_FILE
@@ -159,6 +161,7 @@ def _merge_table(runs: Sequence[RunTables], table: str, path: Path) -> dict[RunT
     slices: dict[RunTables, list[_Slice]] = {}
     path.parent.mkdir(exist_ok=True)
     with path.open("xb") as file, pq.ParquetWriter(file, arrow_schema(table).append(RUN_ID)) as writer:
+        store_comments(writer, table_comments(table, writer.schema.names))
         merged_file = _MergedFile(file, writer)
         for run in runs:
             if run.sources(table):

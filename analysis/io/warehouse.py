@@ -17,7 +17,7 @@ from __future__ import annotations
 import hashlib
 import json
 import re
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import cache, lru_cache
@@ -27,6 +27,7 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 
 from roamcast.analysis.io import records
+from roamcast.analysis.io.comments import store_comments, table_comments
 from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path, remove_tree, write_atomic
 from roamcast.analysis.io.schema import TABLES, arrow_schema
 from roamcast.analysis.io.study_table import RUN_DIRECTORIES, STUDY_FILE
@@ -39,9 +40,10 @@ if TYPE_CHECKING:
 
     from roamcast.analysis.io.run import Run
 
-SCHEMA_VERSION = 19  # increment when a table or a counting rule changes, so that stored runs are analysed again
+SCHEMA_VERSION = 21  # increment when a table or a counting rule changes, so that stored runs are analysed again
 BATCH_ROWS = 50_000
 COMMITS = "_commits"
+ALL_RUNS_FILE = "all.parquet"
 SUMMARY_FILE = "summary.json"  # in the run directory
 REPORT_FILE = "report.html"
 # Each file repeats its partition's key, so that Spark can read files of several warehouses at once. Arrow infers this
@@ -90,6 +92,10 @@ class Warehouse:
 
     def read(self, table: str, columns: Sequence[str] | None = None) -> pa.Table:
         """Return the committed rows of a table; see `read_table`."""
+        if (path := self.root / table / ALL_RUNS_FILE).is_file():
+            with path.open("rb") as file:
+                parquet = pq.ParquetFile(file, pre_buffer=False)
+                return parquet.read(["run_id", *_select(parquet.schema_arrow, columns)], use_threads=False)
         return read_table(self.partitions(), table, columns)
 
 
@@ -143,10 +149,16 @@ class RunTables:
         return pa.concat_tables(batches) if batches else _empty_table(table, columns)
 
     @contextmanager
-    def writer(self, table: str, schema: pa.Schema, part: int = 0) -> Iterator[Callable[[pa.Table], None]]:
-        """Replace one file of a table. Yield a function that appends rows."""
+    def writer(
+        self, table: str, schema: pa.Schema, part: int = 0, comments: Mapping[str, str] | None = None
+    ) -> Iterator[Callable[[pa.Table], None]]:
+        """Replace one file of a table, and yield a function that appends rows.
+
+        Only a table that schema.py does not describe needs the `comments` of its columns.
+        """
         self.folder(table).mkdir(parents=True, exist_ok=True)
         with self.file(table, part).open("wb") as file, pq.ParquetWriter(file, schema.append(RUN_ID)) as writer:
+            store_comments(writer, comments or table_comments(table, schema.names))
             yield lambda rows: writer.write_table(self.with_run_id(rows))
 
     def with_run_id(self, rows: pa.Table) -> pa.Table:
