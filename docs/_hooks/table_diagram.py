@@ -40,7 +40,7 @@ TOP = 46
 ROW_HEIGHT = 38
 CHARACTER_WIDTH = 7.3
 # A longer description of a table would reach the first line.
-MAX_CONTENT = 56
+MAX_CONTENT = 53
 
 
 def draw() -> str:
