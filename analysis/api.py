@@ -33,8 +33,8 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
     from pyspark.sql import DataFrame, SparkSession
 
-    from roamcast.analysis.report.comparison import ComparisonReport
     from roamcast.analysis.report.points import Chart
+    from roamcast.analysis.report.studies.comparison import ComparisonReport
     from roamcast.analysis.sql.views import Views
 
 MAX_DEFAULT_REPORTS = 10  # a report costs more than its run's analysis
@@ -347,7 +347,7 @@ class Results:
             metrics: The metrics to test, or `"all"`. By default, a few main ones, those that the keys are about, and
                 those of plug-ins.
         """
-        from roamcast.analysis.report.comparison import ComparisonReport
+        from roamcast.analysis.report.studies.comparison import ComparisonReport
 
         if isinstance(by, Results):
             return self.compare(other=by, metrics=metrics)
@@ -369,7 +369,7 @@ class Results:
 
     def write_report(self, path: str | Path, warnings: Sequence[str] = ()) -> None:
         """Write one HTML report of all runs, as `sweep` does. It shows `warnings` beside those of the runs."""
-        from roamcast.analysis.report import combined
+        from roamcast.analysis.report.studies import combined
 
         given = [Diagnostic("mixed-runs", "", text) for text in warnings]
         if groups.factors(self.runs):
@@ -431,7 +431,7 @@ class Results:
 
     def charts(self, metric: Keys = (), *, panels: str | None = None, **options: Any) -> list[Chart]:
         """Return the data of each panel that `plot` draws. `options` are those of `chart`."""
-        from roamcast.analysis.report import key_labels
+        from roamcast.analysis.report.studies import key_labels
 
         panel_keys = groups.resolve_keys(self._members, panels or ())
         parts = groups.group_runs(self._members, panel_keys)
@@ -457,7 +457,8 @@ class Results:
     ) -> Chart:
         """Return the data of one panel; see `plot`. Its attribute `points` is a pandas DataFrame."""
         from roamcast.analysis.metrics.bins import AXIS_LABELS
-        from roamcast.analysis.report import axes, points
+        from roamcast.analysis.report import points
+        from roamcast.analysis.report.studies import axes
 
         keys = groups.resolve_keys(self._members, by)
         styles = line_styles.of_runs(self._loaded)

@@ -58,7 +58,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: Arguments) -> int:
     from roamcast.analysis.report import means
-    from roamcast.analysis.report.comparison import FORMATS
+    from roamcast.analysis.report.studies.comparison import FORMATS
 
     if args.out is not None:
         means.check_name(args.out, FORMATS)

@@ -375,7 +375,7 @@ GENERATORS = {
     "commands": _commands,
     "api-experiments": lambda: [
         *_api("roamcast", "Scenario", "run", "record", "sweep", "analyse", "load", "Results"),
-        *_api("roamcast.analysis.report.comparison", "ComparisonReport"),
+        *_api("roamcast.analysis.report.studies.comparison", "ComparisonReport"),
         *_api("roamcast", "RoamcastError", "ScenarioError", "AnalysisError"),
     ],
     "api-clients": lambda: _api(

@@ -6,7 +6,6 @@ import ast
 import os
 import random
 from collections.abc import Iterator
-from datetime import date, datetime
 from typing import NamedTuple
 
 from roamcast.node.broker.plugin_lint.scope import Scope
@@ -77,7 +76,7 @@ def _reads_date(scope: Scope, node: ast.AST) -> bool:
     if not isinstance(node, ast.Attribute) or node.attr not in ("now", "utcnow", "today"):
         return False
     owner = scope.value(node.value)
-    return owner is datetime or owner is date
+    return isinstance(owner, type) and _module_of(owner) == "datetime"
 
 
 def _is_generator(value: object) -> bool:

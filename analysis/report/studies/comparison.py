@@ -16,8 +16,9 @@ import pandas as pd
 from roamcast.analysis.comparison.compare import Comparison, MetricDifference
 from roamcast.analysis.comparison.confidence import CONFIDENCE, estimate
 from roamcast.analysis.definitions.registry import Metric
-from roamcast.analysis.report import comparison_table, means
+from roamcast.analysis.report import means
 from roamcast.analysis.report.line_styles import RunStyles
+from roamcast.analysis.report.studies import comparison_table
 from roamcast.analysis.report.text import notes_cell
 from roamcast.diagnostics import Diagnostic
 from roamcast.topologies.scenario.errors import one_line
@@ -76,7 +77,7 @@ class ComparisonReport:
         """Write a .json, .csv, .tex or .html file. Raises AnalysisError."""
         means.check_name(path := Path(path), FORMATS)
         if path.suffix == ".html":
-            from roamcast.analysis.report import study_report
+            from roamcast.analysis.report.studies import study_report
 
             study_report.write(self.comparisons, self.diagnostics, self.styles, self.failed, path)
         elif path.suffix == ".tex":

@@ -13,7 +13,7 @@ from roamcast.analysis.comparison.compare import Comparison, MetricDifference
 from roamcast.analysis.comparison.confidence import estimate
 from roamcast.analysis.comparison.groups import HASH_KEYS, RunGroup, partition
 from roamcast.analysis.definitions.registry import FORMS, Metric
-from roamcast.analysis.report import key_labels
+from roamcast.analysis.report.studies import key_labels
 from roamcast.analysis.report.text import OBSERVED_BOUND, align, format_mean, has_observed_bound
 from roamcast.topologies.scenario.errors import one_line
 

@@ -12,10 +12,11 @@ from roamcast.analysis.comparison.groups import RunGroup, Runs, factors, partiti
 from roamcast.analysis.comparison.relevant_metrics import following_keys
 from roamcast.analysis.definitions.reasons import REASONS
 from roamcast.analysis.definitions.registry import Metric, require_metric
-from roamcast.analysis.report import axes, charts, combined, comparison_table, key_labels, line_styles
-from roamcast.analysis.report.combined import Figure, Row, Table
+from roamcast.analysis.report import charts, line_styles
 from roamcast.analysis.report.page import format_cell
 from roamcast.analysis.report.points import MAX_LINES, Chart, is_ordered
+from roamcast.analysis.report.studies import axes, combined, comparison_table, key_labels
+from roamcast.analysis.report.studies.combined import Figure, Row, Table
 from roamcast.diagnostics import Diagnostic
 
 HEADLINE_METRICS = ("ratio", "ratio_to_bound", "latency_mean", "airtime_per_delivery")

@@ -14,7 +14,7 @@ import pytest
 
 from roamcast.analysis import load
 from roamcast.analysis.pipeline.driver import analyse_run
-from roamcast.analysis.report import combined, comparison_table
+from roamcast.analysis.report.studies import combined, comparison_table
 from roamcast.analysis.report.text import format_estimate
 from roamcast.cli.main import main
 from tests.analysis.support.rundirs import network

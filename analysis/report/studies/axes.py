@@ -13,9 +13,9 @@ from roamcast.analysis.comparison.groups import Runs, factors, group_runs, parti
 from roamcast.analysis.definitions.registry import find_metric
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.metrics.bins import AXIS_LABELS
-from roamcast.analysis.report import key_labels
 from roamcast.analysis.report.line_styles import LineStyle, RunStyles, shared_style
 from roamcast.analysis.report.points import Chart, summarize
+from roamcast.analysis.report.studies import key_labels
 
 _AVERAGING_REMEDY = "add {key} to `by=`, give it to `panels=`, or choose one of its values with `where=`"
 

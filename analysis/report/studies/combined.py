@@ -17,8 +17,8 @@ from roamcast.analysis.errors import file_errors
 from roamcast.analysis.io.catalog import RunSummary
 from roamcast.analysis.metrics import aggregate
 from roamcast.analysis.report import charts, line_styles, means
-from roamcast.analysis.report.comparison_table import Cell
 from roamcast.analysis.report.page import format_cell, render_page
+from roamcast.analysis.report.studies.comparison_table import Cell
 from roamcast.analysis.report.text import Summary, format_estimate
 from roamcast.diagnostics import Diagnostic
 
