@@ -6,7 +6,7 @@ import difflib
 import json
 import math
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 
@@ -126,18 +126,28 @@ def group_runs(runs: Runs, keys: Sequence[str]) -> list[RunGroup]:
     parts = partition(runs, keys)
     if not keys:
         return [RunGroup("", part) for part in parts]
-    described = [", ".join(describe_value(part[0], key, runs) for key in keys) for part in parts]
-    candidates: tuple[list[set[str]], ...] = (
-        [_study_names(part, "label") for part in parts],
-        [_study_names(part, "setting") for part in parts],
-        [{label if len(label) <= MAX_LABEL else ""} for label in described],
-        [{run.name for run in part} for part in parts],
-        [{f"setting {number}"} for number in range(1, len(parts) + 1)],
-    )
+    for choices in _candidate_labels(parts, keys, runs):
+        labels = [label for choice in choices for label in choice]
+        has_one_each = all(len(choice) == 1 for choice in choices)
+        are_distinct = len(set(labels)) == len(labels)
+        if has_one_each and are_distinct and "" not in labels:
+            return [RunGroup(label, part) for label, part in zip(labels, parts, strict=True)]
+    return [RunGroup(f"setting {number}", part) for number, part in enumerate(parts, 1)]
+
+
+def _candidate_labels(parts: Sequence[Runs], keys: Sequence[str], runs: Runs) -> Iterator[list[set[str]]]:
+    """Yield the ways to label the parts, the best first. Each gives a set of labels for every part."""
+    descriptions = []
+    for part in parts:
+        values = [describe_value(part[0], key, runs) for key in keys]
+        descriptions.append(", ".join(values))
     if "study" in keys:  # a study's own labels do not name the study
-        candidates = ([{label} for label in described], *candidates)
-    labels = next(sets for sets in candidates if sum(map(len, sets)) == len(set().union(*sets) - {""}) == len(parts))
-    return [RunGroup(label, part) for (label,), part in zip(labels, parts, strict=True)]
+        yield [{description} for description in descriptions]
+    yield [_study_names(part, "label") for part in parts]
+    yield [_study_names(part, "setting") for part in parts]
+    if all(len(description) <= MAX_LABEL for description in descriptions):
+        yield [{description} for description in descriptions]
+    yield [{run.name for run in part} for part in parts]
 
 
 def _study_names(runs: Runs, key: str) -> set[str]:
