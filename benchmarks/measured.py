@@ -6,9 +6,9 @@ import csv
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-from roamcast.emulation.experiments.reproduction.measured import END, begin, stamp, table, write
+from roamcast.emulation.experiments.reproduction.measured import END, begin, block, stamp, table, with_provenance, write
 
-__all__ = ["END", "ROOT", "begin", "stamp", "table", "write", "write_csv"]
+__all__ = ["END", "ROOT", "begin", "block", "stamp", "table", "with_provenance", "write", "write_csv"]
 
 ROOT = Path(__file__).resolve().parents[1]
 

@@ -79,11 +79,12 @@ def write_tutorial(name: str, folder: Path) -> None:
     page = pages.DOCS / pages.TUTORIALS[name]
     stamp = measured.stamp(load=False)
     outputs = list(pages.follow(page.read_text(encoding="utf-8"), folder))
-    begin = measured.begin(f"benchmarks/pages.py {name}")
-    text, *parts = page.read_text(encoding="utf-8").split(begin)
+    command = f"benchmarks/pages.py {name}"
+    text, *parts = page.read_text(encoding="utf-8").split(measured.begin(command))
     for output, part in zip(outputs, parts, strict=True):
         shown = "\n".join(line.rstrip() for line in output.strip("\n").splitlines()).replace(f"{folder}/", "")
-        text += f"{begin}{stamp}\n```text\n{shown}\n```\n{part[part.index(measured.END) :]}"
+        text += measured.block(command, measured.with_provenance(f"```text\n{shown}\n```", stamp))
+        text += part.partition(measured.END)[2]
     page.write_text(text, encoding="utf-8")
     for figure in re.findall(r"\]\((figure-\w+\.svg)\)", text):
         shutil.copyfile(next(folder.glob(f"studies/*/{figure}")), page.with_name(figure))

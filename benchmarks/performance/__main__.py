@@ -93,7 +93,6 @@ def _interleaved(measurements: list[Callable[[], T]], rounds: int) -> list[tuple
 
 
 def _markdown(table: Table, caption: str | None) -> Iterator[str]:
-    yield measured.stamp() + "\n"
     if caption:
         yield caption + "\n\n"
     for index, row in enumerate(table):
@@ -123,10 +122,13 @@ def main() -> None:
         parser.error(str(error))
     for name in args.only:
         print(f"\n{name}")
+        stamp = measured.stamp()
         text = ""
         for line in _markdown(BENCHMARKS[name](compared, args.rounds), CAPTIONS.get(name)):
             print(line, end="", flush=True)
             text += line
+        text = measured.with_provenance(text, stamp)
+        print(stamp, end="")
         if args.write:
             measured.write(PAGE, f"benchmarks/performance/__main__.py --only {name} --write", text)
 

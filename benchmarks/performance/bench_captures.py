@@ -77,7 +77,7 @@ def main() -> None:
     args = parser.parse_args()
     stamp = measured.stamp()
     with tempfile.TemporaryDirectory() as folder:
-        text = f"{stamp}\n{table(Path(folder))}"
+        text = measured.with_provenance(table(Path(folder)), stamp)
     print(text, end="")
     if args.write:
         measured.write(PAGE, COMMAND, text)

@@ -115,7 +115,7 @@ def main() -> None:
     args = parser.parse_args()
     stamp = measured.stamp()
     with tempfile.TemporaryDirectory() as top:
-        text = f"{stamp}\n{measure(Path(top), args.seconds)}"
+        text = measured.with_provenance(measure(Path(top), args.seconds), stamp)
     print(text, end="")
     if args.write:
         measured.write(PAGE, COMMAND, text)

@@ -182,7 +182,8 @@ def main() -> None:
     parser.add_argument("--write", action="store_true")
     args = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder:
-        text = f"{measured.stamp()}\n{measure(args.seconds, Path(folder))}"
+        stamp = measured.stamp()
+        text = measured.with_provenance(measure(args.seconds, Path(folder)), stamp)
     print(text, end="")
     if args.write:
         measured.write(ROOT / "docs/results/performance.md", COMMAND, text)

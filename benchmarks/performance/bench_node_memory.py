@@ -58,8 +58,9 @@ def main() -> None:
     parser.add_argument("--seconds", type=int, default=130)
     parser.add_argument("--write", action="store_true")
     args = parser.parse_args()
-    text = f"{measured.stamp(load=False)}\n{HEADER}"
-    text += "".join(measure(encryption, args.seconds) for encryption in ("false", "true"))
+    stamp = measured.stamp(load=False)
+    rows = [measure(encryption, args.seconds) for encryption in ("false", "true")]
+    text = measured.with_provenance(HEADER + "".join(rows), stamp)
     print(text, end="")
     if args.write:
         measured.write(ROOT / "docs/results/performance.md", COMMAND, text)

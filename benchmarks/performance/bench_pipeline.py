@@ -55,7 +55,9 @@ def main() -> None:
     args = parser.parse_args()
     stamp = measured.stamp()
     with tempfile.TemporaryDirectory() as scratch:
-        text = f"{stamp}\n{measured.table(['input', 'CPU, s', 'peak memory, MB'], rows(Path(scratch)))}"
+        text = measured.with_provenance(
+            measured.table(["input", "CPU, s", "peak memory, MB"], rows(Path(scratch))), stamp
+        )
     print(text, end="")
     if args.write:
         measured.write(PAGE, COMMAND, text)

@@ -87,7 +87,7 @@ def meet(hosts: int, side: float, speeds: tuple[float, float], duration: float) 
 
 
 def tables(parts: list[str], folder: Path) -> Iterator[str]:
-    yield f"{measured.stamp()}\n| file | size | hosts | time to read | memory |\n{'|---' * 5}|\n"
+    yield f"| file | size | hosts | time to read | memory |\n{'|---' * 5}|\n"
     for part, what, name, hosts in FILES:
         if part in parts:
             mobility.write(million(hosts), folder / name)
@@ -126,13 +126,14 @@ def main() -> None:
     parts = list(PARTS) if write else sys.argv[1:] or list(PARTS)
     if not set(parts) <= set(PARTS):
         raise SystemExit(f"found {' '.join(parts)}; give --write alone, or any of {', '.join(PARTS)}")
+    stamp = measured.stamp()
     text = ""
     with tempfile.TemporaryDirectory() as folder:
         for piece in tables(parts, Path(folder)):
             print(piece, end="", flush=True)
             text += piece
     if write:
-        measured.write(PAGE, COMMAND, text)
+        measured.write(PAGE, COMMAND, measured.with_provenance(text, stamp))
 
 
 if __name__ == "__main__":

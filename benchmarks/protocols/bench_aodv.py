@@ -42,7 +42,8 @@ def main() -> None:
     ratios = NS3 | {"`aodv`": tuple(map(delivered, SEEDS))}
     rows = [[name, *(f"{value:.1f}" for value in (*values, mean(values)))] for name, values in ratios.items()]
     table = measured.table(["Delivered, %", *(f"seed {seed}" for seed in SEEDS), "mean"], rows)
-    text = f"{measured.stamp(load=False)}\n{table}"
+    stamp = measured.stamp(load=False)
+    text = measured.with_provenance(table, stamp)
     print(text, end="")
     if args.write:
         measured.write(PAGE, COMMAND, text)

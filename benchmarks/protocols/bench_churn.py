@@ -44,7 +44,7 @@ def main() -> None:
         shutil.copyfile(study / "figure-ratio.svg", FIGURE)
     for name, command in (("losses", losses), ("airtime", airtime)):
         if name in args.parts:
-            text = f"{stamp}\n```text\n{run(command, study)}```"
+            text = measured.with_provenance(f"```text\n{run(command, study)}```", stamp)
             measured.write(pages.DOCS / PAGE, f"benchmarks/protocols/bench_churn.py {name}", text)
 
 

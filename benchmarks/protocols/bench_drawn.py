@@ -143,7 +143,7 @@ def draws_table(comparisons: list[Comparison]) -> str:
 
 def page_text(stamp: str, comparisons: list[Comparison]) -> str:
     losses = [comparison for comparison in comparisons if comparison.is_loss]
-    parts = [stamp, summary_table(comparisons)]
+    parts = [summary_table(comparisons)]
     if losses:
         parts.append(
             "The default node loses these draws. Each cell has the share of the bound and, in parentheses, the "
@@ -151,7 +151,7 @@ def page_text(stamp: str, comparisons: list[Comparison]) -> str:
         )
         parts.append(draws_table(losses))
     parts.append(f"[A table]({ALL_DRAWS}) has all draws.\n")
-    return "\n".join(parts)
+    return measured.with_provenance("\n".join(parts), stamp)
 
 
 def write_draws(path: Path, comparisons: list[Comparison]) -> None:

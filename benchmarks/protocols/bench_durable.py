@@ -71,7 +71,8 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--write", action="store_true")
     args = parser.parse_args()
-    text = f"{measured.stamp()}\n{disk_table()}\n{airtime_table()}"
+    stamp = measured.stamp()
+    text = measured.with_provenance(f"{disk_table()}\n{airtime_table()}", stamp)
     print(text, end="")
     if args.write:
         measured.write(PAGE, COMMAND, text)

@@ -65,7 +65,8 @@ def main() -> None:
     parser.add_argument("--seeds", type=int)
     parser.add_argument("--hosts", type=int, nargs="+", choices=SEEDS, default=list(SEEDS))
     args = parser.parse_args()
-    lines = [f"{measured.stamp(load=False)}\n{HEAD}{'|---' * 7}|\n"]
+    stamp = measured.stamp(load=False)
+    lines = [f"{HEAD}{'|---' * 7}|\n"]
     print(lines[0], end="")
     for hosts in args.hosts:
         for cure in CURES:
@@ -73,7 +74,7 @@ def main() -> None:
             print(lines[-1], end="", flush=True)
     print(f"{time.process_time():.0f} s of processor time")
     if args.write:
-        measured.write(PAGE, COMMAND, "".join(lines))
+        measured.write(PAGE, COMMAND, measured.with_provenance("".join(lines), stamp))
 
 
 if __name__ == "__main__":

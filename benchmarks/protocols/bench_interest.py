@@ -119,7 +119,8 @@ def main() -> None:
     args = parser.parse_args()
     if args.seeds < 2 or set(args.rows) - ROWS.keys() or (args.write and args.rows):
         parser.error(f"give at least 2 seeds, and rows among {', '.join(ROWS)}; --write measures all rows")
-    text = f"{measured.stamp(load=False)}\n{table(args.rows or list(ROWS), range(1, args.seeds + 1))}\n"
+    stamp = measured.stamp(load=False)
+    text = measured.with_provenance(table(args.rows or list(ROWS), range(1, args.seeds + 1)), stamp)
     print(text)
     if args.write:
         measured.write(PAGE, COMMAND, text)

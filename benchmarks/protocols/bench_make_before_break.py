@@ -63,7 +63,7 @@ def main() -> None:
     stamp = measured.stamp(load=False)
     with tempfile.TemporaryDirectory() as scratch:
         rows = [row(speed, args.keep or Path(scratch)) for speed in SPEEDS]
-    text = f"{stamp}\n{measured.table(['m/s', *COLUMNS], rows)}"
+    text = measured.with_provenance(measured.table(["m/s", *COLUMNS], rows), stamp)
     print(text, end="")
     if args.write:
         measured.write(PAGE, COMMAND, text)

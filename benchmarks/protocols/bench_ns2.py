@@ -161,9 +161,8 @@ def main() -> None:
         for name, results in (("ns-2", theirs), ("`aodv`", ours)):
             values = [result[column] for result in results]
             rows.append([quantity, name, *(f"{value:.{digits}f}" for value in (*values, mean(values)))])
-    text = f"{measured.stamp(load=False)}\n" + measured.table(
-        ["", "", *(f"seed {s}" for s in args.seeds), "mean"], rows
-    )
+    table = measured.table(["", "", *(f"seed {s}" for s in args.seeds), "mean"], rows)
+    text = measured.with_provenance(table, measured.stamp(load=False))
     print(text, end="")
     if args.write:
         measured.write(PAGE, f"benchmarks/protocols/bench_ns2.py {args.case} --write", text)

@@ -62,7 +62,7 @@ def main() -> None:
     args = parser.parse_args()
     stamp = measured.stamp(load=False)
     rows = [row(interval, range(1, args.seeds + 1)) for interval in args.intervals]
-    text = f"{stamp}\n{measured.table(HEADING, rows)}"
+    text = measured.with_provenance(measured.table(HEADING, rows), stamp)
     print(text, end="")
     if args.write:
         measured.write(PAGE, COMMAND, text)

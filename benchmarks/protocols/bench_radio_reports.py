@@ -53,7 +53,8 @@ def main() -> None:
             without_reports = measure(path, "aodv")
         rows.append([name, with_reports, without_reports, measure(path, "adaptive")])
     heading = ["Share of the bound, at this airtime", "AODV with reports", "AODV without", "default node"]
-    text = f"{measured.stamp(load=False)}\n{measured.table(heading, rows)}"
+    stamp = measured.stamp(load=False)
+    text = measured.with_provenance(measured.table(heading, rows), stamp)
     print(text, end="")
     if args.write:
         measured.write(PAGE, COMMAND, text)

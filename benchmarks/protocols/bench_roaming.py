@@ -132,7 +132,7 @@ def main() -> None:
     args = parser.parse_args()
     stamp = measured.stamp(load=False)
     rows = [row(speed, range(1, args.seeds + 1)) for speed in args.speeds]
-    text = f"{stamp}\n{measured.table(HEADING, rows)}"
+    text = measured.with_provenance(measured.table(HEADING, rows), stamp)
     print(text, end="")
     if args.write:
         measured.write(PAGE, COMMAND, text)

@@ -85,8 +85,9 @@ def main() -> None:
     results = roamcast.load(folder)
     description, tabulate = STUDIES[args.name]
     header, *rows = tabulate(results)
-    stamp += f"Each point has {count_seeds(results)} seeds.\n"
-    text = f"{stamp}\n![{description}]({figure})\n\n{measured.table(header, rows)}"
+    seeds = f"Each point has {count_seeds(results)} seeds."
+    text = f"{seeds}\n\n![{description}]({figure})\n\n{measured.table(header, rows)}"
+    text = measured.with_provenance(text, stamp)
     measured.write(pages.DOCS / PAGE, f"benchmarks/protocols/bench_studies.py {args.name}", text)
     if args.name == "pause-time":
         write_caption(args.name, description, results, sweep.cpu["total"] / 60)

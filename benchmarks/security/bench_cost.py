@@ -71,7 +71,7 @@ def main() -> None:
     stamp = measured.stamp()
     events = measured.table(EVENT_HEADING, map(event_row, PAYLOADS))
     runs = measured.table(RUN_HEADING, (run_row(*row) for row in product(SCENARIOS, PROTECTIONS)))
-    text = "\n".join([stamp, runs, events])
+    text = measured.with_provenance(f"{runs}\n{events}", stamp)
     print(text, end="")
     if args.write:
         measured.write(PAGE, COMMAND, text)

@@ -69,7 +69,8 @@ def main() -> int:
     with multiprocessing.Pool(args.cores, maxtasksperchild=1) as pool:  # a new process starts with empty caches
         rounds = pool.map(run, seeds, chunksize=1)
     by_role = ([entry for entry in rounds if entry.role == role] for role in fuzzer.ROLES)
-    text = f"{stamp}\n{HEADER}" + "".join(table_row(group) for group in by_role if group)
+    rows = [table_row(group) for group in by_role if group]
+    text = measured.with_provenance(HEADER + "".join(rows), stamp)
     print(text, end="")
     if args.write:
         measured.write(PAGE, COMMAND, text)

@@ -32,7 +32,8 @@ def render(data: Data, folder: Path) -> str:
     for part, samples in data.items():
         for stamp in dict.fromkeys(sample.stamp for sample in samples):
             stamps.setdefault(stamp.rstrip(".\n"), []).append(LABELS[part])
-    blocks = [f"{stamp} ({', '.join(parts)})." if len(stamps) > 1 else f"{stamp}." for stamp, parts in stamps.items()]
+    notes = [f"{stamp} ({', '.join(parts)})." if len(stamps) > 1 else f"{stamp}." for stamp, parts in stamps.items()]
+    blocks = []
     if missing := [LABELS[part] for part, samples in data.items() if not samples]:
         blocks.append(f"**Not measured yet:** {', '.join(missing)}.")
     protocols, systems = ({part: data[part] for part in parts if data[part]} for parts in (PROTOCOLS, SYSTEMS))
@@ -48,7 +49,8 @@ def render(data: Data, folder: Path) -> str:
         blocks += ["### Beside MQTT and Zenoh", _figure(systems, points, "scenario", folder, "system", lines=False)]
     heading = ["condition", "bound", "protocol", *METRICS.values(), "seeds"]
     measured.write_csv(folder / VALUES, heading, [*_results(protocols, CONDITIONS), *_results(systems, SCENARIOS)])
-    return "\n\n".join([*blocks, f"The figures' values are in [a table]({VALUES}).", *_validity(data)]) + "\n"
+    blocks += [f"The figures' values are in [a table]({VALUES}).", *_validity(data)]
+    return measured.with_provenance("\n\n".join(blocks), *notes)
 
 
 def _by_seed(samples: list[Sample], condition: str, metric: str) -> dict[int, float]:

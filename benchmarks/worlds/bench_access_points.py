@@ -106,7 +106,7 @@ def main() -> None:
         columns = [column([analyse_run(outs[name, seed]) for seed in seeds]) for name in SYSTEMS]
     rows = [[title, *(cells[title] for cells in columns)] for title in columns[0]]
     heading = [f"Means and ranges of {args.seeds} seeds", *(title for title, _ in SYSTEMS.values())]
-    text = f"{stamp}\n{measured.table(heading, rows)}"
+    text = measured.with_provenance(measured.table(heading, rows), stamp)
     print(text)
     if args.write:
         measured.write(ROOT / "docs/how-to/emulate/access-points.md", COMMAND, text)

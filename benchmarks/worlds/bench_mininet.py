@@ -52,7 +52,9 @@ def main() -> None:
         folder = Path(args.out or temporary).absolute()
         rows = [row(name, world, folder) for name in SCENARIOS for world in ("sim", "mininet")]
     if args.write:
-        measured.write(ROOT / "docs/results/worlds.md", COMMAND, f"{stamp}\n{measured.table(HEADING, rows)}")
+        measured.write(
+            ROOT / "docs/results/worlds.md", COMMAND, measured.with_provenance(measured.table(HEADING, rows), stamp)
+        )
 
 
 if __name__ == "__main__":

@@ -89,7 +89,8 @@ def main() -> None:
     which.add_argument("--write", action="store_true")
     which.add_argument("--seeds", type=int, default=5, help="fewer than the page has")
     args = parser.parse_args()
-    text = f"{measured.stamp()}\n{HEAD}\n{table(args.seeds)}\n"
+    stamp = measured.stamp()
+    text = measured.with_provenance(f"{HEAD}\n{table(args.seeds)}\n", stamp)
     print(text)
     if args.write:
         measured.write(PAGE, COMMAND, text)

@@ -25,7 +25,8 @@ def main() -> None:
     parser = argparse.ArgumentParser()
     parser.add_argument("--write", action="store_true")
     args = parser.parse_args()
-    text = f"{measured.stamp(load=False)}\n{HEAD}" + "".join(map(line, ROWS))
+    stamp = measured.stamp(load=False)
+    text = measured.with_provenance(HEAD + "".join(map(line, ROWS)), stamp)
     print(text, end="")
     if args.write:
         measured.write(PAGE, COMMAND, text)

@@ -74,7 +74,8 @@ def main() -> None:
     parser.add_argument("part", choices=("speed", "radios"))
     parser.add_argument("--write", action="store_true")
     args = parser.parse_args()
-    text = f"{measured.stamp(load=False)}\n"
+    stamp = measured.stamp(load=False)
+    text = ""
     if args.part == "speed":
         results = sweep("worlds")
         text += f"![Delivery, repairs and bytes per delivery against speed in three worlds]({FIGURE})\n\n"
@@ -85,6 +86,7 @@ def main() -> None:
     else:
         results = sweep("worlds-radios", settings=RADIOS, grid={"run.world": WORLDS}, seeds="1")
     text += table(results)
+    text = measured.with_provenance(text, stamp)
     print(text)
     if args.write:
         measured.write(PAGE, f"benchmarks/worlds/bench_worlds.py {args.part} --write", text)

@@ -103,4 +103,5 @@ def test_a_measured_block_names_the_command_that_writes_it():
     for page, (command, text) in parts:
         assert (ROOT / command.split()[0]).is_file(), page
         if page != "README.md":  # Its sentence links to the table that names the commit.
-            assert re.match(r"Measured \d{4}-\d\d-\d\d at commit \w+: Python ", text), f"{page}: {command}"
+            note = text.splitlines()[-2]
+            assert re.fullmatch(r"<small>Measured \d{4}-\d\d-\d\d at commit \w+: Python .*</small>", note), page

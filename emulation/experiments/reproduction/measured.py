@@ -1,7 +1,7 @@
 """Writing measurements into the documentation, with their provenance.
 
-A measured block lies between `<!-- measured: COMMAND -->` and `<!-- end -->`, and that command regenerates it. Its
-first line gives the date, the commit and the machine.
+A measured block lies between `<!-- measured: COMMAND -->` and `<!-- end -->`, and that command regenerates it. A
+small note at its end gives the date, the commit and the machine.
 """
 
 from __future__ import annotations
@@ -28,8 +28,19 @@ def stamp(load: bool = True) -> str:
     )
 
 
+def with_provenance(text: str, *stamps: str) -> str:
+    """Return Markdown `text` followed by each of the `stamps` as a note in small print."""
+    notes = [f"<small>{one.strip()}</small>" for one in stamps]
+    return "\n\n".join([text.strip("\n"), *notes]) + "\n"
+
+
 def begin(command: str) -> str:
     return f"<!-- measured: {command} -->\n"
+
+
+def block(command: str, text: str) -> str:
+    """Return a measured block. Blank lines keep its comments apart from the Markdown between them."""
+    return begin(command) + "\n" + text.strip("\n") + "\n\n" + END
 
 
 def write(page: Path, command: str, text: str) -> None:
@@ -38,7 +49,8 @@ def write(page: Path, command: str, text: str) -> None:
     if old.count(begin(command)) != 1:
         raise ValueError(f"{page.name} has not one part that begins with {begin(command).strip()}")
     before, _, rest = old.partition(begin(command))
-    page.write_text(before + begin(command) + text + "\n" + END + rest.partition(END)[2], encoding="utf-8")
+    after = rest.partition(END)[2]
+    page.write_text(before + block(command, text) + after, encoding="utf-8")
 
 
 def table(heading: Sequence[object], rows: Iterable[Sequence[object]]) -> str:

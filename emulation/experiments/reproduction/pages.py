@@ -28,12 +28,13 @@ def write(folder: Path, outcomes: Sequence[Outcome]) -> None:
     if missing := sum(len(findings.missing) for findings in evaluations):
         raise AnalysisError(f"{folder}: not written, because {missing} runs have failed")
     try:
-        measured.write(folder / "index.md", COMMAND, _stamps(evaluations) + _claims(evaluations))
+        claims = measured.with_provenance(_claims(evaluations), *_stamps(evaluations))
+        measured.write(folder / "index.md", COMMAND, claims)
         write_verdicts(folder / DATA, evaluations)
         for outcome in outcomes:
             findings = outcome.findings
             name = findings.evaluation.name
-            text = _stamps([findings]) + _details(findings)
+            text = measured.with_provenance(_details(findings), *_stamps([findings]))
             measured.write(folder / findings.evaluation.page, f"{COMMAND} ({name})", text)
             if savings := [judgment for judgment in findings.judgments if judgment.claim in SAVINGS]:
                 measured.write(folder.resolve().parents[1] / "README.md", COMMAND, _savings(savings))
@@ -45,9 +46,9 @@ def write(folder: Path, outcomes: Sequence[Outcome]) -> None:
         raise AnalysisError(f"--pages: {error}; give the folder docs/results of a checkout") from None
 
 
-def _stamps(evaluations: Sequence[Findings]) -> str:
+def _stamps(evaluations: Sequence[Findings]) -> list[str]:
     """Return a line for each date, commit and machine on which runs were made."""
-    return "".join(sorted({result["stamp"] for findings in evaluations for result in findings.results.values()}))
+    return sorted({result["stamp"] for findings in evaluations for result in findings.results.values()})
 
 
 def _savings(judgments: Sequence[Judgment]) -> str:
@@ -69,7 +70,6 @@ def _claims(evaluations: Sequence[Findings]) -> str:
     judgments = [judgment for findings in evaluations for judgment in findings.judgments]
     return "\n".join(
         [
-            "",
             measured.table(("Claim (section)", "Paper", "Ours", "Verdict"), rows),
             f"Verdicts: {count_verdicts(judgments)} ([data]({DATA})). {RULE}\n",
         ]

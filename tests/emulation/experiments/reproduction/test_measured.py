@@ -13,7 +13,7 @@ from roamcast.emulation.experiments.reproduction import measured
 
 
 def block(command, text):
-    return f"<!-- measured: {command} -->\n{text}\n<!-- end -->\n"
+    return f"<!-- measured: {command} -->\n\n{text}\n\n<!-- end -->\n"
 
 
 def test_only_the_block_of_the_command_is_replaced(tmp_path):
@@ -29,6 +29,11 @@ def test_a_page_needs_exactly_one_block_of_the_command(tmp_path, blocks):
     page.write_text(block("first", "old") * blocks)
     with pytest.raises(ValueError, match="page.md has not one part that begins with <!-- measured: first -->"):
         measured.write(page, "first", "new")
+
+
+def test_each_stamp_is_a_small_note_below_the_text():
+    text = measured.with_provenance("| hosts |\n", "Measured on Monday.\n", "Measured on Friday.\n")
+    assert text == "| hosts |\n\n<small>Measured on Monday.</small>\n\n<small>Measured on Friday.</small>\n"
 
 
 def test_a_table_is_markdown():

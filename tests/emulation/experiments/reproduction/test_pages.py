@@ -36,7 +36,9 @@ def test_the_pages_get_the_verdicts_and_causes_with_the_commit_of_the_runs(tmp_p
     pages.write(docs, [reproduce(tiny(), tmp_path / "out")])
     index, page = ((docs / f"{name}.md").read_text() for name in ("index", "dynamic-topology"))
     for text in (index, page):
-        assert re.fullmatch(r"before\n<!--.*?-->\nMeasured \S+ at commit 1111111:.*<!-- end -->\nafter\n", text, re.S)
+        assert re.fullmatch(
+            r"before\n<!--.*?-->\n.*<small>Measured \S+ at commit 1111111:.*<!-- end -->\nafter\n", text, re.S
+        )
         assert "stale" not in text
     assert re.search(r"\| It is cheap \(V\) \| under 1e\+06 \| strawman \S+ ± \S+ \(2 seeds\) \| agrees \|", index)
     assert re.findall(r"\*\*differs\*\* \(\[(\w+)", index) == ["cause", "open"]
@@ -84,7 +86,6 @@ def block_lines(page):
 def test_the_index_has_a_row_per_claim_and_links_each_disagreement_to_its_page(docs, outcome):
     pages.write(docs, [outcome])
     assert block_lines(docs / "index.md") == [
-        "Measured today.",
         "| Claim (section) | Paper | Ours | Verdict |",
         "| --- | --- | --- | --- |",
         "| **[Sums](sums.md)**, by Gauss |  |  |  |",
@@ -93,6 +94,7 @@ def test_the_index_has_a_row_per_claim_and_links_each_disagreement_to_its_page(d
         "| Large is cheap (2.3) | under 20 ms | cost 52 ± 2 ms (3 seeds) | **differs** ([cause](sums.md)) |",
         "| Large is dear (2.4) | over 90 ms | cost 52 ± 2 ms (3 seeds) | **differs** ([open](sums.md)) |",
         f"Verdicts: 1 agrees, 1 unsure, 2 differs ([data](data/papers.csv)). {RULE}",
+        "<small>Measured today.</small>",
     ]
     assert (docs / "data/papers.csv").read_text() == outcome.page.with_name("verdicts.csv").read_text()
 
@@ -102,7 +104,6 @@ def test_the_page_of_an_evaluation_has_its_tables_figures_and_causes(docs, outco
     outcome.page.with_name("figure-3.svg").write_text("<svg/>")
     pages.write(docs, [outcome])
     assert block_lines(docs / "sums.md") == [
-        "Measured today.",
         "6 runs took 1.0 CPU minutes.",
         "**Costs**",
         "|  | small | large | seeds |",
@@ -113,6 +114,7 @@ def test_the_page_of_an_evaluation_has_its_tables_figures_and_causes(docs, outco
         "- *Small costs ten:* **unsure**. Too few seeds.",
         "- *Large is cheap:* **differs**. Our links are slower.",
         "- *Large is dear:* **differs**. Open: we have not found the cause.",
+        "<small>Measured today.</small>",
     ]
     assert (docs / "figures/arithmetic/3.svg").read_text() == "<svg/>"
 

@@ -44,7 +44,7 @@ def test_the_claims_allow_the_published_ranges(evaluation):
 
 def test_an_evaluation_needs_as_many_runs_as_its_page_reports(evaluation):
     page = (RESULTS / evaluation.page).read_text(encoding="utf-8")
-    [reported] = re.findall(rf"\({evaluation.name}\) -->\n(?:Measured .*\n)+([\d,]+) runs took", page)
+    [reported] = re.findall(rf"\({evaluation.name}\) -->\n\n([\d,]+) runs took", page)
     assert f"{len(evaluation.required_runs()):,}" == reported
 
 
