@@ -2,9 +2,19 @@ site_name: Roamcast
 site_description: An emulator for publish-subscribe on mobile ad hoc networks
 use_directory_urls: false  # so that the built site also works from a folder, without a server
 theme:
-  name: readthedocs
-  highlightjs: false  # it would be loaded from the internet
-  navigation_depth: 2
+  name: material
+  font: false  # web fonts would be loaded from the internet
+  features: [navigation.tabs, navigation.tabs.sticky, navigation.sections, navigation.footer, content.code.copy]
+  icon: {logo: material/access-point-network}
+  palette:
+    - media: "(prefers-color-scheme: light)"
+      scheme: default
+      toggle: {icon: material/weather-night, name: Switch to dark mode}
+    - media: "(prefers-color-scheme: dark)"
+      scheme: slate
+      toggle: {icon: material/weather-sunny, name: Switch to light mode}
+plugins: [search, offline]
+hooks: [docs/_hooks/offline_search.py]
 extra_css: [style.css]
 exclude_docs: |
   _hooks/
@@ -15,7 +25,7 @@ validation:
   anchors: warn
 markdown_extensions:
   - admonition
-  - pymdownx.highlight: {noclasses: true}
+  - pymdownx.highlight
   - pymdownx.superfences
   - toc: {permalink: true}
 nav:
@@ -31,75 +41,70 @@ nav:
       - tutorials/field-test.md
       - tutorials/churn.md
       - tutorials/prophet.md
-  - Guides for simulation:
-      - how-to/simulate/scenarios.md
-      - how-to/simulate/traces.md
-      - how-to/simulate/workloads.md
-      - how-to/simulate/ns2.md
-      - how-to/simulate/partitions.md
-      - how-to/simulate/location.md
-      - how-to/simulate/obstacles.md
-      - how-to/simulate/sweeps.md
-      - how-to/simulate/compile.md
-      - how-to/simulate/plugins.md
-  - Guides for emulation:
-      - how-to/emulate/mininet.md
-      - how-to/emulate/access-points.md
-      - how-to/emulate/vagrant.md
-      - how-to/emulate/netns.md
-      - how-to/emulate/real-devices.md
-      - how-to/emulate/virtual-time.md
-      - how-to/emulate/middleware.md
-  - Guides for real hosts:
-      - how-to/deploy/real-radios.md
-      - how-to/deploy/clients.md
-      - how-to/deploy/mqtt.md
-      - how-to/deploy/status.md
-      - how-to/deploy/live-map.md
-      - how-to/deploy/without-cables.md
-      - how-to/deploy/replay-a-walk.md
-      - how-to/deploy/desk-replay.md
-      - how-to/deploy/gateway.md
-      - how-to/deploy/fixed-networks.md
-  - Guides for analysis:
-      - how-to/analyse/analysis.md
-      - how-to/analyse/captures.md
-      - how-to/analyse/clusters.md
+  - Guides:
+      - Simulation:
+          - how-to/simulate/scenarios.md
+          - how-to/simulate/traces.md
+          - how-to/simulate/workloads.md
+          - how-to/simulate/ns2.md
+          - how-to/simulate/partitions.md
+          - how-to/simulate/location.md
+          - how-to/simulate/obstacles.md
+          - how-to/simulate/sweeps.md
+          - how-to/simulate/compile.md
+          - how-to/simulate/plugins.md
+      - Emulation:
+          - how-to/emulate/mininet.md
+          - how-to/emulate/access-points.md
+          - how-to/emulate/vagrant.md
+          - how-to/emulate/netns.md
+          - how-to/emulate/real-devices.md
+          - how-to/emulate/virtual-time.md
+          - how-to/emulate/middleware.md
+      - Real hosts:
+          - how-to/deploy/real-radios.md
+          - how-to/deploy/clients.md
+          - how-to/deploy/mqtt.md
+          - how-to/deploy/status.md
+          - how-to/deploy/live-map.md
+          - how-to/deploy/without-cables.md
+          - how-to/deploy/replay-a-walk.md
+          - how-to/deploy/desk-replay.md
+          - how-to/deploy/gateway.md
+          - how-to/deploy/fixed-networks.md
+      - Analysis:
+          - how-to/analyse/analysis.md
+          - how-to/analyse/captures.md
+          - how-to/analyse/clusters.md
   - Concepts:
-      - concepts/delivery.md
-      - concepts/worlds.md
-      - concepts/radio.md
-      - concepts/mobility.md
-      - concepts/protocols.md
-      - concepts/shortest-path.md
-      - concepts/mpl.md
-      - concepts/adaptive.md
-      - concepts/mesh.md
-      - concepts/baselines.md
-      - concepts/congestion.md
-      - concepts/guarantees.md
-      - concepts/recovery.md
-      - concepts/roaming.md
-      - concepts/stabilization.md
-      - concepts/exchange.md
-      - concepts/optimization.md
-      - concepts/clocks.md
+      - Routing:
+          - concepts/protocols.md
+          - concepts/roaming.md
+          - concepts/recovery.md
+          - concepts/adaptive.md
+          - concepts/shortest-path.md
+          - concepts/baselines.md
+          - concepts/congestion.md
+          - concepts/guarantees.md
+      - Experiments:
+          - concepts/delivery.md
+          - concepts/worlds.md
+          - concepts/radio.md
+          - concepts/mobility.md
+          - concepts/clocks.md
       - security.md
   - Results:
-      - results/index.md
+      - Overview: results/index.md
       - results/which-protocol.md
+      - results/dynamic-topology.md
       - results/studies.md
       - results/tree.md
       - results/radio.md
       - results/ns2.md
       - results/worlds.md
       - results/performance.md
-      - results/dynamic-topology.md
-      - results/epidemic.md
-      - results/self-stabilizing.md
-      - results/exchange.md
-      - results/errata.md
   - Reference:
+      - reference/glossary.md
       - reference/commands.md
       - reference/scenario.md
       - reference/node-settings.md
@@ -117,15 +122,29 @@ nav:
       - reference/metrics.md
       - reference/tables.md
       - reference/records.md
+      - reference/messages.md
       - reference/api.md
       - reference/strategies.md
       - reference/control-protocol.md
-      - reference/glossary.md
       - reference/papers.md
   - Development:
       - development/design.md
       - development/testing.md
       - development/extending.md
-      - development/recovery-budget.md
-      - development/durable-subscriptions.md
-      - development/loop-freedom.md
+  - Appendix:
+      - Overview: appendix.md
+      - Protocols of single papers:
+          - concepts/mpl.md
+          - concepts/mesh.md
+          - concepts/exchange.md
+          - concepts/optimization.md
+          - concepts/stabilization.md
+      - Evaluations of single papers:
+          - results/epidemic.md
+          - results/exchange.md
+          - results/self-stabilizing.md
+          - results/errata.md
+      - Design notes:
+          - development/recovery-budget.md
+          - development/durable-subscriptions.md
+          - development/loop-freedom.md

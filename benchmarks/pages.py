@@ -2,7 +2,7 @@
 
     python -m benchmarks.pages [NAME ...]
 
-A name is a key of TUTORIALS in tests/support/pages.py, or `screenshot`. The default is all of them.
+A name is a key of TUTORIALS in tests/support/pages.py, `prophet` or `screenshot`. The default is all of them.
 Simulation is deterministic, so the numbers change only with the code. `screenshot` writes both pictures, and
 needs Chromium and its driver. The tutorial mininet-wifi needs Mininet-WiFi.
 """
@@ -21,7 +21,7 @@ from pathlib import Path
 
 from benchmarks import measured
 from tests.support import pages
-from tests.support.command import ROOT, here
+from tests.support.command import ENVIRONMENT, ROOT, here
 
 PICTURE = pages.DOCS / "report.webp"
 WINDOW, WIDTH = (1180, 1490), 860  # pixels: of the browser, and of the picture
@@ -90,16 +90,29 @@ def write_tutorial(name: str, folder: Path) -> None:
         shutil.copyfile(next(folder.glob(f"studies/*/{figure}")), page.with_name(figure))
 
 
+def prophet_figure(folder: Path) -> None:
+    """Save the figure of the PRoPHET tutorial. The plug-in is loaded from its file, so nothing is installed."""
+    example = pages.DOCS / "examples/prophet"
+    environment = ENVIRONMENT | {"ROAMCAST_ROUTING_PLUGINS": str(example / "roamcast_prophet.py")}
+    sweep = ["sweep", str(example / "study.toml"), "--out", "study"]
+    plot = ["plot", "study", "--x", "node.parameters.beta", "--metric", "ratio"]
+    for arguments in (sweep, plot):
+        subprocess.run([sys.executable, "-m", "roamcast.cli", *arguments], cwd=folder, env=environment, check=True)
+    shutil.copyfile(folder / "study/figure-ratio.svg", pages.DOCS / "tutorials/prophet-ratio.svg")
+
+
 def main() -> None:
     os.environ["COLUMNS"] = "130"  # a wider table would not fit the page
     with tempfile.TemporaryDirectory() as temporary:  # Spark keeps the first tutorial's folder as its working directory
-        for name in sys.argv[1:] or (*pages.TUTORIALS, "screenshot"):
+        for name in sys.argv[1:] or (*pages.TUTORIALS, "prophet", "screenshot"):
             folder = Path(temporary, name)
             folder.mkdir()
             if name == "screenshot":
                 here("run", ROOT / "topologies/park-30.toml", "--out", "run", cwd=folder).check_returncode()
                 picture(folder / "run/report.html", folder)
                 animation(folder / "run/report.html", folder)
+            elif name == "prophet":
+                prophet_figure(folder)
             else:
                 write_tutorial(name, folder)
 

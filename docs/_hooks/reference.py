@@ -73,6 +73,25 @@ INHERITED = {"Client": [BaseClient], "MeshStrategy": [MeshForwarding]}  # base c
 NOT_CONSTRUCTED = {"Results", "BaseStrategy", "MeshStrategy", "SubscriptionStrategy", "Subscribers", "Adapter"}
 WITHOUT_MEMBERS = {"AsyncClient", "NodeConfig", "ScenarioError"}  # theirs repeat those of Client, or are internal
 PROPHET = "roamcast_prophet.py"
+MESSAGE_FAMILIES = {
+    "neighbors": "Nodes find their radio neighbors with periodic broadcasts, the *beacons*, and attach reports to them.",
+    "links": "These messages carry others over the *channel*, the reliable connection between two tree neighbors.",
+    "tree": (
+        "These messages build and [repair the tree](../concepts/protocols.md#the-tree). An ordinary repair uses PROBE, "
+        "LEAVE, RREQ, RREP, JOIN, GRANT, ACTIVATE and REPLACED. An *orphan* is a node that has lost its parent, and a "
+        "*fragment* is the part of the tree below it."
+    ),
+    "subscriptions": "These messages fill the routing tables. SUB and UNSUB are the common ones.",
+    "reconcile": (
+        "These messages [update the routing tables](../concepts/protocols.md#reconciliation) after a repair. The *old "
+        "ends* are the brokers at the lost link, and the *new ends* are those at the link that replaces it."
+    ),
+    "events": "These messages carry the published events.",
+    "recovery": "These messages [fetch events that were missed](../concepts/recovery.md).",
+    "clients": "A *device*, which runs a [roaming client](../concepts/roaming.md), exchanges these with its broker.",
+    "handoff": "Brokers exchange these messages when a device [moves between them](../concepts/roaming.md#handoff).",
+    "exchange": "These messages [replace a tree link that still works](../concepts/exchange.md).",
+}
 _BOUNDS = {"minimum": "≥", "exclusiveMinimum": ">", "maximum": "≤", "exclusiveMaximum": "<"}
 _TYPES = {"array": "list", "object": "table", "null": ""}
 
@@ -353,6 +372,17 @@ def _records() -> Iterator[str]:
         yield _table("Field | Type | Unit", ((field.name, f"`{field.type}`", field.unit) for field in fields))
 
 
+def _messages() -> Iterator[str]:
+    """Yield a table for each family of messages. Raises KeyError for a family without an introduction."""
+    families: dict[str, list[tuple[str, str]]] = {family: [] for family in MESSAGE_FAMILIES}
+    for name, message in sorted(schema.messages().items()):
+        families[message.family].append((name, _prose(message.doc)))
+    for family, rows in families.items():
+        yield f"## {family}"
+        yield MESSAGE_FAMILIES[family]
+        yield _table("Message | Meaning", rows)
+
+
 def _sentence(text: str) -> str:
     return f"{text[0].upper()}{text[1:].rstrip('.')}."
 
@@ -406,6 +436,7 @@ GENERATORS = {
     "metrics": _metrics,
     "tables": _tables,
     "records": _records,
+    "messages": _messages,
     "formats": _formats,
     "warnings": lambda: [
         _table(

@@ -6,6 +6,7 @@ import pytest
 
 import roamcast
 from roamcast.cli import main
+from roamcast.node import schema
 from roamcast.topologies.scenario.scenario import Scenario
 from roamcast.topologies.scenario.schema import distributions
 from tests.support import pages
@@ -46,6 +47,11 @@ def test_every_command_and_public_name_has_a_section():
     ] == []
     missing = [name for name in roamcast.__all__ if f"### roamcast.{name}\n" not in pages.read("reference/api.md")]
     assert missing == ["__version__"]
+
+
+def test_every_message_type_has_a_row():
+    page = pages.read("reference/messages.md")
+    assert [name for name in schema.messages() if f"\n| `{name}` | " not in page] == []
 
 
 def test_every_table_of_a_scenario_is_listed():
