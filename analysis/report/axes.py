@@ -10,7 +10,7 @@ import pandas as pd
 
 from roamcast.analysis.comparison import repetitions
 from roamcast.analysis.comparison.groups import Runs, factors, group_runs, partition, resolve_keys
-from roamcast.analysis.definitions.registry import BY_KEY, find_metric
+from roamcast.analysis.definitions.registry import find_metric
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.metrics.bins import AXIS_LABELS
 from roamcast.analysis.report import key_labels
@@ -59,8 +59,6 @@ def chart_bins(
     runs: Runs, bins: pd.DataFrame, metric: str, over: str, by: Sequence[str], against: str | None, styles: RunStyles
 ) -> Chart:
     """Return a metric against the dimension `over`, from its rows of the view `delivery_bins`. Raises AnalysisError."""
-    if metric not in (metrics := [name for name in bins if name in BY_KEY and (name != "goodput" or over == "time")]):
-        raise AnalysisError(f"{metric}: not available over {over}; give one of {', '.join(metrics)}")
     if bins["low"].isna().all():
         raise AnalysisError(f"{over}: no expected delivery of these runs has a value for it; choose another dimension")
     runs = repetitions.pool_files(runs, by)
