@@ -4,7 +4,7 @@ use_directory_urls: false  # so that the built site also works from a folder, wi
 theme:
   name: material
   font: false  # web fonts would be loaded from the internet
-  features: [navigation.tabs, navigation.tabs.sticky, navigation.sections, navigation.footer, content.code.copy]
+  features: [navigation.tabs, navigation.tabs.sticky, navigation.sections, navigation.footer, toc.integrate, content.code.copy]
   icon: {logo: material/access-point-network}
   palette:
     - media: "(prefers-color-scheme: light)"
@@ -74,6 +74,7 @@ nav:
           - how-to/deploy/fixed-networks.md
       - Analysis:
           - how-to/analyse/analysis.md
+          - how-to/analyse/warehouses.md
           - how-to/analyse/captures.md
           - how-to/analyse/clusters.md
   - Concepts:

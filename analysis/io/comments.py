@@ -11,7 +11,7 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 
 from roamcast.analysis.io import records
-from roamcast.analysis.io.schema import RECORD_HEADER, TABLES, record_fields
+from roamcast.analysis.io.schema import RECORD_HEADER, RUN_TABLES, TABLES, record_fields
 
 RUN_ID_COMMENT = "the run, which has one row in `runs`"
 # Spark stores its schema under this key of a file's metadata, and prefers that schema to Parquet's own when it reads.
@@ -48,7 +48,7 @@ def table_comments(table: str, names: Iterable[str]) -> dict[str, str]:
     for name in names:
         if name in known:
             comments[name] = known[name]
-        elif table == "runs":
+        elif table in RUN_TABLES:
             comments[name] = metric_comment(name) or "a setting of the run; see the reference of scenario keys"
     return comments
 
