@@ -24,35 +24,43 @@ from tests.support import pages
 from tests.support.command import ENVIRONMENT, ROOT, here
 
 PICTURE = pages.DOCS / "report.webp"
-WINDOW, WIDTH = (1180, 1490), 860  # pixels: of the browser, and of the picture
+WINDOW = (1366, 768)  # pixels, of a small laptop
+# The quick start explains these parts of the report, by their numbers.
+ANNOTATED = ("header nav", ".cards", "#map", ".timeline", ".side")
+ANNOTATE = """
+arguments[0].forEach((selector, index) => {
+  const box = document.querySelector(selector).getBoundingClientRect();
+  const frame = document.createElement("div");
+  frame.style = `position: absolute; z-index: 2; left: ${box.left - 5}px; top: ${box.top - 3}px;
+    width: ${box.width + 10}px; height: ${box.height + 6}px; border: 2px solid #111; border-radius: 8px`;
+  const number = document.createElement("b");
+  number.textContent = index + 1;
+  number.style = `position: absolute; ${index ? "left" : "right"}: ${index ? -20 : -34}px; top: calc(50% - 14px);
+    width: 28px; border-radius: 50%; background: #111; color: white; font-size: 17px; line-height: 28px;
+    text-align: center`;
+  frame.append(number);
+  document.body.append(frame);
+});
+"""
 MAP = pages.DOCS / "map.webp"
-MAP_WINDOW = (1280, 1300)  # pixels; the player draws its largest map in a window of this height
+MAP_WINDOW = (1400, 1300)  # pixels; the player draws its largest map in a window of this height
 MAP_TIMES = range(7000, 13000, 125)  # in the player's unit of 0.01 s
 FRAME_DURATION = 125  # ms, which gives the player's default speed
 
 
 def picture(report: Path, folder: Path) -> None:
-    """Save a screenshot of the top of a report."""
+    """Save a screenshot of a report's first screen, with a numbered frame around each of the ANNOTATED parts."""
     from PIL import Image
 
-    shot = folder / "report.png"
-    subprocess.run(
-        [
-            "chromium",
-            "--headless",
-            "--no-sandbox",
-            "--disable-gpu",
-            "--hide-scrollbars",
-            f"--window-size={WINDOW[0]},{WINDOW[1] + 10}",
-            "--virtual-time-budget=4000",
-            f"--screenshot={shot}",
-            report.as_uri(),
-        ],
-        check=True,
-        capture_output=True,
-    )
-    image = Image.open(shot).convert("RGB").crop((0, 0, *WINDOW))
-    image.resize((WIDTH, WINDOW[1] * WIDTH // WINDOW[0]), Image.Resampling.LANCZOS).save(PICTURE, quality=90, method=6)
+    from tests.analysis.support.browser import chromium, set_viewport
+
+    with chromium(folder / "profile", folder) as browser:
+        set_viewport(browser, *WINDOW)
+        browser.execute_cdp_cmd("Emulation.setScrollbarsHidden", {"hidden": True})
+        browser.get(report.as_uri())
+        browser.execute_script(ANNOTATE, ANNOTATED)
+        screenshot = browser.get_screenshot_as_png()
+    Image.open(io.BytesIO(screenshot)).convert("RGB").save(PICTURE, quality=90, method=6)
 
 
 def animation(report: Path, folder: Path) -> None:

@@ -193,6 +193,8 @@ def check_runs(runs: Runs) -> list[Diagnostic]:
             if item.code != "unused-key" or not _is_used_elsewhere(item.key, runs):
                 by_code[item.code][item].append(run)
     diagnostics = []
+    if departures := by_code.pop("left-tree", None):
+        diagnostics.append(_summarize_departures(departures, len(runs)))
     for code, items in by_code.items():
         for item, affected in list(items.items())[:MAX_REPEATS]:
             where = f"{affected[0]} and {len(affected) - 1} more" if affected[1:] else str(affected[0])
@@ -204,6 +206,14 @@ def check_runs(runs: Runs) -> list[Diagnostic]:
         listed = ", ".join(f"{version} ({run})" for version, run in versions.items())
         diagnostics.append(Diagnostic("mixed-runs", "", f"the runs were made by different versions: {listed}"))
     return diagnostics
+
+
+def _summarize_departures(departures: dict[Diagnostic, list[RunSummary]], run_count: int) -> Diagnostic:
+    """Return one note for all runs that left the tree, because their own notes differ only in times and hosts."""
+    count = sum(map(len, departures.values()))
+    example, (run, *_) = next(iter(departures.items()))
+    message = f"{count} of {run_count} runs gave up the tree. With seed {run.seed}, for example, {example.message}"
+    return replace(example, message=message)
 
 
 def _is_used_elsewhere(key: str, runs: Runs) -> bool:

@@ -153,7 +153,6 @@ def _loss_metric(reason: str, description: str) -> Metric:
         description,
         shown="some",
         compared=True,
-        plain=True,
     )
 
 
@@ -189,20 +188,18 @@ def _level(signals: Signals, percent: int) -> float:
 
 METRICS: list[Metric] = [
     Metric("expected", "Delivery", "expected", "count", NEITHER, of(Delivered, lambda f: f.expected),
-           "event-subscriber pairs whose hosts stayed up", compared=True),
+           "pairs of an event and a subscriber whose host stayed up", compared=True),
     Metric("delivered", "Delivery", "delivered in time", "count", HIGHER,
-           of(Delivered, lambda f: f.delivered), "expected pairs whose client received the event by the deadline",
-           plain=True),
+           of(Delivered, lambda f: f.delivered), "pairs in which the event arrived by the deadline"),
     Metric("ratio", "Delivery", "packet delivery ratio", "share", HIGHER,
            of(Delivered, lambda f: share(f.delivered, f.expected)),
-           "share of expected pairs delivered in time", compared=True, by_seed=True, plain=True),
+           "share of expected pairs delivered in time", compared=True, by_seed=True),
     Metric("bound", "Delivery", "physical bound", "share", NEITHER,
-           of(Delivered, lambda f: share(f.reachable, f.expected)), "a path over space and time existed",
-           compared=True, by_seed=True),
+           of(Delivered, lambda f: share(f.reachable, f.expected)),
+           "share that the radio links allowed any protocol to deliver", compared=True, by_seed=True),
     Metric("ratio_to_bound", "Delivery", "ratio to the bound", "share", HIGHER,
            of(Delivered, lambda f: share(f.delivered, f.reachable)),
-           "pairs delivered in time, divided by the pairs within the physical bound", compared=True, by_seed=True,
-           plain=True),
+           "pairs delivered in time, divided by those within the bound", compared=True, by_seed=True),
     Metric("expected_all", "Delivery", "expected, all", "count", NEITHER, of(AllPairs, lambda f: f.pairs),
            "event-subscriber pairs, including those whose host was down"),
     Metric("ratio_all", "Delivery", "ratio, all subscribers", "share", HIGHER,
@@ -249,7 +246,7 @@ METRICS: list[Metric] = [
            "of the events published in a host's first second back", shown="known", compared=True),
 
     Metric("latency_mean", "Latency", "mean end-to-end delay", "seconds", LOWER, of(Flows, lambda f: f.delay),
-           "mean time from publication to delivery, for deliveries in time", compared=True, plain=True),
+           "time from publication to delivery, for deliveries in time", compared=True),
     Metric("latency_median", "Latency", "median", "seconds", LOWER,
            of(Delivered, lambda f: percentile(f.latency, 50)),
            "time from publication to delivery, for deliveries in time", compared=True, by_seed=True,
@@ -291,8 +288,8 @@ METRICS: list[Metric] = [
            of(Ordered, lambda f: f.recovered), "those of them that backfill or recovery brought late", shown="some"),
 
     Metric("airtime_per_delivery", "Overhead", "airtime per delivery", "seconds", LOWER,
-           of(Airtime, lambda f: share(f.total, f.deliveries)), "all frames, with retries and ACK frames",
-           shown="known", compared=True),
+           of(Airtime, lambda f: share(f.total, f.deliveries)),
+           "time that radios transmitted, with retries and acknowledgements", shown="known", compared=True),
     # Das, Perkins and Royer, "Performance comparison of two on-demand routing protocols for ad hoc networks", 2000.
     Metric("routing_load", "Overhead", "normalized routing load", "number", LOWER,
            of(Sent, lambda f: share(f.control, f.deliveries)), "packets without an event, per delivery",
@@ -303,13 +300,12 @@ METRICS: list[Metric] = [
            plain=True),
     Metric("bytes_per_delivery", "Overhead", "bytes per delivery", "bytes", LOWER,
            of(Sent, _bytes_per_delivery),
-           "bytes sent per delivery to a host other than the publisher's", compared=True,
-           plain=True),
+           "bytes sent per delivery to a host other than the publisher's", compared=True),
     *(_family_metric(family, "messages", "number", _messages_per_delivery) for family in FAMILIES),
     *(_family_metric(family, "bytes", "bytes", _bytes_per_delivery) for family in FAMILIES),
     Metric("normalized_cost", "Overhead", "normalized cost", "number", LOWER,
-           of(Cost, lambda f: f.normalized), "table II: subscriptions, reconciliation, misrouted events",
-           shown="known"),
+           of(Cost, lambda f: f.normalized),
+           "subscriptions, reconciliation and misrouted events, weighted as by Cugola et al.", shown="known"),
     Metric("cost_per_loss", "Overhead", "normalized cost per lost link", "number", LOWER,
            of(Cost, lambda f: share(f.normalized, f.lost_links)), "the cost divided by tree links lost",
            shown="known"),
@@ -358,7 +354,7 @@ METRICS: list[Metric] = [
            of(Roaming, lambda f: len(f.attachments)), "times a roaming client attached to a broker",
            shown="known"),
     Metric("roam_moves", "Roaming", "handoffs", "count", NEITHER, of(Roaming, lambda f: len(f.moves)),
-           "a client moved from one broker to another", shown="known"),
+           "times a roaming client moved from one broker to another", shown="known"),
     Metric("roam_away", "Roaming", "without a broker, median", "seconds", LOWER,
            of(Roaming, lambda f: float(f.attachments["detached_seconds"].dropna().median())),
            "time detached before each attachment except the first", shown="known"),
@@ -427,7 +423,7 @@ METRICS: list[Metric] = [
            "hosts that left the tree during the measured window", shown="some"),
 
     Metric("repairs", "Tree", "repairs", "count", NEITHER, of(Repairs, lambda f: f.joined),
-           "a host lost its parent, and joined a tree again", shown="known", compared=True),
+           "times a host lost its link toward the root, and found a new one", shown="known", compared=True),
     Metric("seeking_median", "Tree", "seeking, median", "seconds", LOWER,
            of(Tree, lambda f: percentile(f.seeking, 50)), "time from noticing the loss to joining", shown="known",
            compared=True),
@@ -624,4 +620,4 @@ def compute_metrics(*facts: object, unknown: Collection[type] = ()) -> dict[str,
 
 
 SAFETY = [metric.key for metric in METRICS if metric.section == "Correctness"]
-UNSAFE = "safety (nothing twice, unpublished, unsubscribed) is VIOLATED"
+UNSAFE = "safety is VIOLATED"

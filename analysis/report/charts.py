@@ -30,10 +30,10 @@ from roamcast.analysis.report.text import format_seconds
 
 WIDTH = 5.4  # inches
 MAX_MESSAGE_TYPES = 12
-_PLACEHOLDERS = {
-    name: f"#0a010{index}" for index, name in enumerate(("ink", "faint", "rule", "main", "bound", "warm", "bad"))
-}
-INK, FAINT, GRID, MAIN, BOUND, WARM, BAD = _PLACEHOLDERS.values()
+# templates/report.css says what each color means.
+_COLORS = ("ink", "faint", "rule", "main", "bound", "warm", "bad", "good")
+_PLACEHOLDERS = {name: f"#0a010{index}" for index, name in enumerate(_COLORS)}
+INK, FAINT, GRID, TREE, RADIO, REPAIR, LOSS, DELIVERY = _PLACEHOLDERS.values()
 _QUANTILES = np.arange(101) / 100
 _GUIDE: dict[str, Any] = {"color": FAINT, "linewidth": 0.8, "linestyle": (0, (3, 3))}
 _STYLE: dict[Any, Any] = {
@@ -84,8 +84,8 @@ def delivery_over_time(bins: pd.DataFrame, width: float, window: tuple[float, fl
     with _axes("published at (s)") as axes:
         if bound_name:
             bound = _steps(counts["reachable"] / counts["expected"], width)
-            axes.plot(*bound, color=BOUND, label=bound_name, linewidth=1.4)
-        _plot_shares(axes, *_steps(counts["delivered"] / counts["expected"], width), MAIN, "delivered in time")
+            axes.plot(*bound, color=RADIO, label=bound_name, linewidth=1.4)
+        _plot_shares(axes, *_steps(counts["delivered"] / counts["expected"], width), DELIVERY, "delivered in time")
         axes.set_xlim(window)
         _legend(axes)
         data = counts.reset_index(names="published_from_s")
@@ -97,7 +97,7 @@ def latency(percentiles: np.ndarray) -> Chart:
     unit, scale = ("s", 1) if percentiles[95] >= 10 else ("ms", 1000)
     values = np.maximum(percentiles, 1e-5) * scale
     with _axes(f"latency ({unit})") as axes:
-        _plot_shares(axes, values, _QUANTILES, MAIN)
+        _plot_shares(axes, values, _QUANTILES, DELIVERY)
         if values[-1] / values[1] > 50:
             axes.set_xscale("log")
             axes.xaxis.set_major_formatter("{x:g}")
@@ -106,7 +106,7 @@ def latency(percentiles: np.ndarray) -> Chart:
         for percent in (50, 95):
             point = (values[percent], percent / 100)
             axes.axhline(point[1], **_GUIDE)
-            axes.plot(*point, "o", color=MAIN, markersize=5)
+            axes.plot(*point, "o", color=DELIVERY, markersize=5)
             fits = axes.xaxis.get_transform().transform([point[0]])[0] < low + 0.8 * (high - low)
             offset, alignment = ((8, -13), "left") if fits else ((-8, 4), "right")
             label = f"{percent} %: {format_seconds(percentiles[percent])}"
@@ -119,7 +119,7 @@ def hops(counts: pd.DataFrame) -> Chart:
     """Draw the number of deliveries (`expected`) by `hops`."""
     data = {"hops": counts["hops"].astype(int), "deliveries": counts["expected"].astype(int)}
     with _axes("hops", "deliveries") as axes:
-        axes.bar(data["hops"], data["deliveries"], color=MAIN)
+        axes.bar(data["hops"], data["deliveries"], color=DELIVERY)
         for axis in (axes.xaxis, axes.yaxis):
             axis.set_major_locator(MaxNLocator(6, integer=True, min_n_ticks=1))
         axes.grid(axis="x", visible=False)
@@ -130,15 +130,15 @@ def losses(reasons: pd.DataFrame) -> Chart:
     """Draw the number of lost pairs (`expected`) by `reason`."""
     counts = reasons.groupby("reason")["expected"].sum().sort_values(ascending=False)
     with _axes("pairs not delivered in time", rows=[name.replace("_", " ") for name in counts.index]) as axes:
-        _plot_bars(axes, counts, [BOUND if name == "partitioned" else WARM for name in counts.index])
+        _plot_bars(axes, counts, LOSS)
         return _export(axes, "Pairs not delivered in time, by reason", counts.reset_index(name="pairs"))
 
 
 def overhead(sent: pd.DataFrame) -> Chart:
     """Draw the `bytes` by message `type`, given in descending order."""
     top = sent.loc[sent["bytes"] > 0, ["type", "bytes"]].head(MAX_MESSAGE_TYPES).astype({"bytes": int})
-    with _axes("sent in the run (kB)", rows=list(top["type"])) as axes:
-        _plot_bars(axes, top["bytes"] / 1000, [MAIN])
+    with _axes("sent (kB)", rows=list(top["type"])) as axes:
+        _plot_bars(axes, top["bytes"] / 1000, RADIO)
         return _export(axes, "Bytes sent in the run by message type", top)
 
 
@@ -148,32 +148,32 @@ def fragments(samples: pd.DataFrame, radio_known: bool) -> Chart:
     highest = counts.max(axis=1)
     limit = axis_limit(highest.to_numpy(float))
     with _axes("time (s)") as axes:
-        for column, label, color in zip(counts, ("tree fragments", "radio partitions"), (WARM, BOUND)):
+        for column, label, color in zip(counts, ("tree fragments", "radio partitions"), (TREE, RADIO)):
             axes.step(counts.index, counts[column], where="mid", color=color, label=label, linewidth=1.5)
         axes.set(ylim=(0, limit), xlim=(0, counts.index[-1]))
         axes.yaxis.set_major_locator(MaxNLocator(6, integer=True))
         if limit is not None:
-            _note_clipping(axes, f"above: up to {highest.max():,.0f}, at {highest.idxmax():.0f} s")
+            _note_clipping(axes, f"The peak of {highest.max():,.0f} at {highest.idxmax():.0f} s")
         _legend(axes)
         return _export(axes, "Tree fragments over time", counts.reset_index(names="t_s"))
 
 
 def seeking_times(percentiles: np.ndarray) -> Chart:
     """Draw the distribution of the time from detecting a lost link to joining, from its percentiles in seconds."""
-    with _axes("from noticing the loss to joining (s)") as axes:
-        _plot_shares(axes, percentiles, _QUANTILES, WARM)
+    with _axes("time since the break was noticed (s)") as axes:
+        _plot_shares(axes, percentiles, _QUANTILES, REPAIR)
         axes.set_xlim(left=0)
         if percentiles[-1] > 4 * percentiles[95]:
             axes.set_xlim(right=2 * percentiles[95])
-            _note_clipping(axes, f"at the right: up to {format_seconds(percentiles[-1])}")
+            _note_clipping(axes, f"The longest, {format_seconds(percentiles[-1])},")
         data = {"percentile": range(101), "seconds": percentiles}
         return _export(axes, "Cumulative distribution of the seeking time", data)
 
 
 def outages(durations: np.ndarray, survival: np.ndarray) -> Chart:
     """Draw the share of outages that have ended, given ascending durations in seconds and their survival function."""
-    with _axes("from the loss to one tree again (s)") as axes:
-        _plot_shares(axes, np.repeat([0, *durations], 2)[1:], 1 - np.repeat([1, *survival], 2)[:-1], WARM)
+    with _axes("time since the link broke (s)") as axes:
+        _plot_shares(axes, np.repeat([0, *durations], 2)[1:], 1 - np.repeat([1, *survival], 2)[:-1], REPAIR)
         axes.axvline(2.0, **_GUIDE)
         if durations[-1] > 60:
             axes.set_xscale("symlog", linthresh=10)
@@ -186,7 +186,7 @@ def outages(durations: np.ndarray, survival: np.ndarray) -> Chart:
 def loss_by_distance(bins: pd.DataFrame) -> Chart:
     """Draw `LinkLoss.by_distance`."""
     with _axes("distance (m)", "beacons lost") as axes:
-        axes.bar(bins["from_m"], bins["loss"], 0.94 * (bins["to_m"] - bins["from_m"]), align="edge", color=WARM)
+        axes.bar(bins["from_m"], bins["loss"], 0.94 * (bins["to_m"] - bins["from_m"]), align="edge", color=LOSS)
         _percent_axis(axes, 1.0)
         axes.set_xlim(left=0)
         axes.grid(axis="x", visible=False)
@@ -195,7 +195,7 @@ def loss_by_distance(bins: pd.DataFrame) -> Chart:
 
 def channel_load(series: pd.DataFrame, width: float) -> Chart:
     """Draw the load columns of `channel.channel_series`."""
-    lines = {"load_max": ("busiest host", WARM), "load_mean": ("mean over hosts", MAIN)}
+    lines = {"load_max": ("busiest host", INK), "load_mean": ("mean over hosts", RADIO)}
     data = series[list(lines)]
     with _axes("time (s)") as axes:
         for column, (label, color) in lines.items():
@@ -212,11 +212,13 @@ def queueing(series: pd.DataFrame, width: float) -> Chart:
     drops = series.filter(like="_drops")
     factor, unit = (1000, "ms") if waits.max(axis=None) < 1 else (1, "s")
     with _axes("time (s)", f"longest wait ({unit})") as axes:
-        for column, label, color in (("radio_wait_s", "in a radio", WARM), ("node_wait_s", "in a node", MAIN)):
+        for column, label, color in (("radio_wait_s", "in a radio", RADIO), ("node_wait_s", "in a node", INK)):
             if column in waits:
                 axes.plot(*_steps(waits[column] * factor, width), color=color, label=label, linewidth=1.4)
         if len(starts := series.index[drops.any(axis=1)]):
-            axes.plot(starts + width / 2, [0] * len(starts), "x", color=BAD, label="drops", markersize=5, clip_on=False)
+            axes.plot(
+                starts + width / 2, [0] * len(starts), "x", color=LOSS, label="drops", markersize=5, clip_on=False
+            )
         axes.set(xmargin=0, ylim=(0, None))
         _legend(axes)
         return _export(axes, "Queueing delay over time", waits.join(drops).reset_index(names="from_s"))
@@ -340,8 +342,8 @@ def _plot_shares(axes: Axes, x: np.ndarray, shares: np.ndarray, color: str, labe
     _percent_axis(axes)
 
 
-def _plot_bars(axes: Axes, values: pd.Series, colors: list[str]) -> None:
-    bars = axes.barh(range(len(values)), values.to_numpy(float), height=0.7, color=colors)
+def _plot_bars(axes: Axes, values: pd.Series, color: str) -> None:
+    bars = axes.barh(range(len(values)), values.to_numpy(float), height=0.7, color=color)
     axes.bar_label(bars, fmt="{:,.0f}", padding=4, fontsize=9)
     axes.set_xmargin(0.18)
 
@@ -363,8 +365,8 @@ def _legend(axes: Axes) -> None:
     figure.subplots_adjust(top=1 - (0.3 + extra) / figure.get_figheight())
 
 
-def _note_clipping(axes: Axes, text: str) -> None:
-    axes.text(0.99, 0.04, f"cut off {text}", transform=axes.transAxes, ha="right", fontsize=9, color=FAINT)
+def _note_clipping(axes: Axes, subject: str) -> None:
+    axes.text(0.99, 0.04, f"{subject} is off the scale.", transform=axes.transAxes, ha="right", fontsize=9, color=FAINT)
 
 
 def _steps(values: pd.Series, width: float) -> tuple[np.ndarray, np.ndarray]:

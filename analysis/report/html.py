@@ -20,7 +20,9 @@ from roamcast.analysis.report.channel import channel_series
 from roamcast.analysis.report.link_loss import link_loss
 from roamcast.analysis.report.map import playback_data
 from roamcast.analysis.report.page import format_cell, render_page
-from roamcast.analysis.report.text import OBSERVED_BOUND, Summary
+from roamcast.analysis.report.repair_costs import repair_costs
+from roamcast.analysis.report.sequence_diagrams import message_meaning
+from roamcast.analysis.report.text import OBSERVED_BOUND, SAFETY_HOLDS, Summary
 from roamcast.node.schema import record_values
 
 if TYPE_CHECKING:
@@ -84,15 +86,17 @@ def render(result: RunResult, activities: Activities | None = None) -> str:
         episodes=result.episodes,
         suppliers=recovery.by_supplier(result.recoveries),
         samples=len(within(result.shape, run.window)),
-        repairs=result.repairs.to_dict("records"),
+        searches=result.repairs.to_dict("records"),
+        repair_costs=repair_costs(result),
         lost_links=result.links.lost,
-        links_gained=result.links.gained,
         traffic=overhead.totals(result.sums),
         message_types=_overhead_rows(result, result.sent),
         families=_overhead_rows(result, families.sort_values("bytes", ascending=False)),
         drops=overhead.drops(result.sums).to_dict("records"),
         energy=result.energy.nlargest(MAX_ROWS, "energy").to_dict("records") if len(result.energy) else [],
         codes=record_values,
+        message_meaning=message_meaning,
+        safety_holds=SAFETY_HOLDS,
         headline=run_details.headline(run),
         provenance=run_details.provenance(run),
         sections=sections,

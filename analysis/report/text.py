@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from roamcast.analysis.comparison.confidence import Estimate, estimate
+from roamcast.analysis.definitions.reasons import WITHOUT_RADIO
 from roamcast.analysis.definitions.registry import BUILTIN_METRICS, FORMS, METRICS, SAFETY, Metric, with_counters
 from roamcast.analysis.io.catalog import flatten
 from roamcast.analysis.report.setup_labels import setup_labels
@@ -32,6 +33,8 @@ CHURN_HEADLINE = ("host_churn", "link_churn", "return_wait_median", "return_rati
 MAX_LOSS_ROWS = 3
 MAX_BRIEF_FLOWS = 5  # The brief table leaves a longer list of flows to the full one.
 OBSERVED_BOUND = "observed bound"
+SAFETY_HOLDS = "Safety holds: no event was delivered twice, without being published, or without a subscription."
+SAFETY_VIOLATED = "Safety is VIOLATED: the rows under Correctness count the wrong deliveries."
 Row = tuple[str, str, str, str]  # section, label, value, explanation
 
 
@@ -155,7 +158,16 @@ class Summary(Mapping[str, float]):
         value = self.estimate(metric.key)
         if metric.key == "bound" and has_observed_bound(self.diagnostics):
             metric = replace(metric, label=OBSERVED_BOUND, description="from the contacts that the nodes observed")
+        if metric.section == "Lost":
+            metric = replace(metric, description=self._loss_description(metric))
         return metric.section, metric.label, format_estimate(value, metric.form), self._explanation(metric, value)
+
+    def _loss_description(self, metric: Metric) -> str:
+        """Return the main clause of a loss reason's description. Without radio links, some reasons say less."""
+        description = metric.description
+        if math.isnan(self.get("bound", math.nan)):
+            description = WITHOUT_RADIO.get(metric.key.removeprefix("lost_"), description)
+        return description.partition(";")[0]
 
     def _explanation(self, metric: Metric, value: Estimate) -> str:
         """Runs without a value are often the worst ones, so the row says when the mean omits some."""
@@ -185,10 +197,10 @@ class Summary(Mapping[str, float]):
         if self.flows and (has_few_flows or not brief):
             lines += _under_heading("By flow", align(self.flows))
         lines += _under_heading("Routing", self.routing)
-        verdict = "holds" if self.correct else "VIOLATED, see the report"
-        lines.append(f"{'Verdict':<12} safety (nothing twice, unpublished, unsubscribed) {verdict}")
+        lines.append(f"{'Verdict':<12} {SAFETY_HOLDS if self.correct else SAFETY_VIOLATED}")
         if misordered := [n["misordered"] for n in self.numbers if not math.isnan(n.get("misordered", math.nan))]:
-            lines.append(f"{'':<12} order (node.order) {'VIOLATED, see the report' if any(misordered) else 'holds'}")
+            verdict = "is VIOLATED; the report has examples" if any(misordered) else "holds"
+            lines.append(f"{'':<12} The order that node.order asks for {verdict}.")
         lines += [
             f"{head:<12} NOT VALID, the numbers reflect the machine: {reason}"
             for head, reason in zip(["Validity", *[""] * len(self.invalid)], self.invalid, strict=False)

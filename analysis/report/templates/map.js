@@ -9,11 +9,9 @@
   const clients = new Set(data.clients); // roaming ones
   const real = new Set(data.real); // real devices among emulated hosts
   const AREA_TIME = 300; // how long an event's destination stays visible
-  // After Okabe and Ito: colorblind-safe, on light and dark backgrounds.
-  const COLORS = ["#2f7fc1", "#e08214", "#1b9e77", "#c85a9a", "#b8860b", "#7b68c8", "#d1495b", "#4aa3a2"];
-  const preferredColor = new Map(); // by leader; the larger fragment wins a conflict
-  for (let k = 2; k < data.leaders.length; k += 4)
-    if (!preferredColor.has(data.leaders[k])) preferredColor.set(data.leaders[k], preferredColor.size % COLORS.length);
+  const MIN_HEIGHT = 260; // pixels, like the next two
+  const MAX_HEIGHT = 800;
+  const BOTTOM_MARGIN = 18; // between the timeline and the window's edge
 
   function positionAt(host, t) {
     const points = data.waypoints[host];
@@ -72,30 +70,26 @@
     return inside;
   }
 
-  // Color each fragment by the leader that most of its members name, or else by its lowest id.
-  function fragmentColors(fragment, leader) {
-    const members = new Map();
-    fragment.forEach((f, host) => (members.has(f) ? members.get(f).push(host) : members.set(f, [host])));
-    const color = new Map();
-    const taken = new Set();
-    const large = [...members].filter(([, group]) => group.length > 1).sort((a, b) => b[1].length - a[1].length);
-    const selected = large.map(([f, group]) => {
-      const votes = new Map();
-      for (const host of group) if (leader[host] >= 0) votes.set(leader[host], (votes.get(leader[host]) || 0) + 1);
-      return [f, votes.size ? [...votes].sort((a, b) => b[1] - a[1])[0][0] : group[0]];
-    });
-    for (const [f, name] of selected) {
-      let k = preferredColor.get(name) ?? name % COLORS.length;
-      if (taken.has(k)) k = [...COLORS.keys()].find((c) => !taken.has(c)) ?? k;
-      taken.add(k);
-      color.set(f, COLORS[k]);
-    }
-    return color;
+  // Return the color of each fragment that has a link. The largest one counts as the tree, and the others as cut off.
+  function fragmentColors(fragment) {
+    const sizes = new Map();
+    for (const f of fragment) sizes.set(f, (sizes.get(f) ?? 0) + 1);
+    const largestFirst = [...sizes].filter(([, size]) => size > 1).sort((a, b) => b[1] - a[1]);
+    return new Map(largestFirst.map(([f], rank) => [f, rank === 0 ? theme.main : theme.fragment]));
+  }
+
+  // Return the map's height in pixels, at which it fits the first screen together with the timeline below it.
+  function fittingHeight() {
+    const box = canvas.getBoundingClientRect();
+    const above = box.top + window.scrollY;
+    const below = canvas.parentElement.getBoundingClientRect().bottom - box.bottom;
+    const room = window.innerHeight - above - below - BOTTOM_MARGIN;
+    return Math.round(Math.max(MIN_HEIGHT, Math.min(room, box.width, MAX_HEIGHT)));
   }
 
   function draw() {
     const [left, bottom, right, top] = data.box;
-    const { ctx, width, height } = resetCanvas(canvas, Math.max(0.45, Math.min(1, (top - bottom) / (right - left))));
+    const { ctx, width, height } = resetCanvas(canvas, fittingHeight());
     const margin = 22;
     const footer = 22; // room for the scale
     const zoom = Math.min((width - 2 * margin) / (right - left), (height - 2 * margin - footer) / (top - bottom));
@@ -113,7 +107,7 @@
     const [radio, tree] = links.map((edges) => edges.filter(isVisible));
     const [partition, fragment] = links.map(components); // a host without a position still connects others
     const { leader, repairing } = treeStateAt(t);
-    const color = fragmentColors(fragment, leader);
+    const color = fragmentColors(fragment);
     const line = (edges) => {
       ctx.beginPath();
       for (const [i, j] of edges) {
@@ -133,7 +127,7 @@
         parts.has(p) ? parts.get(p).push(edge) : parts.set(p, [edge]);
       });
       ctx.strokeStyle = theme.partition;
-      ctx.lineWidth = 34;
+      ctx.lineWidth = Math.min(34, height / 15);
       for (const edges of parts.values()) line(edges);
     }
     drawBackground(
@@ -156,13 +150,13 @@
       line(tree.filter(([i]) => fragment[i] === f));
     }
     if (!player.selection && $("show-events").checked) drawEvents(ctx, pixels);
-    ctx.strokeStyle = theme.warm; // above the events, which would hide a busy client's attachment
+    ctx.strokeStyle = theme.client; // above the events, which would hide a busy client's attachment
     ctx.lineWidth = 3;
     line(linksAt(data.attachments ?? [], t).filter(isVisible));
     ctx.globalAlpha = 1;
     if (player.selection) player.drawSelection(ctx, pixels);
     if (!data.schematic) drawScale(ctx, zoom * 10, Math.max(margin, x0), height - 12, width - 2 * Math.max(margin, x0));
-    const size = Math.max(4, Math.min(8, 60 / Math.sqrt(hosts)));
+    const size = Math.max(4, Math.min(8, height / 65, 60 / Math.sqrt(hosts)));
     ctx.font = "600 11px system-ui, sans-serif";
     ctx.textAlign = "center";
     pixels.forEach((p, h) => {
@@ -171,7 +165,8 @@
       ctx.beginPath();
       if (broadcasting[h]) ctx.rect(p[0] - size, p[1] - size, 2 * size, 2 * size);
       else if (clients.has(h)) diamond(ctx, p, size + 1);
-      else ctx.arc(...p, leads ? size + 2 : size, 0, 2 * Math.PI);
+      else if (leads) star(ctx, p, size + 7);
+      else ctx.arc(...p, size, 0, 2 * Math.PI);
       if (!up[h]) {
         ctx.strokeStyle = theme.alone;
         ctx.lineWidth = 1;
@@ -179,25 +174,18 @@
         ctx.stroke();
         ctx.setLineDash([]);
       } else {
-        const alone = clients.has(h) ? theme.warm : data.treeless ? theme.main : theme.alone;
-        ctx.fillStyle = broadcasting[h] ? theme.ink : color.get(fragment[h]) || alone;
+        const alone = clients.has(h) ? theme.client : theme.alone;
+        ctx.fillStyle = broadcasting[h] ? theme.alone : color.get(fragment[h]) || alone;
         ctx.fill();
         ctx.strokeStyle = theme["host-edge"];
         ctx.lineWidth = 1.5;
         ctx.stroke();
       }
       if (real.has(h)) {
-        const half = size + 10; // clears the rings of a leader
+        const half = size + 10; // clears the star of a leader
         ctx.strokeStyle = theme.ink;
         ctx.lineWidth = 2;
         ctx.strokeRect(p[0] - half, p[1] - half, 2 * half, 2 * half);
-      }
-      if (leads) {
-        ctx.beginPath();
-        ctx.arc(...p, size + 6, 0, 2 * Math.PI);
-        ctx.strokeStyle = theme.ink;
-        ctx.lineWidth = 2;
-        ctx.stroke();
       }
       if (up[h] && repairing[h]) {
         ctx.beginPath();
@@ -212,7 +200,7 @@
         const name = `${data.names[h] ?? h}${real.has(h) ? " (real)" : ""}`;
         const half = ctx.measureText(name).width / 2 + 3; // keeps the label inside the map
         const x = Math.max(half, Math.min(width - half, p[0]));
-        const y = Math.max(12, p[1] - size - (real.has(h) ? 15 : 8));
+        const y = Math.max(12, p[1] - size - (real.has(h) ? 15 : leads ? 10 : 6));
         ctx.lineWidth = 3;
         ctx.strokeStyle = theme["host-edge"];
         ctx.strokeText(name, x, y);
@@ -310,12 +298,12 @@
     ctx.textAlign = "center";
     ctx.lineWidth = 1.5;
     const subscribed = data.areas.filter(([, , up, down]) => up <= t && t < down);
-    paint(subscribed, theme.good, [6, 5], "subscribed by");
+    paint(subscribed, theme.faint, [6, 5], "subscribed by");
     const destinations = Object.entries(data.events)
       .filter(([id, event]) => (player.selection ? id === player.selection.event : t < event.t / 100 + AREA_TIME))
       .filter(([, event]) => event.area && (player.selection || event.t / 100 <= t))
       .map(([, event]) => [event.area, event.source]);
-    paint(destinations, theme.warm, [], "event from");
+    paint(destinations, theme.ink, [], "event from");
     ctx.restore();
   }
 
@@ -377,21 +365,34 @@
     ctx.stroke();
   }
 
+  // Draw a hop as an arrowhead, which leaves the link its color. It stops short of the hosts, which would hide it.
   function drawHop(ctx, near, far, move, t) {
-    const fraction = move.until > move.from ? Math.min(1, (t - move.from) / (move.until - move.from)) : 1;
-    const [x, y] = [near[0] + fraction * (far[0] - near[0]), near[1] + fraction * (far[1] - near[1])];
-    ctx.strokeStyle = ctx.fillStyle = theme.ink;
-    ctx.lineWidth = 2;
+    const progress = move.until > move.from ? Math.min(1, (t - move.from) / (move.until - move.from)) : 1;
+    const share = 0.2 + 0.45 * progress;
+    const [dx, dy] = [far[0] - near[0], far[1] - near[1]];
+    ctx.save();
+    ctx.translate(near[0] + share * dx, near[1] + share * dy);
+    ctx.rotate(Math.atan2(dy, dx));
     ctx.beginPath();
-    ctx.moveTo(...near);
-    ctx.lineTo(x, y);
-    ctx.stroke();
-    ctx.beginPath();
-    ctx.arc(x, y, 4.5, 0, 2 * Math.PI);
-    ctx.fill();
+    ctx.moveTo(5, 0);
+    ctx.lineTo(-4, 4.5);
+    ctx.lineTo(-4, -4.5);
+    ctx.closePath();
     ctx.strokeStyle = theme["host-edge"];
-    ctx.lineWidth = 1.5;
+    ctx.lineWidth = 2;
     ctx.stroke();
+    ctx.fillStyle = theme.ink;
+    ctx.fill();
+    ctx.restore();
+  }
+
+  function star(ctx, [x, y], radius) {
+    for (let corner = 0; corner < 10; corner++) {
+      const distance = corner % 2 ? radius / 2 : radius;
+      const angle = (corner * Math.PI) / 5;
+      ctx.lineTo(x + distance * Math.sin(angle), y - distance * Math.cos(angle));
+    }
+    ctx.closePath();
   }
 
   function diamond(ctx, [x, y], radius) {

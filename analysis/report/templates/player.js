@@ -30,18 +30,18 @@ const player = (() => {
       "good",
       "building",
       "terrain",
+      "fragment",
+      "client",
     ])
       theme[name] = style.getPropertyValue("--" + name).trim();
   };
 
-  // Size and clear a canvas, and return its context in CSS pixels. `ratio` is height / width, within the window.
-  function resetCanvas(element, ratio) {
+  // Size and clear a canvas, and return its context in CSS pixels. Without a `wantedHeight`, the style sheet sets it.
+  function resetCanvas(element, wantedHeight) {
     const scale = window.devicePixelRatio || 1;
+    if (wantedHeight) element.style.height = wantedHeight + "px";
     const width = element.clientWidth;
-    const height = ratio
-      ? Math.min(Math.round(width * ratio), Math.round(Math.max(320, Math.min(720, window.innerHeight * 0.64))))
-      : element.clientHeight;
-    if (ratio) element.style.height = height + "px";
+    const height = wantedHeight ?? element.clientHeight;
     if (element.width !== Math.round(width * scale) || element.height !== Math.round(height * scale)) {
       element.width = Math.round(width * scale);
       element.height = Math.round(height * scale);

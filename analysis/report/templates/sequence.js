@@ -8,8 +8,10 @@
   const MAX_COLUMN = 210;
   const CHARACTER = 6.6; // an estimate of its mean width
   const CAPTION =
-    "Rows are in order of time, and not to scale. A cross marks a message that was not received. " +
+    "Time runs downward, and is not to scale. The hosts at the lost link and at the new link come first, in bold. " +
+    "A cross marks a message that was not received, and bold messages change subscriptions. " +
     "Beacons, acknowledgements and new events are left out.";
+  const typeOf = (label) => label.split(" ")[0];
 
   function svg(tag, attributes, ...children) {
     const node = document.createElementNS("http://www.w3.org/2000/svg", tag);
@@ -19,7 +21,7 @@
   }
 
   // Return a diagram's heading, which stays visible, and its body.
-  function drawDiagram({ hosts, steps }, room) {
+  function drawDiagram({ hosts, principals, steps }, room) {
     const narrowest = 16 + CHARACTER * Math.max(2, ...hosts.map((host) => name(host).length));
     const column = Math.max(narrowest, Math.min(MAX_COLUMN, (room - GUTTER) / hosts.length));
     const width = Math.max(room, GUTTER + column * hosts.length);
@@ -56,14 +58,29 @@
       const kind = !received ? "note" : /^(UN)?SUB/.test(text) ? "message subscription" : "message";
       const time = (t / 10).toLocaleString("en", { minimumFractionDigits: 1, maximumFractionDigits: 1 });
       const content = received ? arrow(y, text, host, received, missed) : note(y, `${name(host)} ${text}`, host);
+      if (received) content.push(svg("title", {}, data.meanings[typeOf(text)]));
       return svg("g", { class: kind }, svg("text", { class: "time", x: GUTTER - 12, y: y + 2 }, time), ...content);
     });
     const lifelines = hosts.map((host) => svg("path", { class: "lifeline", d: `M${x(host)} 0V${height}` }));
-    const names = hosts.map((host) => svg("text", { x: x(host), y: 17 }, name(host)));
+    const names = hosts.map((host, index) =>
+      svg("text", { class: index < principals ? "principal" : "", x: x(host), y: 17 }, name(host)),
+    );
     return [
       svg("svg", { class: "hosts", width, height: 26 }, svg("text", { class: "time", x: GUTTER - 12, y: 17 }, "ms"), ...names),
       svg("svg", { width, height, role: "img", "aria-label": "Sequence diagram" }, ...lifelines, ...rows),
     ];
+  }
+
+  // Return a list that explains the diagram's message types, in the order of their first use.
+  function explainMessages({ steps }) {
+    const arrows = steps.filter(([, , , received]) => received);
+    const list = element("dl");
+    list.id = "message-types";
+    list.tabIndex = 0;
+    list.setAttribute("aria-label", "The message types of this diagram");
+    for (const type of new Set(arrows.map(([, label]) => typeOf(data.labels[label]))))
+      list.append(element("dt", type), element("dd", data.meanings[type]));
+    return list;
   }
 
   // Show the diagram of a mark below the timeline, or hide it if there is none.
@@ -72,14 +89,20 @@
     panel.hidden = !diagram;
     if (!diagram) return;
     const { facts, events, omitted, caption } = diagram;
-    const summary = element("p", facts.map((fact) => fact.join(": ")).join(" · "), "hint");
+    const table = element("table");
+    table.insertRow().append(...facts.map(([label]) => element("th", label)));
+    table.insertRow().append(...facts.map(([, value]) => element("td", value)));
+    const summary = element("div", undefined, "wide");
+    summary.append(table);
     const frame = element("div", undefined, "frame");
     frame.tabIndex = 0;
     const rest = omitted ? ` ${omitted} more rows are left out; roamcast explain RUN ${mark.id} shows all.` : "";
     const list = element("ul");
     list.append(...events.map((text) => element("li", text)));
     const heading = element("h3", `Sequence diagram of ${mark.kind} ${mark.number}: ${mark.title}`);
-    panel.replaceChildren(heading, summary, frame, element("p", (caption ?? CAPTION) + rest, "hint"), list);
+    const body = element("div", undefined, "body");
+    body.append(frame, explainMessages(diagram));
+    panel.replaceChildren(heading, summary, body, element("p", (caption ?? CAPTION) + rest, "hint"), list);
     frame.append(...drawDiagram(diagram, frame.clientWidth - 16)); // leaves room for a scrollbar
   };
   window.addEventListener("resize", () => player.showSequence(player.selection));

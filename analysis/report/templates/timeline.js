@@ -36,16 +36,17 @@
       });
       ctx.stroke();
     };
-    curve(fragments, theme.warm, 1.3);
+    curve(fragments, theme.main, 1.3);
     curve(partitions, theme.bound, 1.6);
     if (data.shapeLimit !== null) {
       ctx.font = "11px system-ui, sans-serif";
       ctx.fillStyle = theme.faint;
-      ctx.textAlign = "left";
+      ctx.textAlign = "right";
       ctx.lineWidth = 4;
       ctx.strokeStyle = theme["host-edge"];
-      ctx.strokeText(`cut off above: up to ${all}`, 8, 11);
-      ctx.fillText(`cut off above: up to ${all}`, 8, 11);
+      const note = `The peak of ${all} is off the scale.`;
+      ctx.strokeText(note, width - 4, 9);
+      ctx.fillText(note, width - 4, 9);
     }
     cursor(ctx, width, height);
   }
@@ -62,7 +63,7 @@
     cursor(ctx, width, height);
     if (player.selection && pairs.includes(player.selection)) {
       const x = toPixel(player.selection.t / 100, width);
-      ctx.fillStyle = player.selection.reason ? theme.bad : theme.ink;
+      ctx.fillStyle = color;
       ctx.fillRect(x - 1.5, 0, 3, height);
       ctx.beginPath();
       ctx.moveTo(x - 6, 0);
@@ -221,15 +222,29 @@
     return row;
   }
 
-  for (const { name: reason, count } of data.reasons) {
+  // If a table names the repair, turn that name into a button that shows the repair.
+  function linkTableRow(mark) {
+    const cell = document.querySelector(`td[data-mark="${mark.id}"]`);
+    if (!cell) return;
+    const button = element("button", cell.textContent, "link");
+    button.type = "button";
+    button.addEventListener("click", () => {
+      $("playback").scrollIntoView();
+      select(mark);
+    });
+    cell.replaceChildren(button);
+  }
+
+  for (const { name: reason, count, meaning } of data.reasons) {
     const losses = data.losses.filter((loss) => loss.reason === reason);
-    makeLane(reason.replaceAll("_", " "), losses, count, reason === "partitioned" ? "bound" : "warm");
+    makeLane(`lost: ${reason.replaceAll("_", " ")}`, losses, count, "bad").parentElement.title = meaning;
   }
   const slowByTime = [...data.slow].sort((a, b) => a.t - b.t);
-  if (data.slow.length) makeLane("slowest", slowByTime, data.slow.length, "main");
+  if (data.slow.length) makeLane("slowest deliveries", slowByTime, data.slow.length, "good");
   for (const [kind, { marks, count }] of Object.entries(data.replacements)) {
     for (const mark of marks) Object.assign(mark, { kind, id: `${kind}-${mark.number}` });
-    makeLane(`${kind}s`, marks, count, "good").id = `${kind}s`;
+    makeLane(`${kind}s`, marks, count, "warm").id = `${kind}s`;
+    for (const mark of marks) linkTableRow(mark);
   }
   $("next-slow").disabled = !data.slow.length;
   $("next-slow").addEventListener("click", () =>

@@ -107,8 +107,8 @@
   function drawReplacement(ctx, pixels) {
     const [host, peer] = player.selection.old;
     failedHop(ctx, pixels[host], pixels[peer], 3.5);
-    stroke(ctx, (player.selection.new ?? []).map((end) => pixels[end]), theme.good, 5);
-    ring(ctx, pixels[host], 17, theme.ink);
+    stroke(ctx, (player.selection.new ?? []).map((end) => pixels[end]), theme.warm, 5);
+    ring(ctx, pixels[host], 17, theme.warm);
   }
 
   // Draw the selected event: all of it in a still picture, and during the playback what has happened so far.
@@ -120,7 +120,7 @@
     if (highlighted !== null) {
       ctx.globalAlpha = 0.35;
       const { sender, receptions } = sent[highlighted];
-      for (const { host } of receptions) stroke(ctx, [pixels[sender], pixels[host]], theme.main, 14);
+      for (const { host } of receptions) stroke(ctx, [pixels[sender], pixels[host]], theme.bound, 14);
       ctx.globalAlpha = 1;
     }
     if (path && near !== null) stroke(ctx, path.slice(path.indexOf(far)).map((h) => pixels[h]), theme.bad, 2, [2, 6]);
@@ -130,14 +130,14 @@
     }
     for (const { start, sender, host, interferer } of failures) {
       if (start > now) continue;
-      if (interferer !== null) stroke(ctx, [pixels[interferer], pixels[host]], theme.warm, 3, [1, 6]);
+      if (interferer !== null) stroke(ctx, [pixels[interferer], pixels[host]], theme.bound, 3, [1, 6]);
       failedHop(ctx, pixels[sender], pixels[host], 2);
     }
     if (near !== null && now === Infinity) failedHop(ctx, pixels[near], pixels[far], 3.5);
     for (let k = 0; k < deliveries.length; k += 2)
       if (deliveries[k] <= now) ring(ctx, pixels[deliveries[k + 1]], 12, theme.good);
     ring(ctx, pixels[source], 17, theme.ink);
-    ring(ctx, pixels[node], 17, reason === null ? theme.main : theme.bad, [5, 4]);
+    ring(ctx, pixels[node], 17, reason === null ? theme.good : theme.bad, [5, 4]);
   }
 
   // ---- the list

@@ -77,8 +77,9 @@ def test_the_output_has_no_tree_section(flooded):
     assert not [row for row in summary.rows() if row[0] == "Tree" or row[1].startswith("normalized cost")]
     assert "beyond the bound" in summary.table()
     report = render(flooded)
-    assert "<h2>The tree</h2>" not in report
-    assert "<h2>Overhead</h2>" in report
+    assert 'id="tree"' not in report
+    assert "#reconciliation" not in report
+    assert '<h2 id="overhead">' in report
 
 
 def test_duplicates_are_unknown(flooded):

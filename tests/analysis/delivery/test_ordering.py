@@ -110,7 +110,7 @@ def answer_before_question(tmp_path, order):
 def test_a_violation_reaches_the_verdict_the_report_and_a_table(tmp_path):
     result, table, page = answer_before_question(tmp_path, "causal")
     reported = "event 0.1.1 at client app of host 2, t = 5.000 s, came after 1.1.1"
-    assert "order (node.order) VIOLATED" in table
+    assert "node.order asks for is VIOLATED" in table
     assert reported in table
     assert reported in page
     rows = result.tables.read("misordered").to_pandas()
@@ -121,7 +121,7 @@ def test_a_violation_reaches_the_verdict_the_report_and_a_table(tmp_path):
 def test_a_causal_violation_still_satisfies_fifo_order(tmp_path):
     result, table, page = answer_before_question(tmp_path, "fifo")
     assert (result.numbers["order_checked"], result.numbers["misordered"]) == (5, 0)
-    assert "order (node.order) holds" in table
+    assert "node.order asks for holds" in table
     assert "FIFO-publisher order, and it holds" in page
 
 
@@ -129,7 +129,7 @@ def test_a_causal_violation_still_satisfies_fifo_order(tmp_path):
 def test_no_verdict_without_a_check(tmp_path):
     result, table, page = answer_before_question(tmp_path, "none")
     assert math.isnan(result.numbers["misordered"])
-    assert "order (node.order)" not in table
+    assert "node.order asks for" not in table
     assert 'id="order"' not in page
 
 

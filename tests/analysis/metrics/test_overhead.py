@@ -54,7 +54,8 @@ def test_the_cost_of_a_run(tmp_path):
     assert result.numbers["misrouted_share"] == 0.5
     assert math.isnan(result.numbers["airtime_share"])  # there are no records from the medium
     report = render(result)
-    assert "20.00 in all, 10.00 per tree link lost" in report
+    assert "In all</td><td>20.00</td>" in report
+    assert "Per tree link lost</td><td>10.00</td>" in report
     assert "normalized cost per lost link" in Summary.of_run(result).table()
     assert "Radio traffic was not recorded" in report
 

@@ -107,5 +107,5 @@ def test_normal_protocol_events_are_metrics(result):
 def test_the_report_shows_the_warnings_after_the_headline_numbers(result):
     page = html.render(result)
     assert all(f"<li>{warning}</li>" in unescape(page) for warning in result.diagnostics)
-    parts = ['class="cards"', 'bad" id="outcome"><strong>The disk filled up', 'id="warnings"', "<h2>Delivery"]
+    parts = ['class="cards"', 'bad" id="outcome"><strong>The disk filled up', 'id="warnings"', '<h2 id="delivery"']
     assert sorted(parts, key=page.index) == parts

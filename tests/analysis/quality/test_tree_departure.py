@@ -7,6 +7,7 @@ from html import unescape
 import pandas as pd
 import pytest
 
+from roamcast import api
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.pipeline.streaming import MetricsCollector
 from roamcast.analysis.quality.tree_departure import check_tree_departure
@@ -39,6 +40,19 @@ def test_the_summary_and_the_report_say_it_without_a_warning(tmp_path):
     assert f"Routing      {SENTENCE}" in summary.table(brief=True).splitlines()
     assert summary.table().count(SENTENCE) == 1
     assert f"Routing: {SENTENCE}." in unescape(html.render(result))
+
+
+@pytest.mark.extended
+def test_several_seeds_share_one_line(tmp_path):
+    for seed in (1, 2, 3):
+        log = Log(3, 30.0, deadline=5.0)
+        log.scenario["run"]["seed"] = seed
+        log.up(*range(3))
+        if seed > 1:
+            log.add(2, 10.0 + seed, "mode_changed", mode="broadcast", cause="breaks", neighbor=None)
+        analyse_run(log.write(tmp_path / f"seed-{seed}"))
+    [line] = api.load(sorted(tmp_path.iterdir())).summary().routing
+    assert line.startswith("2 of 3 runs gave up the tree. With seed 2, for example, the network left the tree at 12 s")
 
 
 @pytest.mark.extended

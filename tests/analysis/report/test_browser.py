@@ -17,7 +17,7 @@ from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.sequences.diagram import Arrow, build_diagrams
 from roamcast.analysis.sequences.replacements import History, find_replacements
 from roamcast.analysis.tracing.trace import read_trace
-from tests.analysis.support.browser import chromium
+from tests.analysis.support.browser import chromium, set_viewport
 from tests.analysis.support.rundirs import network
 from tests.analysis.support.simulated import BREAK, handoff, link_break, lossy_flood
 from tests.support.command import here
@@ -176,10 +176,12 @@ def test_the_numbers_on_the_page_match_the_tables(browser, report, outcomes, los
     *names, slowest, repairs = [
         lane.find_element(By.CLASS_NAME, "lane-name").text.split("\n") for lane in lanes(browser)
     ]
-    assert slowest == ["slowest", "30"]
+    assert slowest == ["slowest deliveries", "30"]
     assert repairs == ["repairs", f"{pd.read_parquet(report.parent / 'tables/runs')['repairs'][0]:.0f}"]
     assert len(lost) > 10
-    assert {name.replace(" ", "_"): int(n) for name, n in names} == lost["reason"].value_counts().to_dict()
+    assert {name.removeprefix("lost: ").replace(" ", "_"): int(n) for name, n in names} == lost[
+        "reason"
+    ].value_counts().to_dict()
     charts = {
         figure.get_dom_attribute("data-name"): pd.read_csv(
             io.StringIO(json.loads(figure.find_element(By.TAG_NAME, "script").get_attribute("textContent")))
@@ -204,7 +206,7 @@ def test_a_mark_on_the_time_line_shows_where_an_event_ended(browser, lost):
     with_hop = lost[lost["near"].notna()]
     loss = with_hop.iloc[len(with_hop) // 2]
     canvas = next(
-        lane for lane in lanes(browser) if lane.text.startswith(loss["reason"].replace("_", " "))
+        lane for lane in lanes(browser) if lane.text.startswith("lost: " + loss["reason"].replace("_", " "))
     ).find_element(By.TAG_NAME, "canvas")
     before = picture(browser)
     at = loss["published"] / 60.0 - 0.5  # as a fraction of the width, from the center
@@ -226,9 +228,9 @@ def test_a_mark_on_the_time_line_shows_where_an_event_ended(browser, lost):
 def test_losses_can_be_selected_with_the_keyboard(browser, lost):
     reason = lost["reason"].value_counts().index[0]
     same_reason = lost[lost["reason"] == reason]
-    canvas = next(lane for lane in lanes(browser) if lane.text.startswith(reason.replace("_", " "))).find_element(
-        By.TAG_NAME, "canvas"
-    )
+    canvas = next(
+        lane for lane in lanes(browser) if lane.text.startswith("lost: " + reason.replace("_", " "))
+    ).find_element(By.TAG_NAME, "canvas")
     canvas.send_keys(Keys.HOME)
     events = [card(browser)["event"]]
     for _ in range(3):
@@ -275,7 +277,7 @@ def test_a_chart_is_saved_as_a_standalone_svg(browser, downloads):
         time.sleep(0.1)
     text = file.read_text()
     assert "var(--" not in text
-    assert "#1f6fb2" in text  # colors without the page
+    assert "#1b7f4b" in text  # colors without the page
     assert ElementTree.fromstring(text.encode()).tag == "{http://www.w3.org/2000/svg}svg"
 
 
@@ -320,12 +322,16 @@ def test_the_map_shows_areas_while_they_apply(browser, report, tmp_path):
         browser.get(report.as_uri())
 
 
-def test_play_is_in_view_without_scrolling(browser):
-    browser.set_window_size(1280, 900)
-    bottom, height = browser.execute_script(
-        "return [document.getElementById('play').getBoundingClientRect().bottom + scrollY, innerHeight]"
-    )
-    assert bottom < height
+@pytest.mark.parametrize("size", [(1366, 650), (1920, 1080)])  # A browser's own bars leave 650 of 768 pixels.
+def test_the_map_and_its_timeline_fit_the_first_screen(browser, size):
+    set_viewport(browser, *size)
+    try:
+        browser.refresh()
+        timeline = browser.find_element(By.CLASS_NAME, "timeline").rect
+        assert timeline["y"] + timeline["height"] <= size[1]
+        assert browser.find_element(By.ID, "map").rect["height"] >= 0.4 * size[1]
+    finally:
+        set_viewport(browser, 0, 0)
 
 
 def listed_receptions(browser) -> set[tuple[int, str, int]]:
@@ -365,7 +371,7 @@ def test_a_lost_and_a_slow_event_of_a_flood_show_their_hops(browser, report, tmp
 
     browser.get((tmp_path / "run/report.html").as_uri())
     try:
-        assert "alone" not in browser.find_element(By.CLASS_NAME, "legend").text
+        assert "tree" not in browser.find_element(By.CLASS_NAME, "legend").text
         unselected = picture(browser)
         lanes(browser)[0].find_element(By.TAG_NAME, "canvas").send_keys(Keys.HOME)
         loss = outcomes[outcomes["reason"] == "radio"].iloc[0]
@@ -419,10 +425,15 @@ def test_selecting_a_repair_or_a_handoff_shows_its_sequence_diagram(browser, rep
         ActionChains(browser).move_to_element_with_offset(lane, offset, 0).click().perform()
         assert panel.find_element(By.TAG_NAME, "h3").text.startswith(f"Sequence diagram of {kind} 1")
         assert drawn_arrows(browser) == [(one.label, str(one.sender), [*map(str, one.received)]) for one in arrows]
+        explained = [term.get_attribute("textContent") for term in panel.find_elements(By.TAG_NAME, "dt")]
+        assert explained == list(dict.fromkeys(one.messages[0].type for one in arrows))
         assert len(panel.find_elements(By.TAG_NAME, "li")) == len(diagram.pairs) > 0
         assert clock(browser) == pytest.approx(diagram.replacement.restored, abs=0.07)
         browser.find_element(By.XPATH, "//button[text()='Close']").click()
         assert not panel.is_displayed()
+        if kind == "repair":
+            browser.find_element(By.CSS_SELECTOR, "#costliest-repairs button").click()
+            assert panel.is_displayed()
 
         with_attachments = picture(browser)
         browser.execute_script("player.data.attachments = []; player.draw()")

@@ -35,7 +35,8 @@ def test_a_field_run_has_no_map_bound_or_partitions(tmp_path):
     assert "there is no physical bound" in text
     assert "Ratio to the bound" not in text
     assert '<th scope="col">bound</th>' not in text
-    assert "one tree again" not in text.lower()
+    assert "<h3>Outages</h3>" not in text
+    assert "Duration of outages" not in text
     assert "– of" not in text
     assert "partitions" not in playback["shape"]
     assert playback["shape"]["fragments"]
@@ -96,9 +97,9 @@ def test_the_colored_tree_has_no_elections(tmp_path):
     log = network(4, 40.0, 4, kinds=2, loss=0.2, deadline=5.0)
     log.scenario["node"] |= {"tree": "colored", "strategy": "colored"}
     text = html.render(analyse_run(log.write(tmp_path / "run")))
-    assert "In 35 samples spread evenly over the measured window" in text
-    assert "– elections" not in text
-    assert re.search(r"\d+ links opened\.", text)
+    assert "35 evenly spaced samples" in text
+    assert "Elections</td>" not in text
+    assert re.search(r"Links opened</td><td>\d+", text)
 
 
 @pytest.mark.expensive
@@ -129,3 +130,11 @@ def test_the_banner_shows_the_outcome(tmp_path, outcome, style):
     log.up(0, 1)
     log.manifest["outcome"] = outcome
     assert f'"banner {style}" id="outcome"' in html.render(analyse_run(log.write(tmp_path / "run")))
+
+
+@pytest.mark.extended
+def test_the_navigation_lists_exactly_the_sections_of_the_page(tmp_path):
+    text = html.render(analyse_run(network(3, 30.0, 4, deadline=5.0).write(tmp_path / "run")))
+    links = re.findall(r'href="#(.*?)"', text.partition("<nav")[2].partition("</nav>")[0])
+    assert links == ["playback", *re.findall(r'<h2 id="([\w-]+)">', text)]
+    assert {"delivery", "tree", "reconciliation", "overhead"} < set(links)

@@ -9,6 +9,7 @@ import pytest
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report import sequence_diagrams
 from roamcast.analysis.report.event_traces import TICK
+from roamcast.node.schema import messages
 from tests.analysis.support.simulated import link_break
 
 
@@ -65,3 +66,15 @@ def test_a_step_has_its_time_since_the_break_its_label_and_its_hosts(result):
     assert (diagram["steps"][0][0], steps[0]) == (0, ("loses radio contact with 2", 4))
     assert ("JOIN", 4, [3]) in steps
     assert ("LEAVE", 4, [], (2,)) in steps
+
+
+def test_a_diagram_starts_with_the_hosts_at_the_new_and_the_old_link(result):
+    marks = sequence_diagrams.sequence_diagrams(result)[0]["replacements"]["repair"]["marks"]
+    principals = [mark["diagram"]["hosts"][: mark["diagram"]["principals"]] for mark in marks]
+    assert principals == [[4, 3, 2], [4, 2, 3], [4, 3, 2]]
+
+
+def test_every_message_type_in_a_diagram_has_its_meaning(result):
+    data, _ = sequence_diagrams.sequence_diagrams(result)
+    assert data["meanings"].keys() == {label.split()[0] for label in data["labels"] if label[0].isupper()}
+    assert data["meanings"]["RREP"] == messages()["RREP"].doc

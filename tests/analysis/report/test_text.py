@@ -117,3 +117,8 @@ def test_virtual_time_is_a_note_that_only_the_full_table_shows():
     assert summary.warnings == ["wlan0 was removed [recording-problem]"]
     assert "note: " in summary.table()
     assert "note: " not in summary.table(brief=True)
+
+
+@pytest.mark.parametrize(("bound", "meaning"), [(1.0, "a radio path connected the two"), (math.nan, "perhaps out of")])
+def test_a_loss_is_explained_as_far_as_the_radio_links_are_known(bound, meaning):
+    assert meaning in Summary("park", [numbers(bound=bound, lost_separate_trees=3)]).table(brief=True)

@@ -30,3 +30,9 @@ def chromium(profile: Path, downloads: Path) -> webdriver.Chrome:
         options.add_argument(flag)
     options.set_capability("goog:loggingPrefs", {"browser": "ALL", "performance": "ALL"})
     return webdriver.Chrome(options=options, service=Service(shutil.which("chromedriver")))
+
+
+def set_viewport(browser: webdriver.Chrome, width: int, height: int) -> None:
+    """Give the page this many pixels, whatever the window's own bars take. Zeros restore the window's size."""
+    metrics = {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": False}
+    browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", metrics)

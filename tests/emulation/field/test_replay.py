@@ -84,7 +84,7 @@ def test_a_walk_and_its_replays_agree_with_the_ground_truth(tmp_path):
     assert walk["lost_partitioned"] == pytest.approx(truth["lost_partitioned"], rel=0.1)
     assert "bound from observed contacts" in (report := (path / "report.html").read_text())
     assert "Recovered events" in report
-    assert "gossip rounds on average" not in report
+    assert "Gossip rounds" not in report
 
     replay = topologies.load(path / "scenario.toml")
     assert {row.payload for row in replay.logged_publications()} == {40}
