@@ -218,9 +218,10 @@ def with_end(run: Run, last: float) -> Run:
     If the run was cut short, the window shrinks to the events whose deadline is before the end.
     """
     ended = min(run.duration, last if math.isnan(run.ended) else run.ended)
-    if ended == run.duration:
-        return replace(run, ended=ended)
-    start, stop = run.window[0], round(min(run.window[1], ended - run.deadline), 9)  # 10.6 - 0.3 < 10.3
+    start, stop = run.window
+    if ended < run.duration:
+        stop = min(stop, ended - run.deadline)
+    stop = round(stop, 9)  # 10.6 - 0.3 < 10.3
     return replace(run, ended=ended, window=(start, max(start, stop)))
 
 

@@ -14,6 +14,11 @@ def with_two_seeds(name: str) -> str:
     return re.sub(r'(seeds[ ="]+1-)\d+', r"\g<1>2", pages.read(pages.TUTORIALS[name]))
 
 
+def test_the_scenario_of_the_readme_runs(tmp_path):
+    [summary] = pages.follow(pages.read(pages.TUTORIALS["readme"]), tmp_path)
+    assert "physical bound" in summary
+
+
 def test_the_quick_start_shows_a_significant_gain(tmp_path):
     _, comparison = pages.follow(pages.read(pages.TUTORIALS["quickstart"]), tmp_path)
     assert (tmp_path / "runs/first/report.html").is_file()

@@ -14,6 +14,7 @@ from tests.support.command import ROOT, here
 
 DOCS = ROOT / "docs"
 TUTORIALS = {
+    "readme": "../README.md",
     "quickstart": "start/quickstart.md",
     "repair-and-handoff": "tutorials/repair-and-handoff.md",
     "trace-to-figure": "tutorials/trace-to-figure.md",

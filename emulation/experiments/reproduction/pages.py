@@ -56,8 +56,10 @@ def _savings(judgments: Sequence[Judgment]) -> str:
     ours = "{:.0f}, {:.0f} and {:.0f}".format(*(mean(condition.sample).mean for condition in conditions))
     printed = "{}, {} and {}".format(*(condition.allowed.text for condition in conditions))
     return (
-        f"`timed`, `informed` and `path` [save](docs/results/index.md) {ours} % of the overhead of `strawman`. "
-        f"The papers print up to {printed} %."
+        "`./roamcast reproduce dynamic-topology --figure 14` repeats a published experiment on reconciliation, on a "
+        f"fixed network without a radio. The three improved protocols need {ours} % less overhead than the naive one, "
+        f"where their authors report up to {printed} %. We chose some unpublished parameters after seeing results; "
+        "see [all claims that we checked](docs/results/index.md)."
     )
 
 

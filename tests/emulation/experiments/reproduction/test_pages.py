@@ -57,7 +57,7 @@ def test_the_readme_gets_our_savings_beside_the_printed_ones(tmp_path, docs, mon
     pages.write(docs, [outcome])
     ours = [float(judgment.ours.split()[0]) for judgment in outcome.findings.judgments]
     assert [int(number) for number in re.findall(r"-?\d+", readme.read_text())] == pytest.approx(
-        [*ours, 50, 76, 78], abs=0.6
+        [14, *ours, 50, 76, 78], abs=0.6
     )
 
 
@@ -126,7 +126,8 @@ def test_the_readme_names_only_the_three_savings(tmp_path, docs, outcome):
         outcome.findings.judgments.append(Judgment(claim, [Condition("", np.full(3, ours), about(printed, "%"))]))
     pages.write(docs, [outcome])
     [sentence] = block_lines(readme)
-    assert sentence.endswith("49, 73 and 80 % of the overhead of `strawman`. The papers print up to 50, 76 and 78 %.")
+    assert "49, 73 and 80 % less overhead than the naive one" in sentence
+    assert "their authors report up to 50, 76 and 78 %" in sentence
 
 
 def test_a_folder_without_the_page_of_an_evaluation_gives_a_one_line_error(docs, outcome):
