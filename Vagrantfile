@@ -10,6 +10,9 @@ MININET_WIFI = "eaa5accbddee4f43d5743fabf6748ef5d4d75608".freeze
 # The checkout is synced one way only, because the providers have no kind of shared folder in common.
 FETCH = "vagrant ssh -- tar -cf - runs | tar -xf -".freeze
 
+# The box exists for amd64 and arm64. Older versions ignore a box's architecture, and may take the wrong one.
+Vagrant.require_version ">= 2.4.0"
+
 Vagrant.configure("2") do |config|
   config.vm.box = "cloud-image/debian-13"
   config.vm.box_check_update = false

@@ -36,6 +36,7 @@ class Recorder
   def respond_to_missing?(*) = true
 end
 module Vagrant
+  def self.require_version(requirement) = puts("require_version #{requirement}")
   def self.configure(version)
     said = ["configure #{version}"]
     yield Recorder.new("", said)
@@ -63,6 +64,10 @@ def test_the_providers_are_configured_and_arm_gets_no_x86_option(platform):
     assert "configure 2" in said
     assert any(line.startswith("vm.box= ") for line in said)
     assert list(scripts()) == re.findall(r"^vm\.provision ([\w-]+) type=shell", done.stdout, re.MULTILINE)
+
+
+def test_a_vagrant_that_ignores_the_architecture_of_a_box_is_refused():
+    assert re.search(r'^Vagrant.require_version ">= 2.4.0"$', TEXT, re.MULTILINE)
 
 
 def test_the_scripts_are_valid_shell():
