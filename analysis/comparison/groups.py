@@ -9,6 +9,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 
+from roamcast import validity
 from roamcast.analysis.comparison.confidence import Repetition
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io.catalog import RunSummary
@@ -181,9 +182,9 @@ def _is_used_elsewhere(key: str, runs: Runs) -> bool:
 def check_validity(runs: Runs) -> list[Diagnostic]:
     """Return a warning for each real-time run that its machine disturbed."""
     return [
-        Diagnostic("invalid-run", str(run), f"NOT VALID, the numbers reflect the machine: {reason}")
+        Diagnostic("invalid-run", str(run), f"NOT VALID: {validity.explain(run.invalid_because)}")
         for run in runs
-        for reason in run.invalid_because
+        if run.invalid_because
     ]
 
 

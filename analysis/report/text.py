@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from roamcast import validity
 from roamcast.analysis.comparison.confidence import Estimate, estimate
 from roamcast.analysis.definitions.registry import BUILTIN_METRICS, FORMS, METRICS, SAFETY, Metric, with_counters
 from roamcast.analysis.io.catalog import flatten
@@ -194,10 +195,8 @@ class Summary(Mapping[str, float]):
         lines.append(f"{'Verdict':<12} safety (nothing twice, unpublished, unsubscribed) {verdict}")
         if misordered := [n["misordered"] for n in self.numbers if not math.isnan(n.get("misordered", math.nan))]:
             lines.append(f"{'':<12} order (node.order) {'VIOLATED, see the report' if any(misordered) else 'holds'}")
-        lines += [
-            f"{head:<12} NOT VALID, the numbers reflect the machine: {reason}"
-            for head, reason in zip(["Validity", *[""] * len(self.invalid)], self.invalid, strict=False)
-        ]
+        if self.invalid:
+            lines.append(f"{'Validity':<12} NOT VALID: {validity.explain(self.invalid)}")
         if not brief:
             lines += self._by_seed()
             lines += [item.format() for item in self.diagnostics if item.level == "info" and item.code != "left-tree"]

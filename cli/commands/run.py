@@ -269,7 +269,7 @@ def _run_seeds(args: Arguments, text: str) -> int:
 
 
 def _run_once(args: Arguments) -> int:
-    from roamcast import api
+    from roamcast import api, validity
     from roamcast.analysis.quality.run_files import check_fidelity
     from roamcast.diagnostics import warnings
     from roamcast.emulation import rundir
@@ -293,9 +293,8 @@ def _run_once(args: Arguments) -> int:
     fidelity = manifest["fidelity"]
     print(_describe_outcome(path, manifest), flush=True)
     if fidelity.get("invalid_because") and outcome != "failed":
-        print_error("THIS RUN IS NOT VALID: its numbers reflect the machine, not the network.")
-        for reason in fidelity["invalid_because"]:
-            print_error(f"  - {reason}")
+        explanation = validity.explain(fidelity["invalid_because"], has_real_devices=bool(fidelity.get("ports")))
+        print_error(f"THIS RUN IS NOT VALID: {explanation}. Details: {path / 'manifest.json'}")
     if outcome == "disk_full" and shutil.disk_usage(path).free < MIN_FREE_BYTES:
         print(f"There is no space for a report: free some space, then: roamcast analyse {path}")
     elif args.no_analysis:

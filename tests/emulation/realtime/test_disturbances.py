@@ -103,7 +103,7 @@ def test_a_node_that_stalls_is_named(tmp_path, goes_on):
             os.kill(victim, signal.SIGCONT)
         _, stderr = process.communicate(timeout=TIMEOUT)
     assert process.returncode == 3
-    assert "host 4's node stalled for " in stderr
+    assert "host 4's node stalled for " in " ".join(runs.manifest(out)["fidelity"]["invalid_because"])
     assert "host 4's node was stopped externally (SIGSTOP) from " in stderr
     assert goes_on or " s to the end" in stderr
     assert runs.manifest(out)["fidelity"]["latest_node"] == 4
@@ -134,7 +134,9 @@ def test_a_supervisor_or_a_command_that_stalls_is_named(tmp_path):
         os.kill(first, signal.SIGCONT)
         _, stderr = process.communicate(timeout=TIMEOUT)
     assert process.returncode == 3
-    assert "supervisor, which carries out the faults, stalled for " in stderr
+    assert "supervisor, which carries out the faults, stalled for " in " ".join(
+        runs.manifest(out)["fidelity"]["invalid_because"]
+    )
     assert "host 0's command was stopped externally (SIGSTOP) from " in stderr
     assert "host 1" not in stderr
 

@@ -178,7 +178,7 @@ def test_a_command_that_cannot_be_started_or_dies_at_once(tmp_path):
     assert "Traceback" not in done.stderr
     because = sorted(runs.manifest(tmp_path / "run")["fidelity"]["invalid_because"])
     assert len(because) == 3
-    assert all(f"- {reason}" in done.stderr for reason in because)
+    assert sum(reason in done.stderr for reason in because) == 1
     for host, (reason, why) in enumerate(
         zip(
             because,

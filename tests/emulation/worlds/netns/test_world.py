@@ -459,10 +459,13 @@ def test_an_overloaded_run_is_reported(tmp_path):
             time.sleep(0.3)
         _, stderr = process.communicate(timeout=TIMEOUT)
     assert process.returncode == 3
-    assert "THIS RUN IS NOT VALID" in stderr
-    assert "how late the medium ran is" in stderr
-    assert "run.fidelity.medium = 10 ms" in stderr
+    [line] = [line for line in stderr.splitlines() if "run.fidelity" in line]
+    assert "THIS RUN IS NOT VALID: the machine fell behind" in line
+    assert "--virtual-time" in line
     fidelity = runs.manifest(out)["fidelity"]
+    reasons = "\n".join(fidelity["invalid_because"])
+    assert "how late the medium ran is" in reasons
+    assert "run.fidelity.medium = 10 ms" in reasons
     assert not fidelity["valid"]
     assert 0.3 < fidelity["medium"]["p99"] <= fidelity["medium"]["worst"]
 
