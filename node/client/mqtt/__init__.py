@@ -4,6 +4,8 @@ topics       MQTT topic filters, and their translation into Roamcast filters
 message      an MQTT message, and its form as an event
 connection   one MQTT 5 connection: paho-mqtt (the extra `mqtt`) under trio
 outbox       the queue of messages for the node
+clocks       the age of a message from another host
+ordering     the order of messages with QoS 0 across topics
 retained     versions of retained values, by which the brokers converge
 presence     which bridges are reachable, and the messages for their states
 notices      the messages that tell subscribers about gaps and dropped messages

@@ -24,18 +24,29 @@ from roamcast.node.client.asynchronous import AsyncClient
 from roamcast.node.client.checkpoint_file import CheckpointFile
 from roamcast.node.client.errors import CheckpointError, CheckpointInUseError, ClientError, NotStoredError
 from roamcast.node.client.mqtt import presence
+from roamcast.node.client.mqtt.clocks import RemoteClocks
 from roamcast.node.client.mqtt.connection import Acknowledge, BrokerAddress, Connection, Session, matches
-from roamcast.node.client.mqtt.message import BEST_EFFORT_LIFETIME, ORIGIN, Message, message_of
+from roamcast.node.client.mqtt.message import (
+    BEST_EFFORT_LIFETIME,
+    ORIGIN,
+    TIMESTAMP,
+    Message,
+    message_of,
+    predecessor_of,
+    timestamp_of,
+)
 from roamcast.node.client.mqtt.notices import Notices
+from roamcast.node.client.mqtt.ordering import ReorderBuffer, group_of
 from roamcast.node.client.mqtt.outbox import MAX_BATCH, POLL_INTERVAL, Outbox
 from roamcast.node.client.mqtt.retained import RECORDS, RetainedValues
 from roamcast.node.client.mqtt.topics import TOPIC, filters_for, is_topic
 from roamcast.node.client.received import Received
 from roamcast.node.filters import parse
 from roamcast.node.host import DaemonError
+from roamcast.node.host.boot import uptime
 from roamcast.node.recovery.durable.gap import Gap
 from roamcast.node.util.containers import BoundedDict
-from roamcast.node.wire.options import VERSION
+from roamcast.node.wire.options import BEST_EFFORT, VERSION
 
 RETRY_DELAY = 0.25  # s
 CONNECT_TIMEOUT = 0.5  # Seconds after which the bridge reports that it waits for the node.
@@ -48,6 +59,8 @@ BROKER_QUEUE = 500  # messages that a broker surely queues for a slow client; Mo
 MAX_ATTEMPTS = 5  # Connections that must end during one message before that message counts as the cause.
 MAX_SUSPECTS = 1024  # Retained values for which such connections are counted.
 STOP_TIME = 3.0  # Seconds for which a stopping bridge waits for acknowledgements.
+# A message with QoS 0 needs this many seconds of its lifetime left, to get from the bridge to the broker's clients.
+DELIVERY_TIME = 0.25
 WARNING_INTERVAL = 60.0  # s between equal warnings
 MAX_WARNINGS = 64  # distinct ones remembered
 
@@ -97,6 +110,8 @@ class Bridge:
         self._presence = presence.Presence()
         self._notices = Notices()
         self._batch: list[tuple[Received, float]] = []  # events that are not yet forwarded, and their times (s)
+        self._clocks = RemoteClocks()
+        self._reorder_buffer: ReorderBuffer[tuple[Received, float]] = ReorderBuffer()
         self._forwarding = trio.Lock()  # held from a batch's publication to its confirmation
         # The broker returns no message of the session's own connection, which halves the work for a backlog.
         self._connection = self._new_connection()
@@ -245,7 +260,8 @@ class Bridge:
         if message.retain:
             self._retained.from_broker(message)
         elif message.mark is None and self.is_outbound(message.topic):
-            stale_at = trio.current_time() + BEST_EFFORT_LIFETIME if acknowledge is None else math.inf
+            queued_at = min(message.queued_at, trio.current_time())
+            stale_at = queued_at + BEST_EFFORT_LIFETIME if acknowledge is None else math.inf
             self._outbox.put(message._replace(stale_at=stale_at))
         if acknowledge is not None:
             self._outbox.call_when_committed(acknowledge)
@@ -288,7 +304,7 @@ class Bridge:
             await trio.sleep(TICK)
             if self._ready and trio.current_time() >= self._heartbeat_at:
                 self._heartbeat_at = trio.current_time() + presence.HEARTBEAT_INTERVAL
-                heartbeat = {presence.HEARTBEAT: self._node}
+                heartbeat = {presence.HEARTBEAT: self._node, TIMESTAMP: round(uptime() * 1e6)}
                 with contextlib.suppress(NotStoredError):  # a bridge that cannot publish counts as down
                     await client.publish(heartbeat, synced=False, lifetime=presence.HEARTBEAT_INTERVAL)
             # The wait only saves airtime: the neighbors of a new node have most values.
@@ -299,6 +315,8 @@ class Bridge:
 
     async def _receive_heartbeats(self, client: AsyncClient) -> None:
         while event := await client.receive():
+            if (timestamp := timestamp_of(event)) is not None:
+                self._clocks.local_time(event.id, timestamp / 1e6, trio.current_time())
             sender = event.attributes.get(presence.HEARTBEAT)
             if type(sender) is int and self._presence.heard(sender, trio.current_time()) and sender != self._node:
                 self._heartbeat_at = 0.0  # the newcomer need not wait for this bridge's state
@@ -344,10 +362,35 @@ class Bridge:
     async def _fill_batch(self, subscriber: AsyncClient) -> None:
         """Wait for an event, and add those that have already arrived."""
         while len(self._batch) < MAX_BATCH:
-            event = await subscriber.receive(0 if self._batch else TICK, confirm=False)
+            patience = min(max(self._reorder_buffer.deadline - trio.current_time(), 0), TICK)
+            event = await subscriber.receive(0 if self._batch else patience, confirm=False)
+            if event is not None:
+                self._batch += self._in_order(event)
+            self._batch += self._reorder_buffer.take_overdue(trio.current_time())
             if event is None:
                 return
-            self._batch.append((event, trio.current_time()))
+
+    def _in_order(self, event: Received) -> list[tuple[Received, float]]:
+        """Return the events that can be forwarded now that this one has arrived, with their times of arrival (s).
+
+        A bridge's message with QoS 0 gets its age since the other broker, and may have to wait for its predecessor.
+        """
+        now = trio.current_time()
+        timestamp = timestamp_of(event)
+        topic = event.attributes.get(TOPIC)
+        has_qos_0 = event.attributes.get(BEST_EFFORT) is True and event.retain is None
+        if timestamp is None or not isinstance(topic, str) or not has_qos_0:
+            return [(event, now)]
+        queued_at = self._clocks.local_time(event.id, timestamp / 1e6, now - event.age)
+        key = event.id.rpartition(".")[0], str(event.attributes.get(ORIGIN)), group_of(topic)
+        event = event._replace(age=now - queued_at, late=self._reorder_buffer.is_overtaken(key, timestamp))
+        after = 0
+        deadline = queued_at + BEST_EFFORT_LIFETIME - 2 * DELIVERY_TIME
+        predecessor = predecessor_of(event)
+        if predecessor is not None and self.is_inbound(predecessor.topic or topic):
+            after = predecessor.timestamp
+            deadline = min(deadline, now + predecessor.wait / 1000)
+        return self._reorder_buffer.put(key, timestamp, after, deadline, (event, now))
 
     async def _forward_batch(self) -> None:
         """Return once the broker has each message of the batch, or a notice for that message."""
@@ -389,7 +432,7 @@ class Bridge:
     def _deliver(self, message: Message, connection: Connection) -> None:
         if message.dropped:
             self._notices.add_drop(message, message.dropped)
-        elif trio.current_time() > min(message.expires_at, message.stale_at):
+        elif trio.current_time() > min(message.expires_at, message.stale_at - DELIVERY_TIME):
             self._notices.add_drop(message, "expired")
         else:
             connection.publish(message, qos=0 if message.is_best_effort else 1)

@@ -30,6 +30,12 @@ SESSION_EXPIRY = 7 * 86400  # s
 RECEIVE_MAXIMUM = 10_000  # messages that the broker may send ahead of their acknowledgements
 PUBLISH_OVERHEAD = 9  # bytes of a packet besides its topic, properties and payload, at most
 BARRIER = "roamcast/barrier"  # never subscribed
+# A session publishes on this topic, which has no subscribers. Messages that follow the PUBACK reached the broker after
+# that publication, which bounds their age however long they have waited in the broker or in the socket. A barrier would
+# serve too, but Mosquitto counts it as a change to save.
+WATERMARK = "$roamcast/watermark"
+# This many seconds pass between two such publications, and a message may seem older by as much.
+WATERMARK_INTERVAL = 0.25
 
 Acknowledge = Callable[[], None]
 
@@ -87,6 +93,8 @@ class Connection:
         self._handled: set[int] = set()
         self._stored: dict[str, Message] = {}
         self._replied = trio.Event()
+        self._watermarks: dict[int, float] = {}  # s at which the unanswered ones were sent, by packet id
+        self._watermark = -math.inf  # s at which the latest answered one was sent, or else the connection began
         self._polling = trio.CancelScope()
         client_id = session.client_id if session else ""
         self._client = client = paho.Client(
@@ -106,14 +114,19 @@ class Connection:
     async def run(self, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
         """Connect, and serve until cancelled. Raises OSError if the broker is away, and DaemonError if it refuses."""
         client = self._client
+        self._watermark = trio.current_time()
         stream = await self._connect()
         client.on_socket_register_write = lambda *_: self._polling.cancel()  # paho then writes only in `loop_write`
         try:
             while not client.is_connected():
                 await self._step(stream)
             task_status.started()
+            watermark_at = -math.inf if self._session else math.inf
             while True:
-                await self._step(stream)
+                if trio.current_time() >= watermark_at:
+                    self._watermarks[client.publish(WATERMARK, qos=1).mid] = trio.current_time()
+                    watermark_at = trio.current_time() + WATERMARK_INTERVAL
+                await self._step(stream, watermark_at)
         finally:
             self._is_closed = True
             self._flushing.unpark_all()
@@ -138,9 +151,9 @@ class Connection:
         stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         return stream
 
-    async def _step(self, stream: socket.socket) -> None:
+    async def _step(self, stream: socket.socket, deadline: float = math.inf) -> None:
         client = self._client
-        with trio.move_on_after(1) as self._polling:
+        with trio.move_on_at(min(deadline, trio.current_time() + 1)) as self._polling:
             if client.want_write():
                 await trio.lowlevel.wait_writable(stream)
             elif not (isinstance(stream, ssl.SSLSocket) and stream.pending()):  # decrypted, but not yet read
@@ -228,6 +241,7 @@ class Connection:
                 raise DaemonError(f"{self._address}: the MQTT broker refuses a subscription ({reason}); check its ACL")
 
     def _on_puback(self, client: object, data: object, mid: int, reason: ReasonCode, properties: object) -> None:
+        self._watermark = self._watermarks.pop(mid, self._watermark)
         self._flushing.unpark_all()
         if (message := self.in_flight.pop(mid, None)) and reason.is_failure:
             self._drop(message, "refused", f"the MQTT broker refuses messages ({reason}); check its ACL and limits")
@@ -244,7 +258,7 @@ class Connection:
         # The broker may send a copy for each matching pattern. Only the copy for the first one counts.
         identifier = min(getattr(packet.properties, "SubscriptionIdentifier", [1]))
         if not matches(self._session.patterns[: identifier - 1], packet.topic):
-            self._session.on_message(_decode(packet), acknowledge)
+            self._session.on_message(_decode(packet)._replace(queued_at=self._watermark), acknowledge)
         elif acknowledge is not None:
             acknowledge()
 

@@ -15,8 +15,10 @@ from roamcast.node.wire.options import BEST_EFFORT, VERSION
 ORIGIN = "mqtt"  # attribute: the broker's address
 EXPIRY = "mqtt_expiry"  # attribute: s from the event's publication
 DROPPED = "mqtt_dropped"  # attribute: the reason for which the event only stands in for a message
+TIMESTAMP = "mqtt_time"  # attribute: microseconds since its host booted, unique among a bridge's messages with QoS 0
+PREDECESSOR = "mqtt_after"  # attribute: the fields of a `Predecessor`
 MAX_EXPIRY = 2**32 - 1
-# A message with QoS 0 waits for at most this many seconds for a route, a node or a broker, which covers a repair.
+# A message with QoS 0 takes at most this many seconds from one broker to another, which covers a repair.
 BEST_EFFORT_LIFETIME = 3.0
 
 
@@ -36,6 +38,14 @@ PROPERTIES: dict[str, tuple[str, Callable[[Any], bool]]] = {
 }
 
 
+class Predecessor(NamedTuple):
+    """The message that a message with QoS 0 should not overtake (ordering.py)."""
+
+    timestamp: int  # µs
+    wait: int  # ms for which the receiver waits at most
+    topic: str  # empty if both messages have the same
+
+
 class Message(NamedTuple):
     """A message. A retained one without a payload deletes its topic's value."""
 
@@ -45,10 +55,11 @@ class Message(NamedTuple):
     mark: str | None = None  # set by a bridge: the version of a retained value, or else the event's id
     properties: Mapping[str, Any] = {}  # with keys of PROPERTIES
     expires_at: float = math.inf  # s
-    stale_at: float = math.inf  # s after which an outage discards the message; only with QoS 0, and if not retained
+    stale_at: float = math.inf  # s after which the message is discarded; only with QoS 0, and if not retained
     dropped: str | None = None  # the reason for which the publisher's bridge has sent only the topic
     event: str | None = None  # the id of the event that has brought the message
     late: bool = False  # later messages of its host may have arrived first
+    queued_at: float = math.inf  # s; the local broker got the message no earlier than this, if that is known
 
     @property
     def version(self) -> int:
@@ -97,6 +108,20 @@ def message_of(event: Received, now: float) -> Message:
         event=event.id,
         late=event.late,
     )
+
+
+def timestamp_of(event: Received) -> int | None:
+    """Return the timestamp (µs) that the publisher's bridge has given an event, if any."""
+    timestamp = event.attributes.get(TIMESTAMP)
+    return timestamp if type(timestamp) is int and timestamp > 0 else None
+
+
+def predecessor_of(event: Received) -> Predecessor | None:
+    """Return the predecessor that an event names, if that attribute is valid."""
+    fields = event.attributes.get(PREDECESSOR)
+    if isinstance(fields, list) and list(map(type, fields)) == [int, int, str]:
+        return Predecessor(*fields)
+    return None
 
 
 def _payload_of(event: Received) -> bytes:

@@ -1,6 +1,7 @@
 """The MQTT 5 connection, against a broker whose packets the test writes. test_mosquitto.py uses a real one."""
 
 import contextlib
+from unittest.mock import ANY
 
 import pytest
 import trio
@@ -55,7 +56,14 @@ class ScriptedBroker:
     async def accept(self, properties=b""):
         """Complete the handshake, and return the subscriptions without their packet ids."""
         await self.send(CONNACK, bytes([0, 0, len(properties)]) + properties)
-        return [(await self.expect(SUBSCRIBE))[2:] for _ in range(2)]
+        subscriptions = [(await self.expect(SUBSCRIBE))[2:] for _ in range(2)]
+        self.watermark_id = (await self.expect(PUBLISH | QOS_1))[-3:-1]
+        return subscriptions
+
+
+@pytest.fixture(autouse=True)
+def only_the_first_watermark(monkeypatch):
+    monkeypatch.setattr("roamcast.node.client.mqtt.connection.WATERMARK_INTERVAL", 1000)
 
 
 @contextlib.asynccontextmanager
@@ -76,8 +84,20 @@ async def test_overlapping_subscriptions_deliver_each_message_once():
         assert await broker.accept() == [b"\2\x0b\1\0\3a/#\x2d", b"\2\x0b\2\0\1#\x2d"]  # QoS 1, new, not local
         for properties, payload in [(b"\x0b\2", b"copy"), (b"\x0b\1\x0b\2", b"both"), (EVENT_PROPERTY, b"bridged")]:
             await broker.send(PUBLISH | RETAIN, b"\0\1a" + bytes([len(properties)]) + properties + payload)
-        assert await broker.upcalls.receive() == (Message("a", b"both", True), None)
-        assert await broker.upcalls.receive() == (Message("a", b"bridged", True, "2.1.1"), None)
+        assert await broker.upcalls.receive() == (Message("a", b"both", True, queued_at=ANY), None)
+        assert await broker.upcalls.receive() == (Message("a", b"bridged", True, "2.1.1", queued_at=ANY), None)
+
+
+@trio_test()
+async def test_a_message_is_dated_by_the_latest_answered_watermark_and_not_by_its_reading():
+    async with connected() as broker:
+        await broker.accept()
+        sent_by = trio.current_time()
+        await broker.send(PUBLISH, b"\0\1a\0before")
+        await broker.send(PUBACK, broker.watermark_id)
+        await broker.send(PUBLISH, b"\0\1a\0after")
+        (before, _), (after, _) = [await broker.upcalls.receive() for _ in range(2)]
+        assert before.queued_at < after.queued_at < sent_by
 
 
 @trio_test()

@@ -77,8 +77,8 @@ async def test_the_expired_messages_of_a_topic_share_a_placeholder_until_a_messa
         pytest.param(math.inf, math.inf, None, id="no expiry"),
         pytest.param(60, math.inf, 60, id="expiry"),
         pytest.param(2 * MAX_LIFETIME, math.inf, MAX_LIFETIME, id="expiry beyond the longest lifetime"),
-        pytest.param(math.inf, 1, BEST_EFFORT_LIFETIME, id="QoS 0"),
-        pytest.param(1, 1, 1, id="QoS 0 with an earlier expiry"),
+        pytest.param(math.inf, 2, 2, id="QoS 0"),
+        pytest.param(1, 2, 1, id="QoS 0 with an earlier expiry"),
     ],
 )
 @virtual_time
@@ -89,16 +89,37 @@ async def test_an_event_lives_no_longer_than_its_message(expires_in, stale_in, l
 
 
 @virtual_time
-async def test_a_full_disk_outdates_messages_with_qos_0_but_congestion_does_not():
+async def test_a_full_disk_and_congestion_outdate_only_messages_with_qos_0():
     async with running_sender() as sender:
         with patch.object(NodeClient, "congested", True):
-            sender.put("ab", stale_in=0.5)
+            sender.put("ab", stale_in=1.5)
             await trio.sleep(3)
         with patch.object(NodeClient, "publish", side_effect=NotStoredError("disk full")):
             sender.put("cc", stale_in=0.5)
             sender.put("d")
             await trio.sleep(2.5)
-    assert sender.events == ["a", "b", "c expired", "d"]
+    assert sender.events == ["a", "b expired", "c expired", "d"]
+
+
+@virtual_time
+async def test_a_slow_node_costs_only_the_busy_topic_its_messages_and_few_placeholders():
+    async with running_sender() as sender:
+        publish = sender.publish
+
+        async def publish_slowly(attributes, payload, **options):
+            await trio.sleep(0.02)
+            await publish(attributes, payload, **options)
+
+        with patch.object(sender, "publish", publish_slowly):
+            for _ in range(100):
+                sender.put("s" + "i" * 20, stale_in=BEST_EFFORT_LIFETIME)
+                await trio.sleep(0.1)
+            await trio.sleep(BEST_EFFORT_LIFETIME)
+            assert not sender.outbox.length
+    assert sender.events.count("s") == 100
+    assert 400 < sender.events.count("i") < 600
+    assert 1 <= sender.events.count("i expired") <= 4
+    assert min(lifetime for lifetime in sender.lifetimes if lifetime) > 0.5
 
 
 @virtual_time

@@ -14,7 +14,7 @@ import trio
 from roamcast.node.client.checkpoint import Checkpoint
 from roamcast.node.client.errors import ClientError, NotStoredError
 from roamcast.node.client.inbox import Inbox
-from roamcast.node.client.mqtt import bridge
+from roamcast.node.client.mqtt import bridge, outbox
 from roamcast.node.client.mqtt.connection import BrokerAddress, matches
 from roamcast.node.client.mqtt.message import Message
 from roamcast.node.client.received import Received
@@ -356,6 +356,8 @@ async def mesh(hosts=2, bridged=True, **config):
 
     with (
         patch("roamcast.node.client.inbox.monotonic", trio.current_time),
+        patch.object(outbox, "uptime", trio.current_time),
+        patch.object(bridge, "uptime", trio.current_time),
         patch.multiple(
             bridge, Connection=connect, AsyncClient=NodeClient, CheckpointFile=lambda checkpoint: checkpoint
         ),
