@@ -173,7 +173,7 @@ def _check_network(summary: CaptureSummary) -> Iterator[Diagnostic]:
     for column, difference, hint in (
         ("cell", "their ad hoc cell", "see docs/how-to/deploy/real-radios.md"),
         ("authenticated", "using a group key", "give all nodes the same key"),
-        ("broadcast_address", "their broadcast address", "give all nodes the same `family` and subnet"),
+        ("broadcast_address", "their broadcast address", "give all nodes the same `family`, and no `broadcast`"),
     ):
         if len(groups := summary.distinct("sender", by=column)) > 1:
             yield problem("", f"nodes that differ in {difference} do not hear each other: {_describe(groups)}", hint)

@@ -8,16 +8,24 @@ import json
 import os
 import shlex
 import sys
+import time
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from roamcast import compiled
 from roamcast.cli.errors import FAILED, UserError, with_flags
 from roamcast.util.operating_system import is_linux
 
-HELP = "check a device's radio, clock and disk, or list what each world still needs; gives the fixes"
+if TYPE_CHECKING:
+    from roamcast.node.host.network.problems import Problem
+
+HELP = "check a device's radio, firewall, clock and disk, or list what each world still needs; gives the fixes"
 NODE_FILE = Path("/etc/roamcast/node.toml")
 WORLDS = ("sim", "netns", "hwsim", "mininet")  # repeated here because the help must work before the set-up
+# The doctor waits this many seconds for the answer of a running node.
+NODE_TIMEOUT = 2.0
+# A node has noticed a firewall this many seconds after its start.
+DIAGNOSIS_TIME = 3.0
 WITH_SUDO = " (with sudo)"  # ends the title of a world that needs it
 
 
@@ -100,6 +108,7 @@ def _program() -> str:
 def _check_device(args: Arguments) -> int:
     if not is_linux():
         raise UserError("device: a node needs Linux; run this on the device")
+    from roamcast.node import schema
     from roamcast.node.host import DaemonError, checks, settings
     from roamcast.node.host.network import interface
 
@@ -120,6 +129,10 @@ def _check_device(args: Arguments) -> int:
         set_up = f"sudo roamcast radio up {name} " + (f"--config {path}" if network else "--ibss NAME --channel 1")
         results += checks.check_interface(name, keys.get("family", "ipv4"), network, set_up)
         network = None  # [radio] describes a gateway's first interface
+    if file is None or file.config.tree != "fixed":  # that tree needs no broadcasts
+        port = keys.get("port", schema.header().port)
+        reported = _reported_problems(keys.get("control"), names, port)
+        results += checks.check_network(names, keys.get("family", "ipv4"), port, reported)
     records = keys.get("records", Path("/var/lib/roamcast/records.jsonl"))
     results += [checks.check_clock(), checks.check_disk(records, keys.get("disk", settings.DEFAULT_DISK))]
     ready = all(check.level != "problem" for check in results)
@@ -132,6 +145,26 @@ def _check_device(args: Arguments) -> int:
                 f"  {check.level:<8} {check.name}: {check.found}" + (f"\n{'':11}fix: {check.fix}" if check.fix else "")
             )
     return 0 if ready else FAILED
+
+
+def _reported_problems(control: Path | None, interfaces: list[str], port: int) -> list[Problem] | None:
+    """Return the problems that the node on these interfaces has found, or None if no such node answers."""
+    from roamcast.node.client import Client, ClientError
+    from roamcast.node.host.control import paths
+    from roamcast.node.host.network.problems import Problem
+
+    for path in [control] if control else paths.search_path():
+        if not os.path.exists(path):
+            continue
+        try:
+            with Client(path, NODE_TIMEOUT, reconnect=False) as client:
+                time.sleep(max(DIAGNOSIS_TIME - client.status()["uptime"], 0))
+                status = client.status()
+        except ClientError:
+            continue
+        if status["port"] == port and {interface["name"] for interface in status["interfaces"]} >= set(interfaces):
+            return [Problem(**problem) for problem in status["problems"]]
+    return None
 
 
 def _check_analysis() -> list[str]:

@@ -57,7 +57,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     binding.add_argument("--bind", metavar="ADDRESS", help="select the interface by its IPv4 address instead")
     parser.add_argument("--family", choices=("ipv4", "ipv6"), help="address family (default: ipv4)")
-    parser.add_argument("--broadcast", metavar="ADDRESS", help="broadcast address (default: the interface's)")
+    parser.add_argument("--broadcast", metavar="ADDRESS", help="broadcast address (default: 255.255.255.255)")
     parser.add_argument("--port", type=int, help="UDP port (default: 4710)")
     parser.add_argument(
         "--control",

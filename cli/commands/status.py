@@ -88,12 +88,16 @@ def format_status(status: Mapping[str, Any]) -> Iterator[str]:
     drops = status["drops"]
     subscriptions = status["subscriptions"]
     yield f"node {status['node']}, version {status['version']}, up {timedelta(seconds=round(status['uptime']))}"
+    for problem in status["problems"]:
+        yield f"problem    {problem['name']}: {problem['found']}"
+        yield f"           fix: {problem['fix']}"
     yield f"tree       {_describe_tree(status)}"
     if left_tree := status.get("left_tree"):
         yield f"           {_describe_departure(left_tree)}"
         yield '           strategy = "subscription" on all nodes keeps the tree'
     if nodes := " ".join(map(str, status["unheard_by"])):
-        yield f"one-way    this node hears {nodes}, but no node hears this one; check its antenna and power"
+        yield f"one-way    this node hears {nodes}, but no node hears this one"
+        yield f"           check their status for a firewall on UDP port {status['port']}, then this antenna and power"
         yield '           routing needs two-way links; to receive events anyway, all nodes need strategy = "flood"'
     if position := status["position"]:
         yield "position   " + ", ".join(f"{name} {value}" for name, value in position.items() if value is not None)
@@ -104,6 +108,9 @@ def format_status(status: Mapping[str, Any]) -> Iterator[str]:
     if counters["records_lost"]:
         yield f"records    {counters['records_lost']:,} lost; is the disk full?"
     yield from _describe_durability(status)
+    is_lone_host = status["interfaces"] and status["role"] == "broker" and not status["neighbors"]
+    if is_lone_host and not status["problems"] and not status["unheard_by"]:
+        yield f"alone      if hosts are in range, check their status for a firewall on UDP port {status['port']}"
     neighbors = [_neighbor_row(neighbor, status) for neighbor in status["neighbors"]]
     yield from _table(("neighbor", "loss", "signal", "heard", "tree"), neighbors, "no neighbors")
     if lags := [_lag_row(lag) for lag in status["lags"]]:

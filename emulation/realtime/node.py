@@ -62,12 +62,7 @@ class Node:
         self._client = client
         self._stats = plan.nodes[host]
         self._previous = self._stats.counters.tolist()  # totals of earlier epochs
-        settings = Settings(
-            node=host,
-            interface=plan.interface(host).name,
-            broadcast="255.255.255.255" if host in plan.interfaces else None,  # Mininet-WiFi sets no broadcast address
-            config=config,
-        )
+        settings = Settings(node=host, interface=plan.interface(host).name, config=config)
         with ExitStack() as resources:
             enter = partial(kernel.setns, namespace, kernel.CLONE_NEWNET)
             self._transport = (RoutedTransport if config.tree == "fixed" else UdpTransport)(

@@ -1,19 +1,24 @@
-"""Checks whether a device is ready to run a node, for `roamcast doctor`. They need no root, and change nothing."""
+"""Checks whether a device is ready to run a node, for `roamcast doctor`. They change nothing.
+
+Only the search for a host with the same address needs root, and only if no node is running.
+"""
 
 from __future__ import annotations
 
 import ctypes
+import errno
 import os
 import shutil
 import socket
 import subprocess
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Literal, NamedTuple
 
-from roamcast.node.host.network import wifi_setup
-from roamcast.node.host.network.interface import interface_state
+from roamcast.node.host.network import probes, problems, wifi_setup
+from roamcast.node.host.network.interface import InterfaceState, interface_state
+from roamcast.node.host.network.problems import Problem
 from roamcast.node.host.network.wifi_setup import Network
 from roamcast.node.host.recording.logs import rotated_files
 from roamcast.node.host.settings import MEGABYTE
@@ -51,7 +56,7 @@ def check_interface(name: str, family: str, network: Network | None, set_up: str
     if name not in radios():
         fix = "choose a radio, or leave [radio] out" if network else f"connect it, and: sudo ip link set {name} up"
         yield _check("interface", state.up and not network, f"{found}, and is not a radio", fix)
-        set_up = f"sudo ip address add {'10.77.0.N/24 brd +' if family == 'ipv4' else 'fe80::N/64'} dev {name}"
+        set_up = f"sudo ip address add {'10.77.0.N/24' if family == 'ipv4' else 'fe80::N/64'} dev {name}"
     elif any(path.read_text().strip() != "1" for path in (INTERFACES / name).glob("phy80211/rfkill*/state")):
         yield Check("interface", "problem", f"{name} is blocked", "sudo rfkill unblock wifi")
     else:
@@ -95,6 +100,56 @@ def check_radio(name: str, network: Network | None, set_up: str, iw: Callable[..
     found = "not set" if country == "00" else country
     fix = f"sudo iw reg set {wanted}" if wanted else "sudo iw reg set COUNTRY, and set `country` in [radio]"
     yield _check("regulatory domain", country == wanted if wanted else country != "00", found, fix)
+
+
+def check_network(names: Sequence[str], family: str, port: int, reported: Sequence[Problem] | None) -> list[Check]:
+    """Check for a firewall, and for addresses that keep hosts apart.
+
+    `reported` has the problems that the running node has found, and is None if no node answers.
+    """
+    found = list(reported or ())
+    results = []
+    for name in names:
+        state = interface_state(name, family)
+        if state is None or not state.up or state.address is None:
+            continue
+        if reported is None:
+            results.append(_check_firewall(name, state, family, port))
+        elif not any(problem.name == "firewall" for problem in found):
+            results.append(Check("firewall", "ok", f"UDP port {port} is open on {name}"))
+        if family == "ipv4" and not any(problem.name == "shared address" for problem in found):
+            results += _check_own_address(name, state.address, has_node=reported is not None)
+    return [*results, *map(_failed, found)]
+
+
+def _failed(problem: Problem) -> Check:
+    return Check(problem.name, "problem", problem.found, problem.fix)
+
+
+def _check_firewall(name: str, state: InterfaceState, family: str, port: int) -> Check:
+    try:
+        is_open = probes.hears_own_broadcast(name, state, family, port)
+    except OSError as error:
+        if error.errno == errno.EPERM:
+            return _failed(problems.firewall(name, port, is_outgoing=True))
+        found = f"UDP port {port} on {name} was not checked ({error.strerror})"
+        return Check("firewall", "note", found, "if a node is running, see `roamcast status`")
+    if not is_open:
+        return _failed(problems.firewall(name, port, is_outgoing=False))
+    return Check("firewall", "ok", f"UDP port {port} is open on {name}")
+
+
+def _check_own_address(name: str, address: str, has_node: bool) -> Iterator[Check]:
+    try:
+        other = probes.other_owner(name, address)
+    except OSError:
+        if not has_node:
+            yield Check("shared address", "note", "not checked", "start the node first, or run this with sudo")
+        return
+    if other is None:
+        yield Check("shared address", "ok", f"no other host in range has {address}")
+    else:
+        yield _failed(problems.shared_address(address, "this host", f"the host with the MAC address {other}"))
 
 
 def check_clock() -> Check:

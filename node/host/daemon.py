@@ -25,7 +25,9 @@ from roamcast.node.host.files import lock_files
 from roamcast.node.host.gpsd import GpsdClient
 from roamcast.node.host.identity import claim_state, default_state, random_epoch
 from roamcast.node.host.keys import keyfile, roster
+from roamcast.node.host.network import diagnosis
 from roamcast.node.host.network.gateway import GatewayTransport
+from roamcast.node.host.network.problems import Problem
 from roamcast.node.host.network.routed import RoutedTransport
 from roamcast.node.host.network.udp import Receiver, UdpTransport
 from roamcast.node.host.recording.journal import JournaledBroker
@@ -64,6 +66,8 @@ async def _main(settings: Settings) -> None:
             resources.callback(control.close)
         transport.warn()
         tasks: list[Callable[[], Awaitable[None]]] = [env.watch_clock, partial(transport.follow, env.tick)]
+        if not isinstance(transport, RoutedTransport):
+            tasks.append(partial(_diagnose, env, broker))
         if settings.position or settings.gpsd:
             tasks.append(partial(_follow_position, settings, env, broker))
         if settings.key_file or settings.roster:
@@ -109,6 +113,16 @@ def _announce(settings: Settings, env: HostEnvironment) -> None:
         print_status(
             "no group key, so anyone in range can forge events and disrupt the network; see `roamcast key new`"
         )
+
+
+async def _diagnose(env: HostEnvironment, broker: Broker) -> None:
+    """Keep the problems of the host's network set-up in the status."""
+
+    def report(problems: list[Problem]) -> None:
+        env.totals.problems = problems
+
+    transports = env.transport.transports if isinstance(env.transport, GatewayTransport) else [env.transport]
+    await diagnosis.watch(transports, broker.local.node, lambda: bool(broker.neighbors.two_way), report)
 
 
 async def _follow_position(settings: Settings, env: HostEnvironment, broker: Broker) -> None:

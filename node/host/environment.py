@@ -88,7 +88,7 @@ class HostEnvironment(Environment):
         self.origin: float = origin
         self._now = min(time.monotonic() - origin, 0.0)  # time must not go backwards if the origin is in the future
         self._wall_offset: float | None = None  # wall clock minus now(), as last recorded
-        self.totals = Totals(settings.node)
+        self.totals = Totals(settings.node, settings.port)
         self.logs_neighbors = False  # on standard error
         self._neighbor_lines = TokenBucket(NEIGHBOR_LINES, self._now)
         self._eviction_lines = TokenBucket(EVICTION_LINES, self._now)

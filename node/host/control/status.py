@@ -7,6 +7,7 @@ from typing import Any
 
 from roamcast.node import __version__, schema
 from roamcast.node.broker.broker import Broker
+from roamcast.node.host.network.problems import Problem
 from roamcast.node.link.reliable.channel import Channel
 from roamcast.node.roaming.device import Device
 from roamcast.node.types import NodeId
@@ -27,7 +28,9 @@ DROP_RECORDS = {
 class Totals:
     """Sums up a node's records since its start."""
 
-    def __init__(self, node: NodeId) -> None:
+    def __init__(self, node: NodeId, port: int = schema.header().port) -> None:
+        self.port = port
+        self.problems: list[Problem] = []  # of the host's network set-up, which the daemon keeps current
         self._own_prefix = f"{node}."  # of the ids of this node's events
         self.started = 0.0  # s
         self.position: dict[str, Any] | None = None
@@ -84,6 +87,8 @@ def node_status(node: Broker | Device, totals: Totals, records_lost: int) -> dic
         "uptime": round(now - totals.started, 3),
         "position": totals.position,
         "interfaces": list(totals.interfaces.values()),
+        "port": totals.port,
+        "problems": [problem._asdict() for problem in totals.problems],
         **(_broker_topology(node, totals) if isinstance(node, Broker) else _device_topology(node)),
         "subscriptions": _subscriptions(node),
         "log": {

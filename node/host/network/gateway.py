@@ -42,6 +42,11 @@ class GatewayTransport:
         self._resources.close()
 
     @property
+    def transports(self) -> list[UdpTransport]:
+        """The transport of each interface."""
+        return self._transports
+
+    @property
     def record(self) -> Callable[..., None] | None:
         return self._transports[0].record
 

@@ -19,7 +19,6 @@ from roamcast.node.host import DaemonError
 
 SIOCGIFFLAGS = 0x8913  # netdevice(7)
 SIOCGIFADDR = 0x8915  # netdevice(7)
-SIOCGIFBRDADDR = 0x8919  # netdevice(7)
 SIOCGIWMODE = 0x8B07  # wireless.h
 IFF_UP = 0x1
 IFF_RUNNING = 0x40
@@ -28,6 +27,8 @@ LINK_SCOPE, TENTATIVE = 0x20, 0x40  # of an address in if_inet6
 MANAGED = 2
 ALL_NODES = "ff02::1"  # on the link: RFC 4291, section 2.7.1
 ALL_HOSTS = "224.0.0.1"  # likewise in IPv4: RFC 1112, section 4
+# Unlike a subnet's broadcast address, this one reaches neighbors with any netmask (RFC 919, section 7).
+LIMITED_BROADCAST = "255.255.255.255"
 POLL_INTERVAL = 5.0  # s; the state is checked at least this often
 DEBOUNCE = 0.05  # s to wait for further notifications
 
@@ -38,7 +39,7 @@ class InterfaceState(NamedTuple):
     number: int
     up: bool
     address: str | None
-    broadcast: str | None
+    broadcast: str  # the address that reaches all hosts on the link
 
 
 def interface_state(name: str, family: str) -> InterfaceState | None:
@@ -51,7 +52,7 @@ def interface_state(name: str, family: str) -> InterfaceState | None:
     up: bool = flags & (IFF_UP | IFF_RUNNING) == IFF_UP | IFF_RUNNING
     if family == "ipv6":
         return InterfaceState(index, up, _link_local(name), ALL_NODES)
-    return InterfaceState(index, up, _ipv4(name, SIOCGIFADDR), _ipv4(name, SIOCGIFBRDADDR))
+    return InterfaceState(index, up, _ipv4(name, SIOCGIFADDR), LIMITED_BROADCAST)
 
 
 def interface_name(interface: str | None, address: str | None) -> str:

@@ -6,7 +6,6 @@ import socket
 from collections.abc import Callable
 
 from roamcast.node.host import DaemonError
-from roamcast.node.host.network.interface import InterfaceState
 from roamcast.node.host.network.udp import UdpTransport
 from roamcast.node.host.settings import Settings
 from roamcast.node.schema import seeds
@@ -42,10 +41,6 @@ class RoutedTransport(UdpTransport):
 
     def _is_echo(self, address: str, port: int, datagram: bytes) -> bool:
         return (address, port) == (self.address, self._port)  # a seed is another address of this host
-
-    def _check(self, state: InterfaceState | None) -> None:
-        if state is None or state.address is None:
-            super()._check(state)
 
     def _bind(self, sock: socket.socket) -> None:
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 0)  # destinations come from other brokers

@@ -28,7 +28,7 @@ def resolve_address(family: int, interface: str, address: str, scope: tuple[int,
     """Trigger address resolution by sending an empty datagram from a separate socket."""
     with contextlib.suppress(OSError), socket.socket(family, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK) as sock:
         bind_to_device(sock, interface)
-        sock.sendto(b"", (address, DISCARD, *scope))
+        sock.sendto(b"", socket.MSG_DONTROUTE, (address, DISCARD, *scope))
 
 
 class SendBufferGuard:

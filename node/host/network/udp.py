@@ -90,6 +90,9 @@ class UdpTransport:
         self.unsent = 0  # datagrams
         self.refused = 0  # of those, for a socket error or a full buffer
         self.broadcasts_sent = self.received = 0
+        self.is_broadcast_forbidden = False  # a firewall refused the latest one
+        self.first_unanswered = 0  # the number of the first broadcast since anything arrived, even an echo; or 0
+        self.on_accepted: Callable[[NodeId, str], None] | None = None  # gets the sender and its address
         self.interface = interface_name(settings.interface, settings.address)
         self.record: Callable[..., None] | None = None  # set on a field node
         self._family = settings.family
@@ -115,6 +118,15 @@ class UdpTransport:
         self._adopt(self._state)
         self._socket = self._open()
 
+    @property
+    def port(self) -> int:
+        return self._port
+
+    @property
+    def state(self) -> InterfaceState | None:
+        """The interface's latest known state, or None while it does not exist."""
+        return self._state
+
     def close(self) -> None:
         if self._listener is not None:
             self._listener[0].callbacks.unwatch(self._socket.fileno())
@@ -122,11 +134,14 @@ class UdpTransport:
 
     # ---- sending
     def broadcast(self, datagram: bytes) -> None:
-        if self._family == "ipv4":
-            self._echoes[hash(datagram)] = None
-            if len(self._echoes) > MAX_ECHOES:
-                del self._echoes[next(iter(self._echoes))]
-        self.broadcasts_sent += self._send(datagram, self.broadcast_address)
+        self._echoes[hash(datagram)] = None
+        if len(self._echoes) > MAX_ECHOES:
+            del self._echoes[next(iter(self._echoes))]
+        error = self._send(datagram, self.broadcast_address)
+        self.is_broadcast_forbidden = error == errno.EPERM
+        if error is None:
+            self.broadcasts_sent += 1
+            self.first_unanswered = self.first_unanswered or self.broadcasts_sent
         self._sample(datagram)
 
     def _sample(self, datagram: bytes) -> None:
@@ -153,8 +168,8 @@ class UdpTransport:
     def _source_of(self, address: str, port: int) -> bytes:
         return source(address, port, self._port)
 
-    def _send(self, datagram: bytes, address: str, port: int | None = None) -> bool:
-        """Return whether the kernel accepted the datagram."""
+    def _send(self, datagram: bytes, address: str, port: int | None = None) -> int | None:
+        """Return the error number if the kernel refuses the datagram."""
         try:
             self._socket.sendmsg([datagram], self._ancillary, 0, (address, port or self._port) + self._scope)
         except OSError as error:
@@ -162,8 +177,8 @@ class UdpTransport:
                 print_status(f"{self.interface}: cannot send to {address} ({error.strerror}); the node continues")
             self.unsent += 1
             self.refused += 1
-            return False
-        return True
+            return error.errno
+        return None
 
     def _packet_info(self) -> tuple[int, int, bytes]:
         """Return ancillary data that fixes the source address, since the MAC covers it and there may be several."""
@@ -209,6 +224,7 @@ class UdpTransport:
             except OSError:  # an error report for an earlier outgoing datagram
                 self.unsent += 1
                 return
+            self.first_unanswered = 0
             address = sender[0]
             source_port = sender[1]
             if self._is_echo(address, source_port, datagram):
@@ -221,7 +237,7 @@ class UdpTransport:
                 env.limiter.limit_reached(RECEIVE_QUEUE, MAX_QUEUED)
 
     def _is_echo(self, address: str, port: int, datagram: bytes) -> bool:
-        return address == self.address and port == self._port and hash(datagram) in self._echoes
+        return address.partition("%")[0] == self.address and port == self._port and hash(datagram) in self._echoes
 
     def _dispatch(self, broker: Receiver, datagram: bytes, origin: bytes) -> None:
         node, epoch, counter = _HEADER.unpack_from(datagram.ljust(_HEADER.size))[-3:]  # not yet verified
@@ -234,6 +250,8 @@ class UdpTransport:
             evicted = self._addresses.put(node, self._sender_address)
             while evicted is not None and broker.is_established(evicted[0]):
                 evicted = self._addresses.put(*evicted)
+            if self.on_accepted is not None:
+                self.on_accepted(node, self._sender_address)
             if self.record is not None and counter % SAMPLE == 0:
                 self.record("datagram_heard", peer=node, epoch=epoch, counter=counter)
 
@@ -258,7 +276,7 @@ class UdpTransport:
         if self._broadcast is not None and misses_neighbors(self.interface, self._broadcast):
             print_status(
                 f"broadcast: {self._broadcast} is not a broadcast address of {self.interface}, so neighbors will "
-                "not hear this node; leave it out, or use 255.255.255.255"
+                "not hear this node; leave it out"
             )
         if self._makes_before_break and self._state is not None:
             try:
@@ -328,7 +346,7 @@ class UdpTransport:
         """Adopt the interface's addresses. If it has none, the old ones stay and sending fails."""
         if state is not None and state.address is not None:
             self.address = state.address
-            self.broadcast_address = self._broadcast or state.broadcast or ""
+            self.broadcast_address = self._broadcast or state.broadcast
             self._scope = (0, state.number) if self._family == "ipv6" else ()  # flow label, scope id
             self._ancillary = [self._packet_info()]
 
@@ -357,16 +375,11 @@ class UdpTransport:
         """Raise DaemonError if the interface lacks an address."""
         name = self.interface
         if state is None or state.address is None:
-            example = "10.77.0.1/24 brd +" if self._family == "ipv4" else "fe80::77:1/64"
+            example = "10.77.0.1/24" if self._family == "ipv4" else "fe80::77:1/64"
             raise DaemonError(
                 f"interface {name} has no {_FAMILY_NAMES[self._family]} address; give it one, for example "
                 f"`ip address add {example} dev {name}`, or use `ip link set {name} up` if it then gets one itself"
             )
-        if state.broadcast is None and self._broadcast is None:
-            advice = f"set one (`ip address change ... brd + dev {name}`) or give `broadcast=`"
-            if state.address.startswith("127."):  # the kernel ignores one on a loopback interface
-                advice = 'give `broadcast="127.255.255.255"`'
-            raise DaemonError(f"interface {name} has no broadcast address; {advice}")
 
     def _open(self) -> socket.socket:
         """Open the socket on the interface. Raises DaemonError."""
@@ -376,7 +389,6 @@ class UdpTransport:
         try:
             if self._family == "ipv6":
                 sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
-                sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_LOOP, 0)
             else:
                 sock.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
             self._bind(sock)
@@ -392,4 +404,6 @@ class UdpTransport:
 
     def _bind(self, sock: socket.socket) -> None:
         bind_to_device(sock, self.interface)
+        # A neighbor is on the link even if it is outside the subnet, so its unicasts must not go to a router.
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_DONTROUTE, 1)
         sock.bind(("", self._port))

@@ -35,7 +35,7 @@ def test_a_journaled_run_replays_and_its_captures_are_shown(tmp_path):
     lines = shown.stdout.splitlines()
     assert shown.returncode == 0
     assert len(lines) > 100
-    assert re.fullmatch(r"00:00:0\d\.\d{6} 10\.0\.0\.\d+ > 10\.255\.255\.255 Roamcast \d+\.1 #1 HELLO", lines[0])
+    assert re.fullmatch(r"00:00:0\d\.\d{6} 10\.0\.0\.\d+ > 255\.255\.255\.255 Roamcast \d+\.1 #1 HELLO", lines[0])
     assert any("DATA(EVENT)" in line for line in lines)
 
 

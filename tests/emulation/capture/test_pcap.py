@@ -43,7 +43,7 @@ def test_scapy_reads_what_each_radio_saw(captured):
     ]
     broadcast, unicast = seen[2]
     assert broadcast[Ether].dst == "ff:ff:ff:ff:ff:ff"
-    assert broadcast[IP].dst == "10.255.255.255"
+    assert broadcast[IP].dst == "255.255.255.255"
     assert (unicast[IP].src, unicast[IP].dst) == (str(addresses.ipv4(1)), "10.0.0.3")
     assert unicast[Ether].src == "02:00:00:00:00:01"
     assert unicast[UDP].dport == PORT

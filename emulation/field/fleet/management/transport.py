@@ -32,7 +32,7 @@ class Transport:
             sock, state = self._open
             scope = (0, state.number) if self._family == "ipv6" else ()
             with suppress(OSError):
-                sock.sendto(datagram, (address or state.broadcast or "255.255.255.255", self._port, *scope))
+                sock.sendto(datagram, (address or state.broadcast, self._port, *scope))
 
     async def run(self, on_datagram: Callable[[bytes, str], object]) -> None:
         """Pass on each received datagram with its source address, until cancelled. Raises OSError."""
@@ -44,6 +44,7 @@ class Transport:
             name, state = interface
             with socket.socket(family, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK) as sock:
                 sock.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
+                sock.setsockopt(socket.SOL_SOCKET, socket.SO_DONTROUTE, 1)  # a neighbor may be outside the subnet
                 bind_to_device(sock, name)
                 sock.bind(("", self._port))
                 self._open = sock, state

@@ -12,7 +12,6 @@ from types import SimpleNamespace
 import pytest
 import trio
 
-from roamcast.node.host import DaemonError
 from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.host.network.udp import TIME_SLICE, UdpTransport
 from roamcast.node.host.recording.record_kinds import is_host_record
@@ -92,9 +91,11 @@ def test_echoes_of_own_broadcasts_are_ignored():
     assert (radio.broadcasts_sent, radio.received) == (100, 1)
 
 
-def test_loopback_needs_a_broadcast_address():
-    with pytest.raises(DaemonError, match='lo has no broadcast address; give `broadcast="127.255.255.255"`$'):
-        UdpTransport(Settings(node=1, interface="lo", port=0))
+def test_the_default_broadcast_address_works_on_loopback_too():
+    with closing(UdpTransport(Settings(node=1, interface="lo", port=own_port()))) as radio:
+        radio.broadcast(b"hello")
+        assert radio.broadcast_address == "255.255.255.255"
+        assert select.select([radio._socket], [], [], 60)[0]
 
 
 @pytest.mark.parametrize(
