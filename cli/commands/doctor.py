@@ -132,7 +132,7 @@ def _check_device(args: Arguments) -> int:
     if file is None or file.config.tree != "fixed":  # that tree needs no broadcasts
         port = keys.get("port", schema.header().port)
         reported = _reported_problems(keys.get("control"), names, port)
-        results += checks.check_network(names, keys.get("family", "ipv4"), port, reported)
+        results += checks.check_network(names, keys.get("family", "ipv4"), port, reported, keys.get("address"))
     records = keys.get("records", Path("/var/lib/roamcast/records.jsonl"))
     results += [checks.check_clock(), checks.check_disk(records, keys.get("disk", settings.DEFAULT_DISK))]
     ready = all(check.level != "problem" for check in results)

@@ -102,15 +102,18 @@ def check_radio(name: str, network: Network | None, set_up: str, iw: Callable[..
     yield _check("regulatory domain", country == wanted if wanted else country != "00", found, fix)
 
 
-def check_network(names: Sequence[str], family: str, port: int, reported: Sequence[Problem] | None) -> list[Check]:
+def check_network(
+    names: Sequence[str], family: str, port: int, reported: Sequence[Problem] | None, address: str | None
+) -> list[Check]:
     """Check for a firewall, and for addresses that keep hosts apart.
 
-    `reported` has the problems that the running node has found, and is None if no node answers.
+    `reported` has the problems that the running node has found, and is None if no node answers. `address` is the
+    one in the node file, if any.
     """
     found = list(reported or ())
     results = []
     for name in names:
-        state = interface_state(name, family)
+        state = interface_state(name, family, address)
         if state is None or not state.up or state.address is None:
             continue
         if reported is None:
