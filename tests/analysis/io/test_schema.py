@@ -8,7 +8,7 @@ import pytest
 from roamcast.analysis.captures import signal
 from roamcast.analysis.delivery.outcomes import OUTCOMES
 from roamcast.analysis.io import records
-from roamcast.analysis.io.schema import TABLES, arrow_schema, record_fields
+from roamcast.analysis.io.schema import RUN_TABLES, TABLES, arrow_schema, record_fields
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.node import schema as node_schema
 from tests.analysis.support import reference
@@ -22,7 +22,7 @@ def test_every_stored_table_has_its_documented_schema(tmp_path):
     assert stored.keys() >= TABLES.keys() - {"signals"}
     for table, schema in stored.items():
         documented = list(arrow_schema(table))
-        assert list(schema)[: len(documented) if table == "runs" else -1] == documented, table
+        assert list(schema)[: len(documented) if table in RUN_TABLES else -1] == documented, table
         assert schema.names[-1] == "run_id"
 
 
@@ -32,7 +32,7 @@ def test_the_kernels_use_the_documented_schemas():
 
 def test_every_table_with_times_says_whether_a_row_is_in_the_window():
     without = {name for name in TABLES if "in_window" not in arrow_schema(name).names}
-    assert without == {"runs", "warnings", "messages", "energy"}  # These hold totals.
+    assert without == {*RUN_TABLES, "warnings", "messages", "energy"}  # These hold totals.
 
 
 def test_no_table_is_named_like_a_record_kind():
