@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 
+from roamcast import validity
 from roamcast.analysis.comparison.confidence import Repetition
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io.catalog import STUDY_KEYS, RunSummary, distinct, join_names
@@ -226,9 +227,9 @@ def _is_used_elsewhere(key: str, runs: Runs) -> bool:
 def check_validity(runs: Runs) -> list[Diagnostic]:
     """Return a warning for each real-time run that its machine disturbed."""
     return [
-        Diagnostic("invalid-run", str(run), f"NOT VALID, the numbers reflect the machine: {reason}")
+        Diagnostic("invalid-run", str(run), f"NOT VALID: {validity.explain(run.invalid_because)}")
         for run in runs
-        for reason in run.invalid_because
+        if run.invalid_because
     ]
 
 

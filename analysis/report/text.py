@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from roamcast import validity
 from roamcast.analysis.comparison.confidence import Estimate, estimate
 from roamcast.analysis.definitions.reasons import WITHOUT_RADIO
 from roamcast.analysis.definitions.registry import BUILTIN_METRICS, FORMS, METRICS, SAFETY, Metric, with_counters
@@ -201,10 +202,8 @@ class Summary(Mapping[str, float]):
         if misordered := [n["misordered"] for n in self.numbers if not math.isnan(n.get("misordered", math.nan))]:
             verdict = "is VIOLATED; the report has examples" if any(misordered) else "holds"
             lines.append(f"{'':<12} The order that node.order asks for {verdict}.")
-        lines += [
-            f"{head:<12} NOT VALID, the numbers reflect the machine: {reason}"
-            for head, reason in zip(["Validity", *[""] * len(self.invalid)], self.invalid, strict=False)
-        ]
+        if self.invalid:
+            lines.append(f"{'Validity':<12} NOT VALID: {validity.explain(self.invalid)}")
         if not brief:
             lines += self._by_seed()
             lines += [item.format() for item in self.diagnostics if item.level == "info" and item.code != "left-tree"]

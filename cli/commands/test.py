@@ -26,6 +26,8 @@ DEBIAN_PACKAGES = {
     "chromedriver": "chromium-driver",
     "ip": "iproute2",
     "nft": "nftables",
+    "setpriv": "util-linux",
+    "tc": "iproute2",
     "ping": "iputils-ping",
     "systemctl": "systemd",
     "sshd": "openssh-server",

@@ -7,7 +7,7 @@ from html import unescape
 import pandas as pd
 import pytest
 
-from roamcast import api
+from roamcast.analysis import api
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.pipeline.streaming import MetricsCollector
 from roamcast.analysis.quality.tree_departure import check_tree_departure
