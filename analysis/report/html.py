@@ -89,6 +89,7 @@ def render(result: RunResult, activities: Activities | None = None) -> str:
         searches=result.repairs.to_dict("records"),
         repair_costs=repair_costs(result),
         lost_links=result.links.lost,
+        links_gained=result.links.gained,
         traffic=overhead.totals(result.sums),
         message_types=_overhead_rows(result, result.sent),
         families=_overhead_rows(result, families.sort_values("bytes", ascending=False)),

@@ -57,9 +57,9 @@ def test_labels_fit_within_the_fixed_margins(return_axes, draw):
 def test_a_spike_is_clipped_in_the_drawing_but_not_in_the_data():
     samples = pd.DataFrame({"t": np.arange(0.5, 300), "fragments": [30, 30] + [2] * 298, "partitions": 1})
     chart = charts.fragments(samples, True)
-    assert "cut off above: up to 30, at 0 s" in chart.svg
+    assert "The peak of 30 at 0 s is off the scale." in chart.svg
     assert pd.read_csv(io.StringIO(chart.csv))["fragments"].max() == 30
-    assert "cut off" not in charts.fragments(samples.assign(fragments=2), True).svg
+    assert "off the scale" not in charts.fragments(samples.assign(fragments=2), True).svg
 
 
 @pytest.mark.parametrize(

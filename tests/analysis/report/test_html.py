@@ -99,7 +99,7 @@ def test_the_colored_tree_has_no_elections(tmp_path):
     text = html.render(analyse_run(log.write(tmp_path / "run")))
     assert "35 evenly spaced samples" in text
     assert "Elections</td>" not in text
-    assert re.search(r"Links opened</td><td>\d+", text)
+    assert re.search(r"opened \d+ tree link", text)
 
 
 @pytest.mark.expensive
