@@ -512,6 +512,7 @@ def _kept_directories(warehouse: Warehouse, places: Iterable[tuple[str, str]]) -
     directories = []
     for run_id in sorted({run_id for _, run_id in places}):
         run = catalog.read_run(warehouse.partition(run_id))
+        # A sweep names a run's directory after its id, to which a warehouse may add a suffix.
         if run and run.path and run.path.name in run_id and run.path.is_dir():
             directories.append(run.path)
     return directories

@@ -278,12 +278,19 @@ def _with_repetition_keys(runs: Sequence[RunSummary]) -> list[RunSummary]:
 
 def partitions(runs: Sequence[RunSummary], table: str) -> list[RunTables]:
     """Return the partition of each run once, in order to read `table`. Raises AnalysisError if a run lacks it."""
-    by_id = {run.run_id: run for run in runs}
+    by_id: dict[str, RunSummary] = {}
+    for run in runs:
+        earlier = by_id.get(run.run_id)
+        has_more = earlier is not None and earlier.path and not run.path and earlier.has_results_of(run)
+        if not has_more:  # of a run that two studies share, the copy with records is read
+            by_id[run.run_id] = run
     for run in by_id.values():
         if run.tables is None:
             raise AnalysisError(f"{run.run_id}: has metrics but no tables; repeat `roamcast sweep` to create them")
         if run.path is None and table not in TABLES:
-            raise AnalysisError(f'{table}: the study kept no records; repeat the sweep with `keep="records"`')
+            raise AnalysisError(
+                f'{table}: the study {run.name} kept no records; repeat its sweep with `keep="records"`'
+            )
     return [run.tables for run in by_id.values() if run.tables]
 
 

@@ -223,7 +223,8 @@ TABLES = {
                 "seconds",
                 "double",
                 "s",
-                "time from the loss until the ends were in one tree again, or the wait ended for another reason",
+                "time from the loss until the ends were in one tree again, or the wait ended for another reason; "
+                "null if no radio path was left",
             ),
             Column("outcome", "string", "", "how the outage ended, as counted by the `outage_...` metrics"),
             _in_window("`lost` is in"),
@@ -231,12 +232,13 @@ TABLES = {
     ),
     "repairs": Table(
         "one row per repair, in which a host lost its parent and joined a tree again. "
-        "[Repairs and their cost](../concepts/delivery.md#repairs-and-their-cost) says which messages count",
+        "[Repairs and their cost](../concepts/delivery.md#repairs-and-their-cost) says which messages count. To find "
+        "the `outages` of the same event, join on `lost`, since a departure breaks several links at once",
         (
             Column("id", "string", "", "the name for `roamcast explain`, such as `repair-3`; null outside the window"),
             Column("node", "int64", "", "the host that lost its parent"),
             Column("old_parent", "int64", "", "that parent; null for a search after an interrupted merge"),
-            Column("link", "string", "", "the lost tree link, as in `outages` and `tree_links`; null likewise"),
+            Column("link", "string", "", "the lost link, as in `tree_links`; null likewise"),
             Column("new_link", "string", "", "the link that replaced it; null if another search found the parent"),
             Column(
                 "cause",

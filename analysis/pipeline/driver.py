@@ -78,7 +78,9 @@ def commit_result(
     run = result.run
     tables = result.tables
     summary = _summary(result)
-    tables.write("outages", mark_times(result.outages, run.window, "lost"))
+    # A partition would count as an instant repair in a plain mean.
+    seconds = result.outages["seconds"].mask(result.outages["outcome"] == "no_path")
+    tables.write("outages", mark_times(result.outages.assign(seconds=seconds), run.window, "lost"))
     tables.write("messages", result.sent)
     if result.moves is not None:
         tables.write("moves", mark_times(result.moves, run.window, "at"))

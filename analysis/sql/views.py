@@ -108,9 +108,16 @@ class Views:
         if name in CAPTURE_VIEWS:
             from roamcast.analysis.spark import capture_tables
 
-            if not (folders := {run.run_id: str(run.path.resolve()) for run in self._runs if run.path}):
-                raise AnalysisError(f'{name}: these runs have no captures; repeat the sweep with `keep="captures"`')
+            folders = {run.run_id: str(run.path.resolve()) for run in self._runs if _has_captures(run)}
+            for run in self._runs:
+                if run.run_id not in folders:
+                    remedy = 'repeat its sweep with `keep="captures"`, or select other runs with `where=`'
+                    raise AnalysisError(f"{name}: a run has no captures ({run}); {remedy}")
             return capture_tables.view(self.spark, name, folders)
         if name in TABLES or name in records.schemas():
             return read_parquet(self.spark, catalog.partitions(self._runs, name), name, arrow_schema(name))
         raise AnalysisError(f"{name}: no such table; give a kind of record, or one of {', '.join(NAMES)}")
+
+
+def _has_captures(run: catalog.RunSummary) -> bool:
+    return run.path is not None and any((run.path / "captures").glob("*"))

@@ -155,8 +155,9 @@ def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
     derived tables by their path in a warehouse, so that the worker needs no shared disk. `cpu` is the time in s that
     the run took without its analysis. If the world fails, `failed` has the reason, and `logs` the text of each log.
     """
+    from roamcast.analysis.io.run import read
     from roamcast.analysis.io.study_table import RUN_DIRECTORIES, WAREHOUSE
-    from roamcast.analysis.io.warehouse import Warehouse
+    from roamcast.analysis.io.warehouse import Warehouse, input_fingerprint
     from roamcast.analysis.pipeline.driver import analyse_run
 
     root = params.get(INPUT_ROOT, "")
@@ -168,7 +169,7 @@ def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
     folder = params["folder"]
     # The cost of repairs and handoffs is read from captures, which slow a simulation down only slightly.
     has_repairs = scenario.node.tree != "none" or bool(scenario.workload.roam)
-    captures_temporarily = not folder and scenario.run.world == "sim" and has_repairs
+    captures_temporarily = not scenario.run.capture and scenario.run.world == "sim" and has_repairs
     if captures_temporarily:
         limit = MAX_TEMPORARY_CAPTURES // len(scenario.names)
         capturing = scenario.run.model_copy(update={"capture": True, "capture_limit": limit})
@@ -197,6 +198,10 @@ def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
             keep_records=bool(folder),
             report=params.get("report", False),
         )
+        if captures_temporarily and folder:
+            shutil.rmtree(path / "captures", ignore_errors=True)
+            # Without this, the next reader would analyse the run again, and lose the costs.
+            tables.commit(**(tables.marker() or {}) | {"inputs": input_fingerprint(read(path))})
         files = [file for file in (scratch / WAREHOUSE).rglob("*") if file.is_file()]
         return {
             "numbers": {key: None if math.isnan(value) else value for key, value in result.numbers.items()},

@@ -153,14 +153,20 @@ def test_the_sums_of_a_random_run_equal_its_metrics_and_its_captures_up_to_a_rem
 
 
 @pytest.mark.extended
-def test_a_sweep_without_run_directories_has_the_cost_of_its_repairs(tmp_path, spark):
+def test_a_sweep_without_captures_has_the_cost_of_its_repairs(tmp_path, spark):
     scenario = roamcast.Scenario("park-12", run={"duration": 60}, churn={"uptime": 60, "downtime": 5})
     results = roamcast.sweep(scenario, tmp_path / "study", grid={"node.reconcile": ["timed"]}, seeds=[1])
     repairs = results.to_pandas("repairs")
     assert len(repairs)
     assert (repairs["control_bytes"] > 0).all()
     assert len(results.to_pandas("positions")) == 12 * 61
+    kept = roamcast.sweep(scenario, tmp_path / "kept", grid={"node.reconcile": ["timed"]}, seeds=[1], keep="records")
     assert not list(tmp_path.rglob("*.pcap"))
+    assert list(kept.to_pandas("repairs")["control_bytes"]) == list(repairs["control_bytes"])
+    for folders in ([kept.folder, results.folder], [results.folder, kept.folder]):
+        assert len(roamcast.load(folders).to_pandas("delivered"))
+    with pytest.raises(roamcast.AnalysisError, match="a run has no captures"):
+        kept.table("frames")
 
 
 def test_a_sweep_does_not_warn_when_its_temporary_captures_are_cut(tmp_path, monkeypatch):
