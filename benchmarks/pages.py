@@ -25,17 +25,23 @@ from tests.support.command import ENVIRONMENT, ROOT, here
 
 PICTURE = pages.DOCS / "report.webp"
 WINDOW = (1366, 768)  # pixels, of a small laptop
-# The quick start explains these parts of the report, by their numbers.
-ANNOTATED = ("header nav", ".cards", "#map", ".timeline", ".side")
+# The quick start explains these parts of the report by their numbers. Each number has a place where it hides no text.
+ANNOTATED = [
+    ("header nav", "right: -34px; top: -2px"),
+    (".cards", "right: 12px; top: 14px"),
+    ("#map", "left: 14px; top: 14px"),
+    (".timeline", "left: 150px; top: 2px"),
+    (".side", "right: 14px; bottom: 14px"),
+]
 ANNOTATE = """
-arguments[0].forEach((selector, index) => {
+arguments[0].forEach(([selector, place], index) => {
   const box = document.querySelector(selector).getBoundingClientRect();
   const frame = document.createElement("div");
   frame.style = `position: absolute; z-index: 2; left: ${box.left - 5}px; top: ${box.top - 3}px;
     width: ${box.width + 10}px; height: ${box.height + 6}px; border: 2px solid #111; border-radius: 8px`;
   const number = document.createElement("b");
   number.textContent = index + 1;
-  number.style = `position: absolute; ${index ? "left" : "right"}: ${index ? -20 : -34}px; top: calc(50% - 14px);
+  number.style = `position: absolute; ${place};
     width: 28px; border-radius: 50%; background: #111; color: white; font-size: 17px; line-height: 28px;
     text-align: center`;
   frame.append(number);

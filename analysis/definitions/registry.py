@@ -305,7 +305,7 @@ METRICS: list[Metric] = [
     *(_family_metric(family, "bytes", "bytes", _bytes_per_delivery) for family in FAMILIES),
     Metric("normalized_cost", "Overhead", "normalized cost", "number", LOWER,
            of(Cost, lambda f: f.normalized),
-           "subscriptions, reconciliation and misrouted events, weighted as by Cugola et al.", shown="known"),
+           "subscriptions, reconciliation and misrouted events, with Cugola et al.'s weights", shown="known"),
     Metric("cost_per_loss", "Overhead", "normalized cost per lost link", "number", LOWER,
            of(Cost, lambda f: share(f.normalized, f.lost_links)), "the cost divided by tree links lost",
            shown="known"),

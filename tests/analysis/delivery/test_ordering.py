@@ -114,7 +114,7 @@ def test_a_violation_reaches_the_verdict_the_report_and_a_table(tmp_path):
     assert reported in table
     assert reported in page
     rows = result.tables.read("misordered").to_pandas()
-    assert rows.to_numpy().tolist() == [[5.0, 2, "app", "0.1.1", "1.1.1", "causal", False]]
+    assert rows.to_numpy().tolist() == [[5.0, 2, "app", "0.1.1", "1.1.1", "causal", False, True]]
 
 
 @pytest.mark.expensive
