@@ -164,7 +164,7 @@ class Results:
         remote: str | None = None,
     ) -> None:
         self._members = list(runs)  # a run that studies share occurs once for each study
-        self.runs = list({run.run_id: run for run in runs}.values())
+        self.runs = catalog.best_copies(runs)
         self.failed = list(failed)
         self._deployment = (spark, master, remote)
         self._loaded = self._members  # before any selection, which must not change the colors

@@ -222,6 +222,16 @@ def distinct(runs: Iterable[RunSummary]) -> list[RunSummary]:
     return kept
 
 
+def best_copies(runs: Iterable[RunSummary]) -> list[RunSummary]:
+    """Return one summary for each id: the last, unless an earlier one has the same results and also the records."""
+    by_id: dict[str, RunSummary] = {}
+    for run in runs:
+        earlier = by_id.setdefault(run.run_id, run)
+        if run.path or not earlier.path or not earlier.has_results_of(run):
+            by_id[run.run_id] = run
+    return list(by_id.values())
+
+
 def join_names(names: Iterable[str]) -> str:
     """Return one text for the names that several studies give to the same run, whatever their order."""
     return " | ".join(sorted(set(names) - {""}))
@@ -278,20 +288,14 @@ def _with_repetition_keys(runs: Sequence[RunSummary]) -> list[RunSummary]:
 
 def partitions(runs: Sequence[RunSummary], table: str) -> list[RunTables]:
     """Return the partition of each run once, in order to read `table`. Raises AnalysisError if a run lacks it."""
-    by_id: dict[str, RunSummary] = {}
-    for run in runs:
-        earlier = by_id.get(run.run_id)
-        has_more = earlier is not None and earlier.path and not run.path and earlier.has_results_of(run)
-        if not has_more:  # of a run that two studies share, the copy with records is read
-            by_id[run.run_id] = run
-    for run in by_id.values():
+    copies = best_copies(runs)
+    for run in copies:
         if run.tables is None:
             raise AnalysisError(f"{run.run_id}: has metrics but no tables; repeat `roamcast sweep` to create them")
         if run.path is None and table not in TABLES:
-            raise AnalysisError(
-                f'{table}: the study {run.name} kept no records; repeat its sweep with `keep="records"`'
-            )
-    return [run.tables for run in by_id.values() if run.tables]
+            remedy = 'repeat its sweep with `keep="records"`'
+            raise AnalysisError(f"{table}: the study {run.study or run.name} kept no records; {remedy}")
+    return [run.tables for run in copies if run.tables]
 
 
 def flatten(table: object, prefix: str = "") -> dict[str, Any]:
