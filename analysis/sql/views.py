@@ -12,6 +12,7 @@ from pyspark.sql import DataFrame, SparkSession
 
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io import catalog, records, runs_table
+from roamcast.analysis.io.filesystem import AnyPath
 from roamcast.analysis.io.schema import RUN_TABLES, TABLES, arrow_schema
 from roamcast.analysis.spark.parquet import from_arrow, read_parquet
 from roamcast.analysis.spark.session import is_connect
@@ -108,7 +109,9 @@ class Views:
         if name in CAPTURE_VIEWS:
             from roamcast.analysis.spark import capture_tables
 
-            folders = {run.run_id: str(run.path.resolve()) for run in self._runs if _has_captures(run)}
+            folders = {
+                run.run_id: str(run.path.resolve()) for run in self._runs if run.path and _has_captures(run.path)
+            }
             for run in self._runs:
                 if run.run_id not in folders:
                     remedy = 'repeat its sweep with `keep="captures"`, or select other runs with `where=`'
@@ -119,5 +122,5 @@ class Views:
         raise AnalysisError(f"{name}: no such table; give a kind of record, or one of {', '.join(NAMES)}")
 
 
-def _has_captures(run: catalog.RunSummary) -> bool:
-    return run.path is not None and any((run.path / "captures").glob("*"))
+def _has_captures(folder: AnyPath) -> bool:
+    return any((folder / "captures").glob("*"))
