@@ -6,7 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.mutants.operators import mutants_of, sample
+from tests.mutants.__main__ import DEFAULT_PATHS
+from tests.mutants.operators import deleted_assignments, mutants_of, sample
 from tests.mutants.selection import select_tests
 from tests.support.checkout import ROOT, copy_checkout
 
@@ -24,6 +25,52 @@ from tests.support.checkout import ROOT, copy_checkout
 def test_each_mutant_has_one_change(tmp_path, source, mutated):
     (tmp_path / "a.py").write_text(source)
     assert [mutant.source() for mutant in mutants_of(tmp_path / "a.py")] == mutated
+
+
+STATEFUL = """
+table[0] = at_import
+class Store:
+    def __init__(self):
+        self.size = initial
+        def reset():
+            self.size = nested
+    async def put(self):
+        local = value
+        self.size = attribute
+        self.items[key] = item
+        local, self.items = swapped
+        del self.items[deleted]
+"""
+
+
+def test_assignments_to_attributes_and_items_are_deleted_except_in_constructors(tmp_path):
+    (tmp_path / "a.py").write_text(STATEFUL)
+    statements = [
+        "self.size = nested",
+        "self.size = attribute",
+        "self.items[key] = item",
+        "local, self.items = swapped",
+        "del self.items[deleted]",
+    ]
+    found = [mutant.source() for mutant in deleted_assignments(tmp_path / "a.py")]
+    assert found == [STATEFUL.replace(statement, "pass") for statement in statements]
+
+
+@pytest.mark.parametrize(("count", "deleted", "total"), [(6, 3, 6), (20, 5, 20), (100, 5, 25)])
+def test_half_of_a_sample_are_deleted_assignments_while_there_are_enough(tmp_path, count, deleted, total):
+    (tmp_path / "a.py").write_text(STATEFUL + "x = 1\n" * 19)
+    sources = [mutant.source() for mutant in sample([tmp_path], count, seed=1)]
+    assert len(set(sources)) == total
+    assert sum("pass" in source for source in sources) == deleted
+
+
+@pytest.mark.parametrize("folder", ["node/overlay/maodv", "node/reconcile", "node/roaming", "node/client"])
+def test_the_main_mechanisms_are_sampled_by_default_and_get_all_tests_of_their_folders(monkeypatch, folder):
+    monkeypatch.chdir(ROOT)
+    tests = set(Path("tests", folder).glob("test_*.py"))
+    assert folder in DEFAULT_PATHS
+    assert tests
+    assert tests <= set(select_tests(Path(folder, "__init__.py")))
 
 
 def test_a_sample_depends_only_on_the_seed():

@@ -176,13 +176,14 @@ def run(args: Arguments) -> int:
     if tier := args.tier:
         if tier.extra:
             extras.require(tier.extra)
+        markers = _prepare(tier)  # may ask a question, so it precedes the minutes of checks
         if tier.checks and not _run_static_checks():
             return 1
         if tier.checks and args.others:
             print("regression check: skipped because of the arguments for pytest; --regression runs it", flush=True)
         elif tier.checks and subprocess.call(REGRESSION_CHECK) != 0:
             return 1
-        options += ["-m", _prepare(tier), *tier.options]
+        options += ["-m", markers, *tier.options]
     if args.histories:
         options += ["-m", "seeds", f"--histories={args.histories}"]
     os.execv(sys.executable, [sys.executable, "-m", "pytest", *options, *args.others])
@@ -238,13 +239,13 @@ def _measure_coverage(options: list[str]) -> int:
 
 
 def _install_programs(programs: tuple[str, ...]) -> None:
-    """Install the missing programs as root on Debian. Otherwise print the command that would."""
+    """Install the missing programs as root on Debian, if the user agrees. Otherwise print the command that would."""
     from roamcast.cli.bootstrap import SetupError, debian, log
 
-    packages = sorted(DEBIAN_PACKAGES.get(name, name) for name in programs if shutil.which(name) is None)
+    packages = sorted({DEBIAN_PACKAGES.get(name, name) for name in programs if shutil.which(name) is None})
     if not packages:
         return
-    if debian.has_apt() and os.geteuid() == 0:
+    if debian.has_apt() and os.geteuid() == 0 and _may_install(packages):
         log(f"installing {' '.join(packages)} for the tests")
         try:
             debian.install(packages)
@@ -252,3 +253,16 @@ def _install_programs(programs: tuple[str, ...]) -> None:
         except SetupError as error:
             log(str(error))
     log(f"some tests will be skipped; to run them too, as root: apt-get install {' '.join(packages)}")
+
+
+def _may_install(packages: list[str]) -> bool:
+    """Ask whether to install system packages. The answer is yes if `CI` is set, and otherwise no without a terminal."""
+    if os.environ.get("CI"):
+        return True
+    if not sys.stdin.isatty():
+        return False
+    print(f"Some tests need these system packages: {' '.join(packages)}", file=sys.stderr)
+    print("They stay installed, and a server among them starts as a service.", file=sys.stderr)
+    print("Install them with apt-get? [y/N] ", end="", file=sys.stderr, flush=True)
+    answer = sys.stdin.readline()
+    return answer.strip().lower() in ("y", "yes")

@@ -6,7 +6,7 @@ import ast
 import difflib
 import random
 from collections.abc import Iterable, Iterator
-from itertools import pairwise
+from itertools import chain, pairwise, zip_longest
 from pathlib import Path
 from typing import NamedTuple
 
@@ -52,8 +52,18 @@ class Mutant(NamedTuple):
         return "".join(difflib.unified_diff(old, new, f"a/{self.file}", f"b/{self.file}"))
 
 
+def deleted_assignments(file: Path) -> Iterator[Mutant]:
+    """Yield a mutant without each statement of a function that sets or deletes an attribute or an item.
+
+    Such a mutant often differs only on an object's second use. Constructors are left out, because they would crash.
+    """
+    text = file.read_text()
+    for statement in _state_changes(ast.parse(text), in_function=False):
+        yield Mutant(file, text, {statement: "pass"})
+
+
 def mutants_of(file: Path) -> Iterator[Mutant]:
-    """Yield every mutant of a file."""
+    """Yield the mutants of a file that change an expression, remove a call or swap two statements."""
     text = file.read_text()
     for node in ast.walk(ast.parse(text)):
         if replacement := _replacement(node):
@@ -63,10 +73,31 @@ def mutants_of(file: Path) -> Iterator[Mutant]:
 
 
 def sample(paths: Iterable[Path], count: int, seed: int) -> list[Mutant]:
-    """Draw up to `count` mutants uniformly from these files and folders."""
+    """Draw up to `count` mutants from these files and folders. If possible, half are deleted assignments."""
     files = sorted({file for path in paths for file in (path.rglob("*.py") if path.is_dir() else [path])})
-    mutants = [mutant for file in files for mutant in mutants_of(file)]
-    return random.Random(seed).sample(mutants, min(count, len(mutants)))
+    deletions = [mutant for file in files for mutant in deleted_assignments(file)]
+    others = [mutant for file in files for mutant in mutants_of(file)]
+    generator = random.Random(seed)
+    generator.shuffle(deletions)
+    generator.shuffle(others)
+    alternating = chain.from_iterable(zip_longest(others, deletions))
+    return [mutant for mutant in alternating if mutant is not None][:count]
+
+
+def _state_changes(node: ast.AST, in_function: bool) -> Iterator[ast.stmt]:
+    match node:
+        case ast.FunctionDef(name) | ast.AsyncFunctionDef(name):
+            in_function = name != "__init__"
+        case ast.Assign(targets) | ast.Delete(targets) if in_function and any(map(_is_state, targets)):
+            yield node
+    for child in ast.iter_child_nodes(node):
+        yield from _state_changes(child, in_function)
+
+
+def _is_state(target: ast.expr) -> bool:
+    if isinstance(target, ast.Tuple):
+        return any(map(_is_state, target.elts))
+    return isinstance(target, ast.Attribute | ast.Subscript)
 
 
 def _replacement(node: ast.AST) -> str | None:

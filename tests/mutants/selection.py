@@ -18,6 +18,7 @@ def select_tests(module: Path, extra: Iterable[Path] = ()) -> list[Path]:
     ]
     groups = [
         folder.glob(f"test_{module.stem}*.py"),
+        folder.glob("test_*_rules.py"),
         [file for file in importers if file.parent == folder],
         folder.glob("test_*.py"),
         importers,
