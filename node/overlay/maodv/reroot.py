@@ -32,7 +32,7 @@ class Reroot:
         self._tree = tree
         self._join = join
         self._plan: Plan | None = None  # held, but not yet committed
-        self._below = False  # this broker is known to be below the old link
+        self._below = False  # this broker is known to be below the old link of the held plan
         self._invalidated = False
         self._old_link: tuple[Plan, LinkId] | None = None  # from the last plan in which this broker was an old end
         self._keeps_heights = "exchanges" not in ctx.endpoint.config.features()  # otherwise only roots grant joins
@@ -150,5 +150,4 @@ class Reroot:
 
     def _unlock(self) -> None:
         self._plan = None
-        self._below = False
         self._join.unblock_walks()
