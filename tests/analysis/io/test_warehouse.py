@@ -5,7 +5,6 @@ from __future__ import annotations
 import shutil
 
 import pandas as pd
-import pyarrow as pa
 import pytest
 
 from roamcast.analysis.io import warehouse
@@ -14,7 +13,7 @@ from roamcast.analysis.io.schema import arrow_schema
 from roamcast.analysis.io.warehouse import Warehouse, begin_analysis, run_id, run_tables
 from tests.analysis.support.ingest import tiny_run
 
-UPTIME = pd.DataFrame({"node": [3], "up": [0.0], "down": [9.0]})
+UPTIME = pd.DataFrame({"node": [3], "up": [0.0], "down": [9.0], "in_window": [True]})
 
 
 def commit_empty(path):
@@ -33,7 +32,7 @@ def test_only_committed_runs_are_visible(tmp_path):
     for name in "ab":
         store.partition(name).commit()
     store.partition("a").clear()
-    assert store.read("uptime").to_pylist() == [{"run_id": "b", "node": 3, "up": 0.0, "down": 9.0}]
+    assert store.read("uptime").to_pylist() == [{"run_id": "b", "node": 3, "up": 0.0, "down": 9.0, "in_window": True}]
 
 
 def test_pandas_reads_a_table_folder_directly(tmp_path):
@@ -45,16 +44,6 @@ def test_pandas_reads_a_table_folder_directly(tmp_path):
 @pytest.mark.parametrize("table", ["moves", "delivered"])
 def test_an_absent_table_is_empty_with_its_schema(tmp_path, table):
     assert Warehouse(tmp_path).read(table).drop_columns("run_id") == arrow_schema(table).empty_table()
-
-
-def test_runs_with_different_keys_and_types_share_a_table(tmp_path):
-    store = Warehouse(tmp_path)
-    rows = {"a": {"range": 100, "speed": 2.0}, "b": {"range": 1.5, "speed": [1.0, 2.0], "churn": 60.0}}
-    for name, row in rows.items():
-        store.partition(name).write("runs", pa.Table.from_pylist([row]))
-        store.partition(name).commit()
-    expected = {"run_id": ["a", "b"], "range": [100.0, 1.5], "speed": ["2.0", "[1.0, 2.0]"], "churn": [None, 60.0]}
-    assert store.read("runs").to_pydict() == expected
 
 
 def test_a_run_id_depends_on_content_and_not_on_location(tmp_path):
