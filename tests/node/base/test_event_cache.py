@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import math
 
+import pytest
+
 from roamcast.node import wire
 from roamcast.node.wire.events import ENTRY_OVERHEAD
 from tests.node.support.client_world import event_store
@@ -47,3 +49,23 @@ def test_expired_events_are_evicted_before_older_ones():
     store.add(event(2))
     assert numbers(store) == [0, 2]
     assert not env.of_kind("limit_reached")
+
+
+@pytest.mark.parametrize("way", ["expire", "remove", "release"])
+def test_the_store_holds_as_many_events_of_each_class_after_many_times_its_capacity(way):
+    room = 400
+    store = event_store(env := Env([]), cache_bytes=room * ENTRY_OVERHEAD)
+    for turn, options in enumerate([{"retained": True}, {"local": True}, {}] * 2):
+        added = range(turn * 1000, turn * 1000 + 2 * room)
+        entries = [store.add(event(number), keep=10, **options) for number in added]
+        assert numbers(store) == list(added[-room:])
+        assert store.bytes == store.max_bytes
+        if way == "remove":
+            for entry in entries:
+                store.remove(entry.key)
+        elif way == "release":
+            for entry in entries[-room:]:
+                store.release(entry, keep=1)
+            env.time += 6
+        else:
+            env.time += 11

@@ -44,3 +44,24 @@ def test_other_files_are_left_alone(tmp_path):
         with pytest.raises(ClientError, match=f"{path.name}: cannot keep the checkpoint"):
             CheckpointFile(path)
     assert {path: path.read_bytes() for path in tmp_path.iterdir()} == files
+
+
+def test_a_checkpoint_keeps_the_most_recent_publishers_after_many_times_more(tmp_path, monkeypatch):
+    monkeypatch.setattr("roamcast.node.client.checkpoint.MAX_CURSORS", 3)
+    with closing(CheckpointFile(tmp_path / "file")) as running:
+        for publisher in range(1, 10):
+            running.confirm(0, "steady")
+            running.confirm(publisher, "once")
+        assert running.cursors == {0: "steady", 8: "once", 9: "once"}
+    with closing(CheckpointFile(tmp_path / "file")) as restarted:
+        assert (restarted.name, restarted.cursors) == (running.name, running.cursors)
+
+
+def test_each_change_of_filters_passes_the_earliest_start_on(tmp_path):
+    with closing(CheckpointFile(tmp_path / "file")) as checkpoint:
+        checkpoint.subscribed("a", 100)
+        for old, new in ("ab", "bc"):
+            checkpoint.subscribed("kept", 200)
+            assert checkpoint.replace_subscriptions([old, "kept"]) == []
+            assert checkpoint.replace_subscriptions([new, "kept"]) == [old]
+            assert checkpoint.subscriptions == {new: 100, "kept": 100}

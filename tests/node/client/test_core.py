@@ -5,9 +5,11 @@ import threading
 
 import pytest
 
+from roamcast.node.client.checkpoint import Checkpoint
 from roamcast.node.client.core import Session, unlocked
-from roamcast.node.client.errors import ClientError, NotStoredError, OutcomeUnknownError
+from roamcast.node.client.errors import CheckpointError, ClientError, NotStoredError, OutcomeUnknownError
 from roamcast.node.host.control.protocol import encode
+from roamcast.node.recovery.durable.credit import UPDATE_COST, WINDOW
 
 GREETING = {"roamcast": 1, "node": 1, "epoch": 1, "client": "a"}
 PUBLISH = {"do": "publish", "attributes": {"a": 1}}
@@ -181,3 +183,117 @@ def test_a_callback_runs_without_the_lock_which_is_held_again_even_after_an_erro
     with lock, pytest.raises(LookupError) as caught:
         unlocked(lock, callback)("notice")
     assert caught.value.args == ("notice", False)
+
+
+def send_next(session: Session) -> dict:
+    data = session.data_to_send()
+    session.data_sent(len(data))
+    return json.loads(data)
+
+
+def test_each_burst_of_publications_gets_its_own_sync_also_after_a_lost_connection(session):
+    for is_lost in (False, True, False, False):
+        requests = [session.submit(PUBLISH) for _ in range(2)]
+        for _ in requests:
+            send_next(session)
+            feed(session, {"ok": True, "event": "1.1.1"})
+        assert send_next(session) == {"do": "sync"}
+        if is_lost:
+            session.connection_lost()
+            feed(session, GREETING)
+        else:
+            feed(session, {"ok": True})
+        assert requests[1].reply["ok"] != is_lost
+        assert not session.data_to_send()
+
+
+def test_each_reconnection_restores_the_latest_position_and_sends_no_rest_of_an_old_request(session):
+    for x in (1, 2):
+        position = {"do": "position", "x": x, "y": 0}
+        session.submit(position)
+        answer_all(session)
+        request = session.submit({"do": "status"})
+        session.data_to_send()
+        session.data_sent(3)
+        session.send_failed()
+        assert not session.data_to_send()
+        session.connection_lost()
+        feed(session, GREETING | {"epoch": x})
+        assert answer_all(session) == [position, {"do": "status"}]
+        assert (request.reply["ok"], session.greeting["epoch"]) == (True, x)
+
+
+def test_each_reconnection_resumes_the_durable_subscriptions_under_the_same_name():
+    checkpoint = Checkpoint()
+    session = Session("node.sock", True, None, checkpoint)
+    expected = [{"do": "resume", "name": checkpoint.name}]
+    subscription = {"do": "subscribe", "filter": "a"}
+    for cursor in ("first", "second", "third"):
+        feed(session, GREETING)
+        for request in expected:
+            assert send_next(session) == request
+            feed(session, {"ok": True, "client": "durable", "filter": "a", "start": 5.0})
+        assert session.greeting["client"] == "durable"
+        assert not session.data_to_send()
+        if cursor == "first":
+            session.submit(subscription)
+            send_next(session)
+            feed(session, {"ok": True, "filter": "a", "start": 5.0})
+        feed(session, {"publisher": 1, "cursor": cursor})
+        session.next_event()
+        assert answer_all(session) == [{"do": "grant", "credit": WINDOW + UPDATE_COST}]
+        session.connection_lost()
+        expected[1:] = [{"do": "seek", "cursor": cursor}, subscription | {"start": 5.0}, subscription]
+
+
+def test_a_durable_subscription_that_cannot_continue_ends_the_session():
+    checkpoint = Checkpoint()
+    checkpoint.subscribed("a", 5.0)
+    session = Session("node.sock", True, None, checkpoint)
+    feed(session, GREETING)
+    send_next(session)
+    feed(session, {"ok": True, "client": "durable"})
+    send_next(session)
+    with pytest.raises(CheckpointError):
+        feed(session, {"ok": False, "error": "too many filters"})
+    with pytest.raises(ClientError, match="cannot continue the subscription a: too many filters"):
+        session.check_open()
+
+
+def test_each_publication_updates_the_counters_and_the_congestion(session):
+    for number, is_congested in enumerate((True, False, True, False), 1):
+        for reply in ({"recorded": False}, {"congested": True} if is_congested else {}):
+            session.submit(PUBLISH)
+            send_next(session)
+            feed(session, {"ok": True, "event": "1.1.1"} | reply)
+        assert (session.congested, session.unrecorded) == (is_congested, number)
+        request = session.submit(PUBLISH)
+        send_next(session)
+        feed(session, FULL_DISK)
+        with pytest.raises(NotStoredError):
+            session.result(request, 1)
+
+
+def test_each_loss_is_counted_and_each_denied_filter_is_listed_once():
+    losses = []
+    session = Session("node.sock", True, losses.append)
+    for line in (GREETING, {"lost": 2}, {"denied": "a"}, {"lost": 3}, {"denied": "b"}, {"denied": "a"}):
+        feed(session, line)
+    assert (session.lost, losses, session.denied) == (5, [2, 3], ["a", "b"])
+
+
+def test_a_closed_session_is_not_connected(session):
+    session.close()
+    assert not session.connected
+
+
+@pytest.mark.parametrize(
+    ("data", "reason"),
+    [(b"SSH-2.0\n", "not a node"), (encode({"ok": False, "error": "too many clients"}), "too many clients")],
+)
+def test_a_first_line_that_is_no_greeting_ends_the_session(data, reason):
+    session = Session("node.sock", True, None)
+    session.data_received(data)
+    assert session.process_line()
+    with pytest.raises(ClientError, match=reason):
+        session.check_open()

@@ -18,7 +18,7 @@ PATH = (1, LOCAL, 2, 3)
 @pytest.mark.parametrize("is_early", [False, True])
 def test_each_activate_holds_its_filters_back_for_t_s_even_if_it_precedes_the_link(protocol, is_early):
     broker = LoneBroker(protocol)
-    previous = broker.open(1, GRAY, BLACK)
+    previous = broker.add_link(1, GRAY, BLACK)
     for held, other in ((GRAY, BLACK), (BLACK, GRAY)):
         for _ in range(2 * MAX_RECONFIGURATIONS):  # of links that never open
             broker.core.routed_message(PATH[:2], wire.InformedActivate(broker.link(1, 3), 0, 1, ()))
@@ -52,9 +52,9 @@ def test_a_new_link_that_is_lost_while_it_waits_is_never_activated(protocol):
 
 def test_an_old_end_that_is_also_the_new_end_needs_no_activate():
     broker = LoneBroker(Informed)
-    broker.open(4, GRAY)
+    broker.add_link(4, GRAY)
     for _ in range(2):
-        lost, new = broker.open(3, BLACK), broker.link(LOCAL, 2)
+        lost, new = broker.add_link(3, BLACK), broker.link(LOCAL, 2)
         broker.forget_output()
         broker.lose(lost)
         broker.report(lost, new, (LOCAL, 2, 3), "old_near", "new_near")
@@ -68,9 +68,9 @@ def test_an_old_end_that_is_also_the_new_end_needs_no_activate():
 @pytest.mark.parametrize("is_early", [False, True])
 def test_each_flush_ends_the_deferral_even_if_it_precedes_the_loss(protocol, is_early):
     broker = LoneBroker(protocol)
-    other = broker.open(1)
+    other = broker.add_link(1)
     for _ in range(2):
-        lost = broker.open(3, BLACK)
+        lost = broker.add_link(3, BLACK)
         if is_early:
             broker.core.receive(other, wire.Flush(lost, ()))
         broker.forget_output()
@@ -90,8 +90,8 @@ def test_an_old_end_sends_no_activate_along_a_path_that_lacks_the_new_link_or_th
 
 def test_the_fragments_of_activate_fit_a_datagram_on_a_long_route():
     broker = LoneBroker(Informed)
-    broker.open(1)
-    lost = broker.open(3, *[parse(f"x = {number}") for number in range(70)])
+    broker.add_link(1)
+    lost = broker.add_link(3, *[parse(f"x = {number}") for number in range(70)])
     broker.lose(lost)
     broker.report(lost, broker.link(1, 2), (LOCAL, *range(1 << 20, (1 << 20) + 58), 1, 2, 3), "old_near")
     assert [len(message.filters) for _, message in broker.routed] == [45, 25]

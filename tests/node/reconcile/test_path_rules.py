@@ -26,8 +26,8 @@ def are_positions_noted(broker, *links):
 
 def initiate(broker, *filters):
     """Lose a link with these filters, and reserve the path (LOCAL, 1, 2, 3). Return the lost and the next link."""
-    following = broker.open(1)
-    lost = broker.open(3, *filters)
+    following = broker.add_link(1)
+    lost = broker.add_link(3, *filters)
     broker.forget_output()
     broker.lose(lost)
     broker.report(lost, broker.link(1, 2), (LOCAL, 1, 2, 3), "old_near")
@@ -46,7 +46,7 @@ def reserve(broker, path, new_ends):
             broker.core.gained(new)
             links.append(new)
         else:
-            links.append(broker.open(neighbor, GRAY))
+            links.append(broker.add_link(neighbor, GRAY))
     broker.forget_output()
     broker.core.receive(links[0], wire.Reserve(lost, new, path))
     assert broker.take() == [(path[index + 1], "Reserve")]
@@ -125,7 +125,7 @@ def test_only_the_remaining_link_hears_that_the_path_has_broken(broker):
 
 
 def test_a_path_without_a_next_link_is_refused_and_frees_the_broker(broker):
-    previous = broker.open(1)
+    previous = broker.add_link(1)
     for _ in range(2):
         lost = broker.link(1, 4)
         broker.core.receive(previous, wire.Reserve(lost, broker.link(2, 3), (1, LOCAL, 2, 3, 4)))
@@ -133,7 +133,7 @@ def test_a_path_without_a_next_link_is_refused_and_frees_the_broker(broker):
 
 
 def test_the_near_new_end_waits_for_its_link_and_then_for_the_whole_timeout(broker):
-    previous = broker.open(1)
+    previous = broker.add_link(1)
     path = (1, LOCAL, 2, 3)
     for _ in range(2):
         lost, new = broker.link(1, 3), broker.link(LOCAL, 2)
@@ -178,11 +178,11 @@ def test_a_rec_that_does_not_belong_to_the_reserved_path_is_only_corrected(broke
 @pytest.mark.parametrize("is_new_end", [False, True])
 def test_the_far_old_end_unsubscribes_at_each_rec_and_ignores_a_later_refusal(broker, is_new_end):
     path = (1, 2, LOCAL)
-    broker.open(4, GRAY)
+    broker.add_link(4, GRAY)
     for _ in range(2):
-        lost = broker.open(1, BLACK)
+        lost = broker.add_link(1, BLACK)
         new = broker.link(LOCAL, 2) if is_new_end else broker.link(1, 2)
-        previous = new if is_new_end else broker.open(2)
+        previous = new if is_new_end else broker.add_link(2)
         broker.forget_output()
         broker.lose(lost)
         broker.report(lost, new, path, "old_far")
@@ -204,8 +204,8 @@ def test_the_far_old_end_unsubscribes_at_each_rec_and_ignores_a_later_refusal(br
 def test_the_far_old_end_falls_back_once_and_only_for_a_refusal_along_its_path(broker):
     path = (1, 2, 3, LOCAL)
     for _ in range(2):
-        broker.open(3)
-        lost = broker.open(1, BLACK)
+        broker.add_link(3)
+        lost = broker.add_link(1, BLACK)
         broker.lose(lost)
         broker.report(lost, broker.link(2, 3), path, "old_far")
         broker.core.routed_message((1, 3, LOCAL), wire.PathRefused(lost))
@@ -221,7 +221,7 @@ def test_the_far_old_end_falls_back_once_and_only_for_a_refusal_along_its_path(b
 def test_an_old_end_that_is_also_the_new_end_activates_its_link_at_each_refusal(broker, is_refused_first, cause):
     path = (1, 2, LOCAL)
     for _ in range(2):
-        lost, new = broker.open(1), broker.link(LOCAL, 2)
+        lost, new = broker.add_link(1), broker.link(LOCAL, 2)
         broker.lose(lost)
         broker.report(lost, new, path, "new_far", "old_far")
         if is_refused_first:
@@ -281,7 +281,7 @@ def test_a_rec_takes_half_as_many_filters_with_covering(forwarding, share):
     broker = LoneBroker(ReconfigurationPath, forwarding=forwarding)
     most = wire.MAX_FILTER_STEPS // share // wire.filter_steps(parse("x = 0"))
     filters = tuple(parse(f"x = {number}") for number in range(most + 1))
-    link = broker.open(1)
+    link = broker.add_link(1)
     for add, drops in ((filters[:most], []), (filters, ["oversize"])):
         broker.core.receive(link, wire.Rec(broker.link(1, 2), add, ()))
         assert broker.core.drops == drops

@@ -5,7 +5,9 @@ from __future__ import annotations
 import pytest
 
 from roamcast.node import wire
+from roamcast.node.base import capacity
 from roamcast.node.recovery.overhearing import HOLD_TIME
+from roamcast.node.wire.events import size_of
 from tests.node.support.radio_world import send_on_link, tree_of
 
 EVENT = wire.Event(9, 1, 1, 0.5, 1, {"kind": "a"}, b"")
@@ -41,3 +43,15 @@ def test_some_settings_disable_delivery_of_overheard_events(config):
     world = overheard(**config)
     world.run(3.0)
     assert not world.of_kind("delivered")
+
+
+def test_each_burst_of_overheard_events_finds_the_same_room(monkeypatch):
+    monkeypatch.setattr(capacity, "OVERHEARD_BYTES", 3 * size_of(EVENT))
+    world = overheard()
+    world.run(2 * HOLD_TIME)
+    for first in (10, 20, 30):
+        world.records.clear()
+        for sequence in range(first, first + 5):
+            world.brokers[0].endpoint.broadcast(wire.Data(((77, 7, 0),), EVENT._replace(sequence=sequence)))
+        world.run(2 * HOLD_TIME)
+        assert len(world.of_kind("delivered", 1)) == 3

@@ -150,3 +150,15 @@ def test_contains_has_no_side_effect(sequences, asked):
         seen.contains(7, 1, asked)
     assert seen.contains(7, 1, asked) == (not same.add_if_new(7, 1, asked, 0.0))
     assert not seen.contains(8, 1, asked)
+
+
+def test_removed_receivers_and_replaced_windows_leave_their_room_to_others(monkeypatch):
+    monkeypatch.setattr(capacity, "SEEN_EVENTS", 300)
+    seen = SeenEvents()
+    seen.add_if_new(9, 1, 1, 0.0)
+    for receiver in range(1, 10):
+        for first in range(1, 5 * WINDOW, WINDOW + 100):
+            for sequence in range(first, first + 90):
+                seen.add_if_new(7, 1, sequence, 0.0, receiver=receiver)
+        seen.remove_receiver(receiver)
+    assert seen.contains(9, 1, 1)

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import pytest
 
 from roamcast.node.base import capacity
 from roamcast.node.filters import FilterError, parse
+from roamcast.node.routing.advertisements import AdvertisedForwarding
 from roamcast.node.routing.local_clients import MAX_PAYLOAD, RequestError
+from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.types import EventId
 from tests.node.support.reconcile.tree_world import TreeWorld
 
@@ -151,3 +155,52 @@ def test_clients_and_their_filters_are_bounded():
     with pytest.raises(RequestError, match="at most 256"):
         core.attach("one more")
     assert [one["name"] for one in core.env.of_kind("limit_reached")] == ["filters_per_client", "clients"]
+
+
+def accepted(request, names):
+    """Make the request for each name until the node refuses one, and return the names before that one."""
+    found = []
+    for name in names:
+        try:
+            request(name)
+        except RequestError:
+            break
+        found.append(name)
+    return found
+
+
+@pytest.mark.parametrize("way", ["withdraw", "detach"])
+@pytest.mark.parametrize(
+    ("limit", "operation", "advertisements"),
+    [
+        ("FILTERS_PER_CLIENT", "subscribe", "off"),
+        ("CLIENT_FILTERS", "subscribe", "off"),
+        ("CLIENT_ADVERTISEMENTS", "advertise", "off"),
+        ("CLIENT_ADVERTISEMENTS", "advertise", "on"),
+    ],
+)
+def test_withdrawn_filters_leave_their_room_to_others(monkeypatch, limit, operation, advertisements, way):
+    monkeypatch.setattr(capacity, limit, 3 if limit == "FILTERS_PER_CLIENT" else capacity.FilterLimit(3, 100, 1000))
+    strategy = AdvertisedForwarding if advertisements == "on" else SubscriptionForwarding
+    world = TreeWorld(1, strategy=strategy, advertisements=advertisements)
+    core = world.cores[0]
+    core.attach("c")
+    for name in "wxyz":
+        texts = accepted(partial(getattr(core.clients, operation), "c"), [f"{name} = {n}" for n in range(9)])
+        assert len(texts) == 3
+        if way == "detach":
+            core.clients.detach("c")
+            core.attach("c")
+        else:
+            for text in texts:
+                getattr(core.clients, f"un{operation}")("c", text)
+        world.settle()
+
+
+def test_detached_clients_leave_their_room_to_others():
+    core = TreeWorld(1).cores[0]
+    for prefix in "abc":
+        names = accepted(core.attach, [f"{prefix}{number}" for number in range(capacity.CLIENTS + 1)])
+        assert len(names) == capacity.CLIENTS
+        for name in names:
+            core.clients.detach(name)

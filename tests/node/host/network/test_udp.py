@@ -67,13 +67,14 @@ def test_a_full_queue_drops_the_newest_datagrams_and_records_that_once(radio, mo
 
     async def run() -> None:
         port = HostEnvironment(Settings(1, records=path), radio, 1)
-        send(radio, 10)
-        radio.read(port, SimpleNamespace(datagram_received=lambda datagram, *_: received.extend(datagram)))
+        for _ in range(3):
+            send(radio, 10)
+            radio.read(port, SimpleNamespace(datagram_received=lambda datagram, *_: received.extend(datagram)))
         port.records.close()
 
     trio.run(run)
     record = json.loads(path.read_text())
-    assert received == [0, 1, 2]
+    assert received == [0, 1, 2] * 3
     assert record["name"] == "receive_queue"
     assert is_host_record(record)
 

@@ -345,3 +345,48 @@ def test_a_malformed_message_is_counted():
     host = opened()
     host.receive(2, wire.ChannelFragment(((1, 7, 0),), True, b"\xff"))
     assert host.drops == {"malformed": 1}
+
+
+@pytest.mark.parametrize("way", ["acknowledge", "close"])
+def test_each_burst_of_control_messages_finds_the_same_room(monkeypatch, way):
+    monkeypatch.setattr(capacity, "CONTROL_HIGH_WATER", 5 * CONTROL_SIZE)
+    host = opened()
+    for _ in range(4):
+        room = []
+        for _ in range(5):
+            host.links.send([LINK], CONTROL)
+            room.append(host.links.accepts_control(LINK))
+        assert room == [True] * 4 + [False]
+        host.wait(0.01)
+        if way == "acknowledge":
+            host.receive(2, ack(host.links.sent_position(LINK)))
+        else:
+            host.links.close(LINK)
+            host.links.open(LINK)
+    assert not host.failed
+
+
+def test_each_complete_message_frees_its_share_of_the_reassembly_buffer(monkeypatch):
+    monkeypatch.setattr(capacity, "REASSEMBLY_BYTES", 600)
+    host = opened()
+    for number in range(5):
+        encoded = wire.encode_message(event_of_size(500, number))
+        for index, part in enumerate((encoded[:400], encoded[400:])):
+            host.receive(2, wire.ChannelFragment(((1, 7, 2 * number + index),), bool(index), part))
+    assert (host.failed, host.links.received_position(LINK)) == ([], 10)
+
+
+def test_each_burst_of_events_overflows_the_queue_at_the_same_point():
+    host = opened(channel_queue=8192)
+    dropped = []
+    for burst in range(4):
+        before = len(drops(host))
+        for number in range(30):
+            host.links.send([LINK], event_of_size(1000, 100 * burst + number))
+        dropped.append(len(drops(host)) - before)
+        for _ in range(30):
+            host.wait(0.001)
+            host.receive(2, ack(1 + max((data.to[0][2] for data in host.messages(wire.Data)), default=-1)))
+        assert host.links.is_drained(LINK)
+    assert 0 < dropped[0] < 30
+    assert dropped == dropped[:1] * 4

@@ -112,9 +112,11 @@ def test_an_unacknowledged_broadcast_leaves_in_bursts_of_sixteen_fragments():
 
 def test_the_limit_counts_only_the_fragments_that_still_wait(monkeypatch):
     monkeypatch.setattr("roamcast.node.link.unicast.one_hop.MAX_WAITING_FRAGMENTS", 17)
-    _, sender = cell(1)
+    air, sender = cell(1)
     messages = [SHORT._replace(event=event_of_size(count * 1100 - 100)) for count in (17, 17, 16)]
-    assert list(map(sender.transport.broadcast_once, messages)) == [True, False, True]
+    for _ in range(3):
+        assert list(map(sender.transport.broadcast_once, messages)) == [True, False, True]
+        air.run(air.time + 0.5)
     assert [record["name"] for record in sender.recorded("limit_reached")] == ["broadcast_queue"]
 
 

@@ -401,3 +401,18 @@ def test_late_acks_and_timeouts_make_unicasts_dearer_unless_the_own_queue_explai
         host.wait(delay)
         host.receive(2, wire.RelayAck(sent.number))
     assert (host.monitor.unicast_factor(host.now()) > 1.05) == is_dearer
+
+
+@pytest.mark.parametrize("way", ["acknowledge", "abandon"])
+def test_finished_messages_leave_their_room_to_others(endpoint, way):
+    relay, _ = make_relay(endpoint)
+    for _ in range(3):
+        endpoint.sent.clear()
+        for _ in range(MAX_IN_FLIGHT + 1):
+            relay.send(1, LEAVE)
+        assert len(endpoint.sent) == MAX_IN_FLIGHT
+        if way == "abandon":
+            relay.abandon(1)
+        else:
+            for _, envelope in endpoint.sent:
+                relay.hop_handlers[wire.RelayAck](Peer(1, 1), wire.RelayAck(envelope.number))

@@ -108,12 +108,13 @@ def test_silent_neighbor_gets_one_fragment_and_blocks_no_other():
     assert not world.brokers[0].source_router._waiting
 
 
-def test_fragment_queue_is_bounded():
+def test_fragment_queue_is_bounded_and_takes_as_much_after_each_overflow():
     world, arrived = star()
-    for _ in range(20):
-        world.brokers[0].source_router.send((0, 2), LONG)
-    world.run(10.0)
-    assert len(arrived) == MAX_QUEUED_FRAGMENTS // -(-32_000 // FRAGMENT_BYTES)
+    for burst in (1, 2):
+        for _ in range(20):
+            world.brokers[0].source_router.send((0, 2), LONG)
+        world.run(10.0)
+        assert len(arrived) == burst * (MAX_QUEUED_FRAGMENTS // -(-32_000 // FRAGMENT_BYTES))
 
 
 def test_an_invalid_fragment_is_dropped(core):

@@ -114,3 +114,14 @@ def test_counter_table_is_bounded():
     assert len(numbers.of_pattern(A)) == MAX_COUNTERS
     assert numbers.get((A, 0, 1)) is None
     assert numbers.get((A, MAX_COUNTERS, 1)) == 1
+
+
+def test_as_many_withdrawn_patterns_are_counted_after_many_times_their_bytes(monkeypatch):
+    patterns = [parse(f"a{number} exists") for number in range(10, 30)]
+    monkeypatch.setattr("roamcast.node.recovery.gossip.counters.MAX_WITHDRAWN_BYTES", 3 * len(patterns[0].key))
+    published = PublisherCounters(60.0, Clock())
+    for pattern in patterns:
+        published.withdraw(pattern)
+        published.withdraw(pattern)
+    counted = published.count(1, {f"a{number}": 1 for number in range(10, 30)}, [])
+    assert {key for key, _ in counted} == {pattern.hash for pattern in patterns[-3:]}

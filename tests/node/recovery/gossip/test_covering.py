@@ -145,3 +145,17 @@ def test_the_sequence_numbers_of_a_recovered_event_reach_the_other_subscribers()
         handle(link, message)
     world.run(5)
     assert world.violations() == world.missing() == []
+
+
+def test_expired_patterns_leave_their_bytes_to_others(monkeypatch):
+    monkeypatch.setattr(covered, "MAX_BYTES", 4 * len(parse("y > 1").key))
+    world = chain()
+    broker = world.brokers[0]
+    (link,) = broker.routing.links
+    kept = []
+    for name in "uvw":
+        broker.link_message(link, wire.Patterns(tuple(parse(f"{name} > {n}") for n in range(9)), (1,) * 9))
+        kept.append(len(broker.core.recovery._covered.matching({name: 99})))
+        world.run(2)
+    assert kept[0] > 0
+    assert kept == kept[:1] * 3

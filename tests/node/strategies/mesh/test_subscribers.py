@@ -30,3 +30,14 @@ def test_a_full_table_forgets_the_node_that_was_updated_longest_ago(monkeypatch)
     for subscriber in (1, 2, 1, 3):
         node.strategy.subscribers.update(subscriber, [parse("*")])
     assert (node.strategy.subscribers.matching(event(1)), node.limits()) == ([1, 3], ["subscribers"])
+
+
+def test_forgotten_and_updated_nodes_leave_their_room_to_others(monkeypatch):
+    monkeypatch.setattr("roamcast.node.strategies.mesh.subscribers.MAX_SUBSCRIBERS", 2)
+    monkeypatch.setattr(capacity, "TABLE_FILTERS", capacity.FilterLimit(4, 100, 1000))
+    table = MeshNode("flood").strategy.subscribers
+    for subscriber in range(10):
+        for name in "xy":
+            filters = (parse(f"{name} = {subscriber}"), parse(f"{name} = 99"))
+            table.update(subscriber, filters)
+            assert table[subscriber] == filters

@@ -30,7 +30,7 @@ class LoneBroker(TimedWorld):
         """Return the id of a new link."""
         return LinkId.between(a, b, next(self._tokens))
 
-    def open(self, neighbor, *filters):
+    def add_link(self, neighbor, *filters):
         """Open and return a link that replaces no other, on which the neighbor subscribes to these filters."""
         link = self.link(LOCAL, neighbor)
         self.core.gained(link)

@@ -165,11 +165,12 @@ def test_a_fresh_copy_replaces_the_repair_of_the_same_event():
 
 
 @pytest.mark.parametrize("add", [Node.originate, Node.relay, Node.repair])
-def test_each_queue_is_bounded(add):
+def test_each_queue_is_bounded_and_takes_as_much_after_each_overflow(add):
     node = Node()
-    for number in range(MAX_QUEUED):
-        add(node, number)
-    assert not node.limits
-    add(node, MAX_QUEUED)
-    assert node.limits == ["broadcast_queue"]
-    assert sum(map(len, node.batches())) == MAX_QUEUED
+    for burst in range(3):
+        for number in range(MAX_QUEUED):
+            add(node, number)
+        assert len(node.limits) == burst
+        add(node, MAX_QUEUED)
+        assert node.limits == ["broadcast_queue"] * (burst + 1)
+        assert sum(map(len, node.batches())) == MAX_QUEUED * (burst + 1)
