@@ -242,3 +242,20 @@ def test_a_loop_ends_quietly_only_if_a_working_client_has_ended(node):
 def test_a_client_gets_only_its_own_lags(node):
     rows = [{"client": client, "publisher": 1, "events": n, "last_heard": None} for n, client in enumerate("ba")]
     assert node.connect()._own_lags({"lags": rows}) == [(1, 1, None)]
+
+
+def test_each_request_that_exceeds_the_sockets_buffer_waits_until_the_socket_is_writable(node):
+    client = node.connect()
+    client._transport.socket.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4096)
+    for _ in range(2):
+        call = Call(client._requesting({"do": "status", "padding": "x" * 50_000}, 0.0))
+        received = b""
+        while call.waiter.is_sending:
+            received += node.connection.recv(1 << 16)
+            call.resume()
+        assert received
+        received += node.connection.recv(1 << 16)
+        assert len(json.loads(received)["padding"]) == 50_000
+        node.send(OK)
+        call.resume()
+        assert call.result == {}

@@ -65,3 +65,13 @@ def test_each_change_of_filters_passes_the_earliest_start_on(tmp_path):
             assert checkpoint.replace_subscriptions([old, "kept"]) == []
             assert checkpoint.replace_subscriptions([new, "kept"]) == [old]
             assert checkpoint.subscriptions == {new: 100, "kept": 100}
+
+
+def test_a_reboot_affects_only_the_subscriptions_from_before_it(tmp_path, monkeypatch):
+    monkeypatch.setattr(boot, "BOOT_ID", tmp_path / "boot")
+    for name in ("first", "second"):
+        (tmp_path / "boot").write_text(name)
+        with closing(CheckpointFile(tmp_path / "file")) as running:
+            running.subscribed(name, 100)
+    with closing(CheckpointFile(tmp_path / "file")) as restarted:
+        assert restarted.subscriptions == {"first": BEFORE_BOOT, "second": 100}

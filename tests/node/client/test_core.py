@@ -6,10 +6,12 @@ import threading
 import pytest
 
 from roamcast.node.client.checkpoint import Checkpoint
-from roamcast.node.client.core import Session, unlocked
+from roamcast.node.client.core import Session, open_checkpoint, publication, unlocked
 from roamcast.node.client.errors import CheckpointError, ClientError, NotStoredError, OutcomeUnknownError
-from roamcast.node.host.control.protocol import encode
+from roamcast.node.client.received import Received
+from roamcast.node.host.control.protocol import encode, encode_bytes
 from roamcast.node.recovery.durable.credit import UPDATE_COST, WINDOW
+from roamcast.node.recovery.durable.gap import Gap
 
 GREETING = {"roamcast": 1, "node": 1, "epoch": 1, "client": "a"}
 PUBLISH = {"do": "publish", "attributes": {"a": 1}}
@@ -297,3 +299,28 @@ def test_a_first_line_that_is_no_greeting_ends_the_session(data, reason):
     assert session.process_line()
     with pytest.raises(ClientError, match=reason):
         session.check_open()
+
+
+def test_a_publication_has_only_the_fields_that_differ_from_their_defaults():
+    assert publication({"a": 1}, b"", retain=False, lifetime=None) == PUBLISH
+    options = {"synced": False, "retain": True, "lifetime": 0}
+    assert publication({"a": 1}, b"abc", **options) == PUBLISH | {"payload": encode_bytes(b"abc")} | options
+
+
+def test_an_event_keeps_its_flags_and_its_place(session):
+    line = {"event": "1.1.1", "attributes": {}, "payload": "", "hops": 2, "published": 3.0}
+    feed(session, line | {"recovered": True, "position": [1, 2], "area": [0, 0, 5, 5]})
+    expected = Received("1.1.1", {}, b"", 2, 3.0, recovered=True, position=(1, 2), area=(0, 0, 5, 5))
+    assert session.next_event() == expected
+
+
+def test_each_gap_is_logged_unless_the_program_takes_it(caplog):
+    gaps = []
+    gap = Gap(1, "1.1.1", "1.1.5", "expired")
+    for on_gap in (None, gaps.append):
+        session = Session("node.sock", True, None, open_checkpoint(True), on_gap)
+        feed(session, GREETING)
+        for _ in range(2):
+            feed(session, {"publisher": 1, "cursor": "cursor", "gap": gap._asdict()})
+            assert session.next_event() is None
+    assert (caplog.messages, gaps) == ([str(gap)] * 2, [gap] * 2)

@@ -1,13 +1,16 @@
 """How a client finds and leaves its node's socket. Times are in seconds."""
 
+import os
 import socket
+from unittest.mock import Mock
 
 import pytest
 
 from roamcast.node.client.core import Session
 from roamcast.node.client.errors import ClientError
-from roamcast.node.client.transport import MAX_SOCKET_PATH, WARNING_DELAY, Transport
+from roamcast.node.client.transport import MAX_SOCKET_PATH, RETRY_DELAY, WARNING_DELAY, Transport
 from roamcast.node.host.control import paths
+from roamcast.node.host.control.protocol import PROTOCOL, encode
 
 
 @pytest.fixture
@@ -64,3 +67,30 @@ def test_closing_ends_the_connection_although_a_caller_watches_a_duplicate(liste
     with transport.socket.dup() as watched, listener.accept()[0]:
         transport.close()
         assert watched.recv(1) == b""
+
+
+def test_each_lost_connection_is_made_again_but_no_more_often_than_the_retry_delay(listener):
+    transport, session = transport_to("later.sock")
+    transport.advance(0)
+    os.rename("node.sock", "later.sock")
+    listener.setblocking(False)
+    for now in (10, 20, 30):
+        assert transport.advance(now)
+        with listener.accept()[0] as node:
+            assert "no node listens" not in str(session.timeout_error(1))
+            node.sendall(encode({"roamcast": PROTOCOL}))
+            while transport.advance(now):
+                pass
+            assert session.connected
+        assert transport.advance(now)
+        assert not session.connected
+        assert not transport.advance(now + RETRY_DELAY / 2)
+    assert session.reconnects == 2
+
+
+def test_a_socket_that_the_user_may_not_open_fails_at_once(monkeypatch):
+    monkeypatch.setattr("roamcast.node.client.transport._open", Mock(side_effect=PermissionError))
+    transport, _ = transport_to("node.sock")
+    transport.advance(0)
+    with pytest.raises(ClientError, match="join its group"):
+        transport.advance(0)

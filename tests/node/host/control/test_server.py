@@ -7,6 +7,7 @@ import socket
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 
 import pytest
 import trio
@@ -14,6 +15,7 @@ import trio.testing
 
 from roamcast.node import wire
 from roamcast.node.client import Client, ClientError
+from roamcast.node.client.asynchronous import AsyncClient
 from roamcast.node.host.control import protocol
 from roamcast.node.host.control.server import ControlServer
 from tests.node.support.host.field_hosts import (
@@ -21,6 +23,7 @@ from tests.node.support.host.field_hosts import (
 )
 from tests.node.support.roaming_world import World
 from tests.support.command import here
+from tests.support.trio_tests import trio_test
 
 WANTED = 'kind = "a"'
 
@@ -225,3 +228,24 @@ def test_a_publisher_learns_of_congestion(tmp_path):
         return congested
 
     assert trio.run(serve) == [False] * 4 + [True]
+
+
+@trio_test()
+async def test_a_program_that_has_caught_up_loses_as_few_events_of_the_next_burst(tmp_path, monkeypatch):
+    monkeypatch.setattr("roamcast.node.host.control.connection.MAX_QUEUED_BYTES", 20_000)
+    broker = World(1, devices=0).sim.brokers[0]
+    broker.attach("publisher", lambda event: None)
+    losses = []
+    with closing(ControlServer(tmp_path / "node.sock", broker, lambda: None)) as control, trio.fail_after(60):
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(control.serve)
+            async with AsyncClient(tmp_path / "node.sock", on_lost=losses.append) as client:
+                await client.subscribe(WANTED)
+                for _ in range(4):
+                    for _ in range(20):
+                        broker.publish("publisher", {"kind": "a"}, bytes(1360))
+                    for _ in range(10):
+                        await client.receive()
+                    await client.status()
+            nursery.cancel_scope.cancel()
+    assert losses == [10] * 4

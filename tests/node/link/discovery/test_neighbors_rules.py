@@ -256,3 +256,12 @@ def test_a_two_way_neighbor_keeps_its_id_until_its_own_timeout(host):
     host.hello(2, 1, 2, 3)
     host.wait(3)
     assert not host.neighbors.heard(Peer(2, 2), 1, b"other address")
+
+
+def test_silent_neighbors_leave_their_room_to_as_many_others(host, monkeypatch):
+    monkeypatch.setattr("roamcast.node.link.discovery.neighbors.MAX_NEIGHBORS", 3)
+    for first in (10, 20, 30):
+        for node in range(first, first + 4):
+            host.hello(node, 1, 2, 3)
+        assert list(host.neighbors.two_way) == [first, first + 1, first + 2]
+        host.wait(5)

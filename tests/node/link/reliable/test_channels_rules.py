@@ -386,7 +386,7 @@ def test_each_burst_of_events_overflows_the_queue_at_the_same_point():
         dropped.append(len(drops(host)) - before)
         for _ in range(30):
             host.wait(0.001)
-            host.receive(2, ack(1 + max((data.to[0][2] for data in host.messages(wire.Data)), default=-1)))
+            host.receive(2, ack(1 + max((data.recipients[0][2] for data in host.messages(wire.Data)), default=-1)))
         assert host.links.is_drained(LINK)
     assert 0 < dropped[0] < 30
     assert dropped == dropped[:1] * 4

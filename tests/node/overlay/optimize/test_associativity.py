@@ -312,3 +312,13 @@ def test_exceeding_the_filter_limit_of_a_message_is_recorded():
     ((*_, announced),) = network.of(wire.Zone)
     assert overlap_size(frozenset(announced.filters), frozenset([parse("*")])) * AXIS == pytest.approx(MAX_ZONE_FILTERS)
     assert "zone_truncated" in str(network.records)
+
+
+def test_handled_requests_leave_their_room_in_the_queue_to_others(monkeypatch):
+    monkeypatch.setattr("roamcast.node.overlay.optimize.associativity.MAX_QUEUED", 3)
+    network = converged(chain(2), {1: X})
+    network.mute = {0}
+    for number in range(10):
+        network.forge(0, 1, dreq((0,), number=number))
+        network.wait(0.3)
+    assert "many_discoveries" not in network.dropped

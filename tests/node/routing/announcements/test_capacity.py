@@ -86,15 +86,17 @@ def test_a_broker_needs_the_wildcard_no_earlier_after_each_overflow(monkeypatch,
             broker.core.receive(inward, wire.Unsub(tuple(one.hash for one in batch)))
         broker.lose(inward)
         broker.settle()
-        if way == "lose" or number > ROOM:  # only a new link or the periodic check ends the wildcard
-            broker.lose(outward)
-            outward = broker.add_link(1)
+        assert not broker.core.routing.links[outward].as_sent()
 
 
 def test_a_barrier_holds_as_many_actions_for_as_long_each_time():
     env = Env([])
     done = []
-    gate = barrier.Barrier(env, lambda: gate.open())
+
+    def on_timeout():
+        gate.open()
+
+    gate = barrier.Barrier(env, on_timeout)
     for ends_by_timeout in (False, True, False, True):
         gate.close()
         gate.close()

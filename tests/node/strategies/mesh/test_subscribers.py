@@ -34,7 +34,7 @@ def test_a_full_table_forgets_the_node_that_was_updated_longest_ago(monkeypatch)
 
 def test_forgotten_and_updated_nodes_leave_their_room_to_others(monkeypatch):
     monkeypatch.setattr("roamcast.node.strategies.mesh.subscribers.MAX_SUBSCRIBERS", 2)
-    monkeypatch.setattr(capacity, "TABLE_FILTERS", capacity.FilterLimit(4, 100, 1000))
+    monkeypatch.setattr(capacity, "TABLE_FILTERS", capacity.FilterLimit(5, 100, 1000))  # one is for the wildcard
     table = MeshNode("flood").strategy.subscribers
     for subscriber in range(10):
         for name in "xy":

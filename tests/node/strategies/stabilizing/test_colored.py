@@ -328,6 +328,8 @@ def test_early_messages_are_limited(monkeypatch):
         world.root.receive(world.root.tree.proposals.role.towards_new, wire.ForTable(0, wire.Unsub(())))
     assert 0 < len(world.root.routing._early) < 30
     assert world.records["limit_reached"] == 1
+    world.run(world.config.lease)
+    assert (world.root.routing._early, world.root.routing._early_bytes) == ([], 0)
 
 
 def test_an_event_is_delivered_once_however_often_it_arrives():
