@@ -41,8 +41,8 @@ class Entry:
         self.lifetime = options_of(buffered.event).lifetime  # s
         self.since = since  # s, when it entered the buffer
         self.late = late  # later events of its publisher may have been delivered already
-        self.serial = 0  # of its transmission; 0 until it is sent
-        self.message: QueuedMessage | None = None  # of that transmission
+        self.serial = 0  # of its latest transmission
+        self.message: QueuedMessage | None = None  # of that transmission; None once the serial is void
         self.flow = 0  # set by the buffer
 
     @property
@@ -138,12 +138,12 @@ class Buffer:
         The rest are marked as unsent.
         """
         self.rewind()
-        position = next((entry.end for entry in self._entries if 0 < entry.serial == serial), 0)
+        sent = (entry for entry in self._entries if entry.message is not None)
+        position = next((entry.end for entry in sent if entry.serial == serial), 0)
         for entry in list(self._entries):
             if entry.end <= position < math.inf:
                 self._remove_unsent(entry)
                 self._remove(entry)
-            entry.serial = 0
             entry.message = None
 
     def put_before(self, earlier: Sequence[Entry], now: float) -> int:
@@ -157,7 +157,6 @@ class Buffer:
         entries = [*earlier, *self.clear()]
         unique = {entry.version: entry for entry in entries}
         for entry in _in_publisher_order(list(unique.values())):
-            entry.serial = 0
             entry.message = None
             self._append(entry, entry.event)
         return len(entries) - len(unique)

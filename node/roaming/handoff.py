@@ -451,7 +451,6 @@ class Handoffs:
     def _hand_over(self, message: wire.Stop, listed: bool) -> None:
         stopped = self._stopped.get(message.device)
         if stopped is not None and listed:
-            stopped.epoch = message.epoch
             stopped.attach_sequence = message.attach_sequence
             self._send_batch(stopped, message.device, message.request, 0, (*message.route, self._local))
         elif listed:

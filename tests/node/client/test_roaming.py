@@ -144,3 +144,29 @@ def test_host_records_are_written(tmp_path):
     kinds = [json.loads(line)["kind"] for line in (tmp_path / "7.jsonl").read_text().splitlines()]
     assert {"clock", "datagram_sent"} <= set(kinds)
     assert kinds.count("published") == 1
+
+
+@as_root
+def test_a_client_loses_as_many_events_of_each_burst_and_a_restarted_one_continues(tmp_path, monkeypatch):
+    monkeypatch.setattr("roamcast.node.client.inbox.MAX_QUEUED_EVENTS", 3)
+
+    def walk() -> None:
+        tap = kernel.open_tap(addresses.INTERFACE, addresses.INDEX)
+        netlink.set_up(7)
+        with RoamingClient(addresses.INTERFACE, id=7) as client:
+            client.subscribe("n exists")
+            for bursts in (1, 2, 3):
+                for n in range(5):
+                    client.publish({"n": n})
+                assert [event.attributes["n"] for event in iter(lambda: client.receive(0), None)] == [0, 1, 2]
+                assert client.lost == 2 * bursts
+        files = {"state": tmp_path / "state", "catch_up": tmp_path / "checkpoint"}
+        for n in range(2):
+            with RoamingClient(addresses.INTERFACE, id=7, **files) as client:
+                client.subscribe("n exists")
+                client.publish({"n": n})
+                if n:
+                    assert [client.receive(20).attributes["n"] for _ in range(2)] == [0, 1]
+        os.close(tap)
+
+    assert in_new_namespace(walk) == ""

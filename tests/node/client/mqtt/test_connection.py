@@ -16,6 +16,8 @@ PUBLISH = 0x30
 PUBACK = 0x40
 SUBSCRIBE = 0x82
 SUBACK = 0x90
+UNSUBSCRIBE = 0xA2
+UNSUBACK = 0xB0
 DISCONNECT = 0xE0
 RETAIN = 1
 QOS_1 = 2
@@ -27,13 +29,13 @@ EVENT_PROPERTY = b"\x26\0\x08roamcast\0\x052.1.1"
 class ScriptedBroker:
     """The far end of `connection`, whose callbacks and end appear in `upcalls`. Packets are under 128 bytes."""
 
-    def __init__(self, port):
+    def __init__(self, port, has_session):
         sender, self.upcalls = trio.open_memory_channel(10)
         self._upcall = sender.send_nowait
         address = BrokerAddress("127.0.0.1", port, "user", "password")
         self.dropped = []
         session = Session("id", ["a/#", "#"], Message("state", b"0", True), lambda *arguments: self._upcall(arguments))
-        self.dropped = []
+        session = session if has_session else None
         self.connection = Connection(address, self._upcall, lambda *drop: self.dropped.append(drop), session)
 
     async def run_client(self):
@@ -59,9 +61,9 @@ class ScriptedBroker:
 
 
 @contextlib.asynccontextmanager
-async def connected():
+async def connected(has_session=True):
     (listener,) = await trio.open_tcp_listeners(0, host="127.0.0.1")
-    broker = ScriptedBroker(listener.socket.getsockname()[1])
+    broker = ScriptedBroker(listener.socket.getsockname()[1], has_session)
     with trio.fail_after(20):
         async with listener, trio.open_nursery() as nursery:
             nursery.start_soon(broker.run_client)
@@ -136,3 +138,48 @@ async def test_a_refused_subscription_is_an_error_and_disconnects():
         await broker.send(SUBACK, b"\0\1\0" + NOT_AUTHORIZED)
         assert "refuses a subscription" in await broker.upcalls.receive()
         await broker.expect(DISCONNECT)
+
+
+@trio_test()
+async def test_each_read_returns_only_the_retained_messages_that_precede_its_own_reply():
+    async def answer(topic):
+        await broker.expect(SUBSCRIBE)
+        packet_id = (await broker.expect(UNSUBSCRIBE))[:2]
+        await broker.send(PUBLISH | RETAIN, b"\0\1" + topic + b"\0stored")
+        await broker.send(PUBLISH, b"\0\1c\0new")
+        await broker.send(UNSUBACK, packet_id + b"\0\0")
+
+    async with connected(has_session=False) as broker, trio.open_nursery() as nursery:
+        await broker.send(CONNACK, b"\1\0\0")
+        for topic in "ab":
+            nursery.start_soon(answer, topic.encode())
+            stored = await broker.connection.read(["#"])
+            assert {name: message.payload for name, message in stored.items()} == {topic: b"stored"}
+        assert broker.connection.session_present
+
+
+@trio_test()
+async def test_a_message_keeps_its_properties_and_its_expiry_both_ways():
+    properties = {"UserProperty": [["k", "v"]], "CorrelationData": b"id"}
+    async with connected() as broker:
+        await broker.accept()
+        now = trio.current_time()
+        broker.connection.publish(Message("a", b"x", False, "mark", properties, expires_at=now + 1000), qos=0)
+        await broker.send(PUBLISH, await broker.expect(PUBLISH))
+        message, _ = await broker.upcalls.receive()
+        assert (message.mark, message.properties) == ("mark", properties)
+        assert type(message.properties["CorrelationData"]) is bytes
+        assert message.expires_at == pytest.approx(now + 1000, abs=20)
+
+
+@trio_test()
+async def test_a_flush_ends_with_the_connection():
+    async with connected() as broker:
+        await broker.accept()
+        broker.connection.publish(Message("a", b"x", False))
+        await broker.expect(PUBLISH | QOS_1)
+        await broker.stream.aclose()
+        for _ in range(2):
+            await broker.connection.flush()
+        assert len(broker.connection.in_flight) == 1
+        assert "TLS" not in str(broker.connection._closed_error())
