@@ -268,8 +268,6 @@ def _decode(packet: paho.MQTTMessage) -> Message:
     pairs = values.pop("UserProperty", ())
     if others := [[name, value] for name, value in pairs if name not in (MARK_PROPERTY, LATE_PROPERTY)]:
         values["UserProperty"] = others
-    if "CorrelationData" in values:
-        values["CorrelationData"] = bytes(values["CorrelationData"])
     expires_at = trio.current_time() + getattr(packet.properties, "MessageExpiryInterval", math.inf)
     mark = dict(pairs).get(MARK_PROPERTY)
     return Message(packet.topic, bytes(packet.payload), bool(packet.retain), mark, values, expires_at)

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from roamcast.node.config import NodeConfig
-from roamcast.node.roaming.buffer import MAX_EVENT_BYTES, WINDOW_BYTES, Buffer, Entry
+from roamcast.node.roaming.buffer import WINDOW_BYTES, Buffer, Entry
 from roamcast.node.wire.events import BufferedEvent
 from tests.node.support.roaming_peers import event
 
@@ -59,6 +59,7 @@ def test_an_emptied_buffer_holds_and_sends_as_much_as_a_new_one(way):
             assert sender.send() == ROOM - WINDOW
             confirm(sender.serial)
         assert (len(buffer), buffer.bytes, buffer.next()) == (0, 0, None)
+        assert not buffer._unsent_bytes
 
 
 @pytest.mark.parametrize("way", ["trim", "put_before"])
@@ -86,11 +87,12 @@ def test_fetched_events_age_from_their_arrival_and_are_not_late():
     assert sender.dropped == ["age"] * 2
 
 
-def test_an_oversize_event_is_dropped_without_displacing_others():
+def test_an_oversize_event_is_dropped_without_displacing_others(monkeypatch):
+    monkeypatch.setattr("roamcast.node.roaming.buffer.MAX_EVENT_BYTES", SIZE)
     sender = Sender()
     sender.add(ROOM)
     for _ in range(2):
-        sender.buffer.add(BufferedEvent(event(1, MAX_EVENT_BYTES)), 0.0)
+        sender.buffer.add(BufferedEvent(event(1000, 2001)), 0.0)
     assert (len(sender.buffer), sender.dropped) == (ROOM, ["bytes"] * 2)
 
 

@@ -49,6 +49,7 @@ def test_each_handoff_fetches_its_batches_and_puts_them_before_the_new_events(le
         assert broker.recorded("handoff", *fields) == [("fetched", 3, 3 * MIN_ENTRY_BYTES, 1, False, 1, 0.25)]
         assert broker.recorded("handoff_wait_ended", "seconds", "timed_out", "events") == [(0.25, False, 4)]
         assert not session.deliver(event(first))
+        assert not broker.sessions.handoffs._active[DEVICE].transfers[1].events
         answer(broker, stop, event(first + 5), serial=3)
         broker.acknowledge(session.link)
         assert stop_times(broker, session, 3) == []

@@ -111,3 +111,14 @@ def test_each_broker_gets_a_digest_only_of_acknowledged_filters_and_publications
     host.sent.clear()
     uplink.subscribe("app", B)
     assert (host.sent, uplink.digest()) == ([], b"")
+
+
+def test_each_subscription_beyond_the_limit_is_denied_after_its_request_has_returned(monkeypatch):
+    monkeypatch.setattr(capacity, "FILTERS_PER_CLIENT", 1)
+    host = Host(A)
+    host.move()
+    for excess in (B, C):
+        host.uplink.subscribe("app", excess)
+        assert not host.denials
+        host.run(0)
+        assert host.denials.pop() == excess
