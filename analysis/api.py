@@ -263,6 +263,8 @@ class Results:
         """
         import pandas as pd
 
+        if isinstance(metrics, str):
+            metrics = [metrics]
         keys = groups.resolve_keys(self._members, by)
         runs = repetitions.pool_files(self._members, keys)
         keys = keys or groups.factors(runs)
@@ -273,7 +275,7 @@ class Results:
         for index, group in enumerate(parts):
             row = {column_name(key): values[key][index] for key in keys}
             row |= {"runs": len(group.runs), "repetitions": len(group.repetitions)}
-            for metric in [metrics] if isinstance(metrics, str) else metrics:
+            for metric in metrics:
                 form = require_metric(metric).form
                 mean = estimate(group.values(metric).values())
                 low, high = mean.interval(form) if mean.runs > 1 else (math.nan, math.nan)
@@ -510,6 +512,7 @@ def _kept_directories(warehouse: Warehouse, places: Iterable[tuple[str, str]]) -
     directories = []
     for run_id in sorted({run_id for _, run_id in places}):
         run = catalog.read_run(warehouse.partition(run_id))
+        # A sweep names a run's directory after its id, to which a warehouse may add a suffix.
         if run and run.path and run.path.name in run_id and run.path.is_dir():
             directories.append(run.path)
     return directories

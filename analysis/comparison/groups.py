@@ -6,10 +6,11 @@ import difflib
 import json
 import math
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 
+from roamcast import validity
 from roamcast.analysis.comparison.confidence import Repetition
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io.catalog import STUDY_KEYS, RunSummary, distinct, join_names
@@ -64,9 +65,11 @@ class RunGroup:
 
 def resolve_keys(runs: Runs, names: str | Iterable[str]) -> list[str]:
     """Return the dotted keys for names such as `churn.uptime`, `churn_uptime` or `uptime`. Raises AnalysisError."""
+    if isinstance(names, str):
+        names = [names]
     known = [*STUDY_KEYS, *_all_keys(runs)]
     keys = []
-    for name in [names] if isinstance(names, str) else names:
+    for name in names:
         matches = [key for key in known if name in (key, column_name(key))]
         matches = matches or [key for key in known if key.endswith(f".{name}")]
         if len(matches) > 1:
@@ -92,10 +95,17 @@ def partition(runs: Runs, keys: Sequence[str]) -> list[list[RunSummary]]:
 
 def varying_keys(runs: Runs) -> list[str]:
     """Return the keys that can affect a metric and have several values, except those that vary within a setting."""
-    ignored = frozenset.intersection(*{run.repetition_keys for run in runs}) if runs else frozenset()
-    keys = [key for key in _all_keys(runs) if not key.startswith(IGNORED_KEYS) and key not in ignored]
-    keys.sort(key=lambda key: (key not in LEADING_KEYS, key.startswith(HASH_KEYS)))
-    return [key for key in keys if any(run.value(key) != runs[0].value(key) for run in runs)]
+    if not runs:
+        return []
+    repetition_keys = frozenset.intersection(*{run.repetition_keys for run in runs})
+    varying = []
+    for key in _all_keys(runs):
+        if key.startswith(IGNORED_KEYS) or key in repetition_keys:
+            continue
+        first = runs[0].value(key)
+        if any(run.value(key) != first for run in runs):
+            varying.append(key)
+    return sorted(varying, key=lambda key: (key not in LEADING_KEYS, key.startswith(HASH_KEYS)))
 
 
 def factors(runs: Runs, given: Sequence[str] = ()) -> list[str]:
@@ -117,18 +127,28 @@ def group_runs(runs: Runs, keys: Sequence[str]) -> list[RunGroup]:
     parts = partition(runs, keys)
     if not keys:
         return [RunGroup("", part) for part in parts]
-    described = [", ".join(describe_value(part[0], key, runs) for key in keys) for part in parts]
-    candidates: tuple[list[set[str]], ...] = (
-        [_study_names(part, "label") for part in parts],
-        [_study_names(part, "setting") for part in parts],
-        [{label if len(label) <= MAX_LABEL else ""} for label in described],
-        [{run.name for run in part} for part in parts],
-        [{f"setting {number}"} for number in range(1, len(parts) + 1)],
-    )
+    for choices in _candidate_labels(parts, keys, runs):
+        labels = [label for choice in choices for label in choice]
+        has_one_each = all(len(choice) == 1 for choice in choices)
+        are_distinct = len(set(labels)) == len(labels)
+        if has_one_each and are_distinct and "" not in labels:
+            return [RunGroup(label, part) for label, part in zip(labels, parts, strict=True)]
+    return [RunGroup(f"setting {number}", part) for number, part in enumerate(parts, 1)]
+
+
+def _candidate_labels(parts: Sequence[Runs], keys: Sequence[str], runs: Runs) -> Iterator[list[set[str]]]:
+    """Yield the ways to label the parts, the best first. Each gives a set of labels for every part."""
+    descriptions = []
+    for part in parts:
+        values = [describe_value(part[0], key, runs) for key in keys]
+        descriptions.append(", ".join(values))
     if "study" in keys:  # a study's own labels do not name the study
-        candidates = ([{label} for label in described], *candidates)
-    labels = next(sets for sets in candidates if sum(map(len, sets)) == len(set().union(*sets) - {""}) == len(parts))
-    return [RunGroup(label, part) for (label,), part in zip(labels, parts, strict=True)]
+        yield [{description} for description in descriptions]
+    yield [_study_names(part, "label") for part in parts]
+    yield [_study_names(part, "setting") for part in parts]
+    if all(len(description) <= MAX_LABEL for description in descriptions):
+        yield [{description} for description in descriptions]
+    yield [{run.name for run in part} for part in parts]
 
 
 def _study_names(runs: Runs, key: str) -> set[str]:
@@ -197,9 +217,9 @@ def _is_used_elsewhere(key: str, runs: Runs) -> bool:
 def check_validity(runs: Runs) -> list[Diagnostic]:
     """Return a warning for each real-time run that its machine disturbed."""
     return [
-        Diagnostic("invalid-run", str(run), f"NOT VALID, the numbers reflect the machine: {reason}")
+        Diagnostic("invalid-run", str(run), f"NOT VALID: {validity.explain(run.invalid_because)}")
         for run in runs
-        for reason in run.invalid_because
+        if run.invalid_because
     ]
 
 
