@@ -109,12 +109,15 @@ def test_each_probe_of_a_busy_broker_has_its_own_patience():
     host.in_range = {1}
     host.accept(session=77)
     host.run(10)
+    retries = set()
     for _ in range(6):
         host.deaf = {1}
         host.wait_for(wire.Alive)
         host.run(0.75)
+        retries.add(len(host.take(wire.Alive)))
         host.deaf = set()
         host.run(0.5)
+    assert len(retries) == 1
     assert not host.recorded("device_detached")
 
 
