@@ -1,10 +1,12 @@
 """One device through several attachments, with scripted brokers."""
 
 from functools import partial
+from itertools import accumulate
 
 import pytest
 
 from roamcast.node import wire
+from roamcast.node.link.unicast.relay import ACK_TIMEOUTS
 from roamcast.node.roaming import broker_selection
 from roamcast.node.roaming.device import MAX_PREVIOUS_BROKERS
 from roamcast.node.types import LinkId
@@ -117,7 +119,8 @@ def test_each_probe_of_a_busy_broker_has_its_own_patience():
         retries.add(len(host.take(wire.Alive)))
         host.deaf = set()
         host.run(0.5)
-    assert len(retries) == 1
+    retry_times = accumulate([*ACK_TIMEOUTS, *[ACK_TIMEOUTS[-1]] * 10])
+    assert retries == {sum(time < 0.75 for time in retry_times)}
     assert not host.recorded("device_detached")
 
 
