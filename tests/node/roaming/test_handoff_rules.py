@@ -163,6 +163,7 @@ def test_each_handoff_may_fetch_twice_the_size_of_a_buffer():
         answer(broker, stop, *events[32:], serial=32)
         assert broker.recorded("handoff", "outcome") == [(outcome,)]
         broker.move_out(session, leave=True)
+    assert broker.recorded("limit_reached", "name") == [("handoff_bytes",)]
 
 
 # ---- the previous broker
