@@ -1,6 +1,6 @@
 """The walk past three access points in the guest: Roamcast's handoff beside one Mosquitto. Needs tshark.
 
-Run by name: python -m benchmarks.worlds.bench_access_points [--write] [--out FOLDER] [--seeds N] [-j N]
+Run by name: python -m benchmarks.worlds.bench_access_points [--write] [--out FOLDER] [--seeds N] [--first-seed N] [-j N]
 """
 
 from __future__ import annotations
@@ -25,6 +25,7 @@ from tests.support.guest import ROOT, roamcast
 COMMAND = "benchmarks/worlds/bench_access_points.py --write"
 SYSTEMS = {  # by the name of its runs: the column's title, and the arguments of `run`
     "roamcast": ("Roamcast", ["access-points"]),
+    "roamcast-key": ("Roamcast with a key", ["access-points", "--set=node.secret=a passphrase for the walk"]),
     "mqtt-5": ("Mosquitto, keep-alive 5 s", ["access-points-mqtt", "--set=middleware.settings.keepalive=5"]),
     "mqtt-1": ("Mosquitto, keep-alive 1 s", ["access-points-mqtt", "--set=middleware.settings.keepalive=1"]),
 }
@@ -94,10 +95,11 @@ def main() -> None:
         "--out", type=Path, help="keep the runs in this folder; those that are there already are reused"
     )
     parser.add_argument("--seeds", type=int, default=3, metavar="N")
+    parser.add_argument("--first-seed", type=int, default=1, metavar="N")
     parser.add_argument("-j", type=int, dest="jobs", default=os.cpu_count(), metavar="N", help="parallel guests")
     args = parser.parse_args()
     stamp = measured.stamp(load=False)
-    seeds = range(1, args.seeds + 1)
+    seeds = range(args.first_seed, args.first_seed + args.seeds)
     with tempfile.TemporaryDirectory() as temporary:
         folder = Path(args.out or temporary).absolute()
         outs = {(name, seed): folder / f"{name}-{seed}" for seed in seeds for name in SYSTEMS}

@@ -85,6 +85,8 @@ class Node:
             if began is not None:
                 env.tick()
             self._broker = _make_broker(plan, settings, env, self._journal)
+            if isinstance(self._broker, Device):
+                self._transport.watch_connection(self._broker.link_up)
             self._control = ControlServer(control_socket(host), self._broker, env.tick, records, env.totals)
             resources.callback(self._control.close)
             self._resources = resources.pop_all()

@@ -320,6 +320,7 @@ class RoamingClient:
         signing = settings.signing
         self._device = Device(self.id, self._epoch, settings.config, env, token=token, keys=keys, signing=signing)
         self._device.on_denied = lambda _, subscription: report_denied(self.denied, str(subscription))
+        self._transport.watch_connection(self._device.link_up)
         self._trio_token = trio.lowlevel.current_trio_token()
         env.tick()
         self._device.start()

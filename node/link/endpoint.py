@@ -65,6 +65,7 @@ class Endpoint(KeyedNode):
         self.traffic = Traffic(config, env)
         self.fallback = RateFallback(config, env)
         self.running = False
+        self.on_overheard_solicit: Callable[[], None] | None = None  # set by a device
         self._decode = decode
         self._cache = decode if isinstance(decode, wire.DecodeCache) else None  # in the simulator
         self._challenges = None if self.keys is None else Challenges(self, self.keys.sending_key, HandshakeBudget(self))
@@ -112,6 +113,11 @@ class Endpoint(KeyedNode):
         sender = decoded.sender
         counter = decoded.counter
         messages = decoded.messages
+        if self.on_overheard_solicit is not None and type(messages[0]) is wire.Solicit:
+            # Devices have no business with each other. Verifying the sender would cost a handshake per pair.
+            self.traffic.received.count(messages, len(datagram))
+            self.on_overheard_solicit()
+            return None
         if self._challenges is not None:
             admitted = self._challenges.admit(decoded, source, wire.is_unicast(datagram))
             if admitted is None:

@@ -6,5 +6,5 @@ state for one. A device's *previous brokers* may still buffer events for it; rec
 
     device side   device, broker_selection, uplink; client/roaming.py runs a device on a real interface
     broker side   sessions, session, handoff
-    both sides    buffer, keepalive
+    both sides    buffer, keepalive, solicitation
 """

@@ -2,6 +2,8 @@
 
 cugola-murphy-picco-mobile-environment, section 4, leaves the choice to the client. Hysteresis prevents flapping:
 another broker must be better by `roam_margin` for `roam_dwell` seconds.
+
+A broker is eligible after `hello_up` beacons, or for a moment after it has answered a solicitation (solicitation.py).
 """
 
 from __future__ import annotations
@@ -21,6 +23,10 @@ RECENT_WINDOW = 4
 SIGNAL_GAIN = 0.2  # Weight of a datagram's signal in the moving average.
 SIGNAL_RANGE = 20.0  # Decibels from a useless signal to one that carries the fastest unicasts.
 MIN_BACKOFF, MAX_BACKOFF = 2.0, 32.0  # s for which a broker that refused or did not answer is avoided
+# An answer to a solicitation shows for this many seconds that a broker is in range. That outlasts a few probes.
+ANSWER_LIFETIME = 0.25
+# A beacon is missing once it is late by this share of its interval. The sender's jitter takes up to a tenth.
+BEACON_MARGIN = 0.12
 
 
 class Candidate:
@@ -34,7 +40,8 @@ class Candidate:
         self.slots = 0  # beacons sent since the first one received
         self.avoid_until = -math.inf
         self.backoff = MIN_BACKOFF
-        self.given_up_at = -math.inf  # its `heard_at` when the keepalive timed out
+        self.given_up_at = -math.inf  # its `heard_at` when the keepalive timed out, or the device's link changed
+        self.answered_at = -math.inf  # when it last answered a solicitation
 
     @property
     def peer(self) -> Peer:
@@ -46,14 +53,36 @@ class Candidate:
         slots = min(max(self.slots + overdue, min_slots), window)
         return ((self.entry.beacons << overdue) & (1 << window) - 1).bit_count() / slots * self.signal_quality
 
+    def forget_beacons(self, now: float) -> None:
+        """Start a new history for a broker that is back in range, whose absence says nothing about the link."""
+        self.entry.reset_beacons()
+        self.entry.first_heard_at = self.beacon_at = now
+        self.slots = 0
+
     def add_signal(self, signal: int, weak_signal: float) -> None:
         """Update `signal_quality` with the signal (dBm) of a datagram. At `weak_signal`, the quality is a half."""
         self._signal = signal if self._signal is None else self._signal + SIGNAL_GAIN * (signal - self._signal)
         self.signal_quality = min(max(0.5 + (self._signal - weak_signal) / SIGNAL_RANGE, 0.1), 1.0)
 
-    def rank(self, now: float) -> tuple[float, float, int]:
+    def rank(self, now: float) -> tuple[bool, float, bool, float, int]:
         """Return a sort key that favors a broker coming into range over one that is about to leave it."""
-        return self.quality(now, RECENT_WINDOW, 1), self.entry.first_heard_at, -self.peer.node
+        has_answered = self.has_answered(now)
+        is_present = has_answered or not self.is_suspected(now)
+        quality = self.quality(now, RECENT_WINDOW, RECENT_WINDOW - 1 if has_answered else 1)
+        return is_present, quality, has_answered, self.entry.first_heard_at, -self.peer.node
+
+    def has_answered(self, now: float) -> bool:
+        return now - self.answered_at < ANSWER_LIFETIME
+
+    def next_beacon_at(self) -> float:
+        """Return the due time of the first beacon after the broker's latest datagram."""
+        intervals = (self.entry.heard_at - self.beacon_at) // self.entry.interval
+        return self.beacon_at + (intervals + 1) * self.entry.interval
+
+    def missed_beacons(self, now: float) -> int:
+        """Return the number of beacons that have gone missing since the broker's latest datagram."""
+        lateness = (now - self.next_beacon_at()) / self.entry.interval
+        return max(math.floor(lateness - BEACON_MARGIN) + 1, 0)
 
     def is_gone(self, now: float) -> bool:
         return now - self.entry.heard_at > self.entry.timeout or self.entry.heard_at == self.given_up_at
@@ -84,7 +113,11 @@ class BrokerSelector:
             and candidate.peer == sender
             and (candidate.entry.source == source or self._endpoint.keyed)
         ):
-            return self._binding.accept(candidate.entry, counter)
+            has_returned = now - candidate.entry.heard_at > candidate.entry.timeout
+            is_accepted = self._binding.accept(candidate.entry, counter)
+            if is_accepted and has_returned:
+                candidate.forget_beacons(now)
+            return is_accepted
         entry = Neighbor(sender, counter, now, self._config.hello_interval, source)
         if candidate is not None and not self._binding.takes_over(entry, candidate.entry):
             return False
@@ -114,6 +147,35 @@ class BrokerSelector:
         candidate.entry.count_beacon(sequence, interval, self._config.hello_losses)
         candidate.beacon_at = candidate.entry.beacon_at = self._env.now()
 
+    def on_available(self, sender: Peer) -> None:
+        """Note an answer to a solicitation, whichever device has asked."""
+        self._candidates[sender.node].answered_at = self._env.now()
+
+    def on_link_up(self, current: NodeId | None) -> None:
+        """Forget which other brokers were in range or unresponsive, because the device may be in another cell."""
+        for node, candidate in self._candidates.items():
+            candidate.avoid_until = -math.inf
+            if node != current:
+                candidate.given_up_at = candidate.entry.heard_at
+
+    def has_alternative(self, node: NodeId | None) -> bool:
+        """Return whether another eligible broker has just answered a solicitation."""
+        now = self._env.now()
+        others = (other for other in self._candidates.values() if other.peer.node != node)
+        return any(other.has_answered(now) and self._is_eligible(other, now) for other in others)
+
+    def heard_at(self, node: NodeId) -> float:
+        """Return the arrival time (s) of the broker's latest datagram, or minus infinity."""
+        candidate = self._candidates.get(node)
+        return -math.inf if candidate is None else candidate.entry.heard_at
+
+    def beacon_deadline(self, node: NodeId) -> float:
+        """Return the time (s) from which a beacon is missing, unless the broker is heard before."""
+        candidate = self._candidates.get(node)
+        if candidate is None:
+            return -math.inf
+        return candidate.next_beacon_at() + BEACON_MARGIN * candidate.entry.interval
+
     def incarnation(self, node: NodeId) -> Peer | None:
         """Return the broker's current incarnation, or None if it is out of range."""
         candidate = self._candidates.get(node)
@@ -132,7 +194,9 @@ class BrokerSelector:
         """Return a broker that is worth moving to, or None to stay."""
         now = self._env.now()
         current = self._candidates.get(than)
-        threshold = (current.quality(now) if current is not None else 0.0) + self._config.roam_margin
+        # Without padding, or the device would soon leave a broker that it has chosen for its answer.
+        current_quality = 0.0 if current is None else current.quality(now, WINDOW, 1)
+        threshold = current_quality + self._config.roam_margin
         others = (other for other in self._candidates.values() if other.peer.node != than)
         eligible = [other for other in others if self._is_eligible(other, now) and other.quality(now) >= threshold]
         best = max(eligible, key=lambda other: (other.quality(now), -other.peer.node), default=None)
@@ -157,13 +221,13 @@ class BrokerSelector:
         if candidate is None:
             return 0.0
         entry = candidate.entry
-        missed = max(int((self._env.now() - entry.heard_at) / entry.interval - 0.25), 0)
+        missed = candidate.missed_beacons(self._env.now())
         return entry.loss**missed * (1 - (1 - entry.loss) ** 2) ** tries
 
-    def give_up(self, node: NodeId) -> None:
+    def give_up(self, node: NodeId, probed_since: float) -> None:
         """Avoid an unresponsive broker: until it is heard again, or with backoff if the link is one-way."""
         candidate = self._candidates.get(node)
-        if candidate is not None and candidate.is_suspected(self._env.now()):
+        if candidate is not None and (self.is_suspected(node) or candidate.entry.heard_at <= probed_since):
             candidate.given_up_at = candidate.entry.heard_at
         else:
             self.back_off(node)
@@ -181,6 +245,5 @@ class BrokerSelector:
     def _is_eligible(self, other: Candidate, now: float) -> bool:
         recent = other.entry.beacons & (1 << self._config.hello_window) - 1
         weight = max(other.entry.interval / self._config.hello_interval, 1.0)  # or a backoff would delay attachments
-        return (
-            weight * recent.bit_count() >= self._config.hello_up and not other.is_gone(now) and now >= other.avoid_until
-        )
+        is_proven = weight * recent.bit_count() >= self._config.hello_up or other.has_answered(now)
+        return is_proven and not other.is_gone(now) and now >= other.avoid_until

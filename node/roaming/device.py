@@ -30,6 +30,7 @@ from roamcast.node.recovery.durable.participant import DurableParticipant, Messa
 from roamcast.node.recovery.durable.subscriber import OnUpdate
 from roamcast.node.roaming.broker_selection import BrokerSelector
 from roamcast.node.roaming.keepalive import Keepalive
+from roamcast.node.roaming.solicitation import Solicitor
 from roamcast.node.roaming.uplink import Uplink
 from roamcast.node.routing.local_clients import Deliver, LocalClients
 from roamcast.node.storage import Committed
@@ -42,6 +43,7 @@ TOKEN_BYTES = 16
 MAX_PREVIOUS_BROKERS = 8
 ATTACH_TIMEOUTS = (0.05, 0.1, 0.2, 0.4)  # s, for each transmission
 MOVE_OUT_TIMEOUTS = (0.05, 0.1, 0.1)
+CHOICE_DELAY = 0.02  # Seconds for which a device without a broker waits for further answers after the first.
 STOP_DEADLINE = 5.0  # Real seconds after which a device stops although subscribers still fetch, as a broker does.
 STOP_POLL_INTERVAL = 0.1  # Seconds between two checks whether a stopping device is still needed.
 
@@ -97,7 +99,7 @@ class Attachment:
 
 
 class Device:
-    """One incarnation of a device. It has the inputs of `Broker`, plus `move_out` and `move_in`."""
+    """One incarnation of a device. It has the inputs of `Broker`, plus `move_out`, `move_in` and `link_up`."""
 
     def __init__(
         self,
@@ -137,7 +139,11 @@ class Device:
         )
         self.on_denied: Callable[[str, Filter], object] = lambda client, subscription: None  # set by the host
         self._selector = BrokerSelector(self.endpoint)
-        self._keepalive = Keepalive(self.endpoint, self._selector, self._on_keepalive_timeout, self.uplink.digest)
+        self._solicitor = Solicitor(self.endpoint, lambda: self._selector.has_alternative(self.broker))
+        self.endpoint.on_overheard_solicit = self._solicitor.overheard
+        self._keepalive = Keepalive(
+            self.endpoint, self._selector, self._solicitor, load, self._on_keepalive_timeout, self.uplink.digest
+        )
         self._attachment: Attachment | None = None
         self._attach_sequence = 0
         self._sessions: list[RemoteSession] = []  # earliest first
@@ -148,6 +154,7 @@ class Device:
             wire.Hello: self._selector.on_hello,
             wire.News: self._selector.on_short_beacon,
             wire.Beat: self._selector.on_short_beacon,
+            wire.Available: self._on_available,
             wire.Attached: self._on_attached,
             wire.MovedOut: self._on_moved_out,
             wire.Served: self._on_served,
@@ -224,6 +231,18 @@ class Device:
                 handler(sender, message)
         return True
 
+    def link_up(self) -> None:
+        """Look for a broker at once, because the interface has regained its carrier or joined another cell."""
+        if not self.endpoint.running:
+            return
+        if self._attachment is not None and not self._attachment.is_open:
+            self._end(self._attachment)
+        self._selector.on_link_up(self.broker)
+        if not self._suspended:
+            self._solicitor.stop()
+            self._solicitor.start()
+        self._keepalive.on_link_up()
+
     def is_established(self, node: NodeId) -> bool:
         """Return whether the device is attached or attaching to this node."""
         return self._attachment is not None and self._attachment.broker.node == node
@@ -265,6 +284,7 @@ class Device:
     def move_out(self) -> None:
         """Detach until `move_in`. The broker buffers events meanwhile."""
         self._suspended = True
+        self._solicitor.stop()
         if self._attachment is not None and self._attachment.is_open:
             self._announce_move(self._attachment, "requested")
         elif self._attachment is not None:
@@ -301,7 +321,8 @@ class Device:
             self._leave(attachment, Phase.CLOSED, reason)
 
     def link_unanswered(self, link: LinkId, since: float) -> None:
-        """Ignore retransmissions: the keepalive decides when to leave."""
+        """Have the keepalive probe the broker, and decide when to leave."""
+        self._keepalive.on_unanswered_data(since)
 
     def link_pending(self, link: LinkId) -> bool:
         """Return whether the channel is about to open. Its data can overtake ATTACHED."""
@@ -355,12 +376,18 @@ class Device:
                 self._keepalive.poll()
         self._attach_to_best()
 
+    def _on_available(self, sender: Peer, message: wire.Available) -> None:
+        self._selector.on_available(sender)
+        if self._attachment is None:
+            self.env.call_later(CHOICE_DELAY * self.env.random.uniform(0.5, 1.5), self._attach_to_best)
+
     def _attach_to_best(self, exclude: NodeId | None = None) -> None:
         """Attach to the best broker, unless the device is attached or suspended."""
         if self._attachment is None and not self._suspended and (broker := self._selector.best(exclude)):
             self._attach_to(broker)
 
     def _attach_to(self, broker: Peer) -> None:
+        self._solicitor.stop()
         self._attach_sequence += 1
         link_token = self.env.random.getrandbits(32)
         link = LinkId.between(self.local.node, broker.node, link_token)
@@ -488,7 +515,6 @@ class Device:
 
     def _on_keepalive_timeout(self) -> None:
         if self._attachment is not None:
-            self._selector.give_up(self._attachment.broker.node)
             self._leave(self._attachment, Phase.CLOSED, "unanswered")
         self._attach_to_best()
 

@@ -1,7 +1,11 @@
 """The keepalive between a device and its broker: ALIVE, answered by SERVED.
 
-The device probes periodically, and at once when a beacon is missing. It retries until the silence is too unlikely for a
-broker in range, given the measured beacon loss.
+The device probes periodically, and at once when a beacon is missing, data goes unanswered or its link has come up. It
+retries until the silence is too unlikely for a broker in range, given the measured beacon loss.
+
+While it retries, the device asks other brokers to answer (solicitation.py). A needless move loses no event, so with
+such an alternative the device gives up sooner. On a loaded channel it does neither: queues explain a short silence
+there, and a move adds to the load.
 
 ALIVE carries a digest of the device's filters. The channel of a device that only subscribes is idle, so nothing else
 would reveal that the two ends disagree.
@@ -17,15 +21,25 @@ from enum import auto
 from roamcast.node import wire
 from roamcast.node.base.interfaces import Radio
 from roamcast.node.environment import Timer
+from roamcast.node.link.channel_load import CONTENDED_LOAD, ChannelLoad
 from roamcast.node.link.discovery.neighbor import FALSE_TIMEOUT_PROBABILITY, MAX_PROBES
 from roamcast.node.link.unicast.relay import ACK_TIMEOUTS
 from roamcast.node.roaming.broker_selection import BrokerSelector
+from roamcast.node.roaming.solicitation import Solicitor
 from roamcast.node.routing.table import FilterHash, digest_of
 from roamcast.node.types import NodeId, Peer
 from roamcast.node.util.fsm import State, Transitions, transition
 
 ALIVE_BEACONS = 4  # beacon intervals between probes
 MAX_TRIES = 32  # per probe; about 5 s
+# A device leaves for a broker that has answered after at least this many unanswered tries, about 135 ms.
+TRIES_WITH_ALTERNATIVE = 3
+# Its own broker must then be in range with at most this probability.
+NEEDLESS_MOVE_PROBABILITY = 1e-3
+# This many tries suffice after the link has come up, since the device has probably joined another cell.
+TRIES_AFTER_LINK_UP = 2
+# Devices that miss the same beacon spread their probes over this share of `hello_interval`.
+PROBE_JITTER = 0.1
 DIGEST_BYTES = 8
 MAX_MISMATCHES = 3  # consecutive; a single ALIVE may cross a change of filters
 
@@ -39,7 +53,7 @@ class Phase(State):
 TRANSITIONS: Transitions[Phase] = {
     Phase.IDLE: {Phase.WAITING},
     Phase.WAITING: {Phase.PROBING, Phase.IDLE},
-    Phase.PROBING: {Phase.WAITING, Phase.IDLE},
+    Phase.PROBING: {Phase.WAITING, Phase.PROBING, Phase.IDLE},
 }
 
 
@@ -47,12 +61,20 @@ class Keepalive:
     """Probes a device's broker, and calls `on_timeout` once if it stops answering."""
 
     def __init__(
-        self, endpoint: Radio, selector: BrokerSelector, on_timeout: Callable[[], object], digest: Callable[[], bytes]
+        self,
+        endpoint: Radio,
+        selector: BrokerSelector,
+        solicitor: Solicitor,
+        load: ChannelLoad,
+        on_timeout: Callable[[], object],
+        digest: Callable[[], bytes],
     ) -> None:
         self._endpoint = endpoint
         self._env = endpoint.env
         self._config = endpoint.config
         self._selector = selector
+        self._solicitor = solicitor
+        self._load = load
         self._on_timeout = on_timeout
         self._digest = digest
         self._phase = Phase.IDLE
@@ -60,6 +82,8 @@ class Keepalive:
         self._timer: Timer | None = None
         self._tries = 0
         self._probing_since = 0.0
+        self._follows_link_up = False  # the current probe does
+        self._jitter = 0.0  # s after a beacon's deadline
 
     def start(self, broker: Peer, link_token: int) -> None:
         self._target = broker, link_token
@@ -70,12 +94,35 @@ class Keepalive:
         self._enter(Phase.IDLE)
 
     def poll(self) -> None:
-        """Probe at once if the broker's beacon is overdue. Call this a few times per beacon interval."""
-        if self._phase is Phase.WAITING and self._target and self._selector.is_suspected(self._target[0].node):
+        """Probe as soon as the broker's beacon is missing. Call this twice per `hello_interval`."""
+        if self._phase is not Phase.WAITING or self._target is None:
+            return
+        node = self._target[0].node
+        delay = self._selector.beacon_deadline(node) + self._jitter - self._env.now()
+        if delay >= self._config.hello_interval / 2:
+            return
+        if self._is_loaded():
+            if self._selector.is_suspected(node):
+                self._probe()
+        elif delay > 1e-9:
+            self._env.call_later(delay, self.poll)
+        else:
             self._probe()
+
+    def on_unanswered_data(self, sent_at: float) -> None:
+        """Probe if the broker has been silent since the data was sent (s)."""
+        if self._phase is Phase.WAITING and self._target is not None:
+            if self._selector.heard_at(self._target[0].node) < sent_at and not self._is_loaded():
+                self._probe()
+
+    def on_link_up(self) -> None:
+        """Probe anew, because earlier tries may not have left the device."""
+        if self._target is not None:
+            self._probe(follows_link_up=True)
 
     def on_served(self, sender: Peer, message: wire.Served) -> None:
         if self._target == (sender, message.link_token) and self._phase is Phase.PROBING:
+            self._solicitor.stop()
             self._schedule_probe()
 
     def _enter(self, phase: Phase) -> None:
@@ -85,11 +132,13 @@ class Keepalive:
 
     def _schedule_probe(self) -> None:
         self._enter(Phase.WAITING)
+        self._jitter = self._env.random.uniform(0.0, PROBE_JITTER * self._config.hello_interval)
         delay = ALIVE_BEACONS * self._config.hello_interval * self._env.random.uniform(0.9, 1.1)
         self._timer = self._env.call_later(delay, self._probe)
 
-    def _probe(self) -> None:
+    def _probe(self, follows_link_up: bool = False) -> None:
         self._enter(Phase.PROBING)
+        self._follows_link_up = follows_link_up
         self._tries = 0
         self._probing_since = self._env.now()
         self._send_alive()
@@ -97,16 +146,37 @@ class Keepalive:
     def _send_alive(self) -> None:
         assert self._target is not None
         broker, link_token = self._target
-        if self._tries >= MAX_PROBES and self._is_unreachable(broker.node):
+        if self._should_move(broker.node) or self._is_unreachable(broker.node):
+            self._selector.give_up(broker.node, self._probing_since)
             self.stop()
             self._on_timeout()
             return
         timeout = ACK_TIMEOUTS[min(self._tries, len(ACK_TIMEOUTS) - 1)] * self._env.random.uniform(0.85, 1.15)
         self._tries += 1
         self._timer = self._env.call_later(timeout, self._send_alive)
+        if self._tries == 2 and self._is_silent(broker.node) and not self._is_loaded():
+            self._solicitor.start()  # first, because the radio's retries of ALIVE would hold it up
         self._endpoint.unicast(broker.node, wire.Alive(link_token, self._digest()))
 
+    def _should_move(self, node: NodeId) -> bool:
+        """Return whether the broker has probably gone, while another one has answered."""
+        min_tries = TRIES_AFTER_LINK_UP if self._follows_link_up else TRIES_WITH_ALTERNATIVE
+        if self._tries < min_tries or not self._is_silent(node) or not self._selector.has_alternative(node):
+            return False
+        if self._follows_link_up:
+            return True
+        probability = self._selector.silence_probability(node, self._tries)
+        return probability <= NEEDLESS_MOVE_PROBABILITY and not self._is_loaded()
+
+    def _is_silent(self, node: NodeId) -> bool:
+        return self._selector.heard_at(node) <= self._probing_since
+
+    def _is_loaded(self) -> bool:
+        return self._load.neighborhood().total() >= CONTENDED_LOAD
+
     def _is_unreachable(self, node: NodeId) -> bool:
+        if self._tries < MAX_PROBES:
+            return False
         elapsed = self._env.now() - self._probing_since
         if not self._selector.is_suspected(node) and elapsed < self._config.channel_give_up:
             return False  # its beacons arrive, so the broker may just be busy

@@ -22,6 +22,7 @@ from roamcast.node.roaming.handoff import Handoffs, last_serial
 from roamcast.node.roaming.keepalive import ALIVE_BEACONS, DigestCheck, state_digest
 from roamcast.node.roaming.mesh_handoff import MeshHandoffs
 from roamcast.node.roaming.session import Phase, Session
+from roamcast.node.roaming.solicitation import SolicitationResponder
 from roamcast.node.types import LinkId, NodeId, Peer, Route
 
 MAX_PATH = schema.bound("ATTACHED", "path")
@@ -67,6 +68,7 @@ class Sessions(Component):
         self.handoffs = MeshHandoffs(neighbors, router, budget, *args) if may_broadcast else Handoffs(*args)
         self.hop_handlers = {
             **self.handoffs.hop_handlers,
+            **SolicitationResponder(endpoint, neighbors, self._accepts_devices).hop_handlers,
             wire.Attach: self._on_attach,
             wire.Alive: self._on_alive,
             wire.MoveOut: self._on_move_out,
@@ -152,6 +154,12 @@ class Sessions(Component):
         if sender.epoch == session.epoch and message.attach_sequence <= session.attach_sequence:
             return "moved"
         return ""
+
+    def _accepts_devices(self) -> bool:
+        """Return whether a new device would get a session, if need be that of an absent one."""
+        if self.is_stopping or "advertised" in self._config.features():
+            return False
+        return len(self.links) < self._config.max_devices
 
     def _evict(self) -> bool:
         """End the session that has been away longest. Return False if all devices are attached."""

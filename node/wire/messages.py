@@ -115,6 +115,8 @@ __all__ = [
     "PatternDigest",
     "RoutedFragment",
     "Once",
+    "Solicit",
+    "Available",
     "Attach",
     "Attached",
     "Alive",
@@ -2237,6 +2239,42 @@ class Once(Message):
 
     def astuple(self) -> tuple[Any, ...]:
         return (self.recipients, self.message)
+
+
+@final
+class Solicit(Message):
+    """A device that may have lost its broker asks the brokers in range to answer with AVAILABLE. A broadcast."""
+
+    __slots__ = ()
+    _fields: ClassVar = ()
+    code: ClassVar = 59
+    name: ClassVar = "SOLICIT"
+    family: ClassVar = "clients"
+    scope: ClassVar = "hop"
+
+    def __init__(self) -> None:
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return ()
+
+
+@final
+class Available(Message):
+    """The answer to SOLICIT: this broker accepts devices. A broadcast, so that it serves all devices in range."""
+
+    __slots__ = ()
+    _fields: ClassVar = ()
+    code: ClassVar = 79
+    name: ClassVar = "AVAILABLE"
+    family: ClassVar = "clients"
+    scope: ClassVar = "hop"
+
+    def __init__(self) -> None:
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return ()
 
 
 @final

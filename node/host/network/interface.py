@@ -10,17 +10,22 @@ import fcntl
 import ipaddress
 import socket
 import struct
+import sys
 from pathlib import Path
 from typing import NamedTuple
 
 import trio
 
 from roamcast.node.host import DaemonError
+from roamcast.node.host.network import netlink
 
 SIOCGIFFLAGS = 0x8913  # netdevice(7)
 SIOCGIFADDR = 0x8915  # netdevice(7)
 SIOCGIFBRDADDR = 0x8919  # netdevice(7)
 SIOCGIWMODE = 0x8B07  # wireless.h
+SIOCGIWAP = 0x8B15  # wireless.h
+RTM_GETLINK = 18  # rtnetlink(7)
+IFLA_CARRIER_CHANGES = 35  # if_link.h
 IFF_UP = 0x1
 IFF_RUNNING = 0x40
 LINKS, IPV4, IPV6 = 0x1, 0x10, 0x100  # multicast groups, rtnetlink(7)
@@ -52,6 +57,44 @@ def interface_state(name: str, family: str) -> InterfaceState | None:
     if family == "ipv6":
         return InterfaceState(index, up, _link_local(name), ALL_NODES)
     return InterfaceState(index, up, _ipv4(name, SIOCGIFADDR), _ipv4(name, SIOCGIFBRDADDR))
+
+
+class Connection(NamedTuple):
+    """Identifies an interface's stay on one link. Any change means that other hosts may be in reach.
+
+    A quick change of access point leaves the interface up, and shows only in the count of the carrier's changes. A
+    radio that roams in its firmware changes only the `cell`.
+    """
+
+    number: int
+    address: str
+    carrier_changes: int
+    cell: bytes  # the BSSID; empty for a cable
+
+
+def connection(name: str, family: str) -> Connection | None:
+    """Return the interface's connection, or None while it cannot send datagrams."""
+    state = interface_state(name, family)
+    if state is None or not state.up or state.address is None:
+        return None
+    return Connection(state.number, state.address, _carrier_changes(state.number), _cell(name))
+
+
+def _carrier_changes(index: int) -> int:
+    request = struct.pack("=BxHiII", socket.AF_UNSPEC, 0, index, 0, 0)  # struct ifinfomsg
+    try:
+        with contextlib.closing(netlink.query(socket.NETLINK_ROUTE, RTM_GETLINK, netlink.REQUEST, request)) as replies:
+            fields = netlink.attributes(next(replies, b""), len(request))
+    except (OSError, ValueError):
+        return 0
+    return int.from_bytes(fields.get(IFLA_CARRIER_CHANGES, b""), sys.byteorder)
+
+
+def _cell(name: str) -> bytes:
+    try:
+        return _ioctl(name, SIOCGIWAP)[18:24]
+    except OSError:
+        return b""  # not a radio, or no wireless extensions
 
 
 def interface_name(interface: str | None, address: str | None) -> str:
@@ -137,7 +180,12 @@ class LinkMonitor:
             return
         with trio.move_on_after(POLL_INTERVAL):
             await trio.lowlevel.wait_readable(self._socket)
-            await trio.sleep(DEBOUNCE)
+
+    async def settle(self) -> None:
+        """Wait for further notifications of the same change, and discard them all."""
+        if self._socket is None:
+            return
+        await trio.sleep(DEBOUNCE)
         with contextlib.suppress(OSError):  # drained, or overrun
             while self._socket.recv(65536):
                 pass

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import socket
 import struct
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
 
 NLMSG_ERROR = 2
 NLMSG_DONE = 3
@@ -44,7 +44,7 @@ def attribute(kind: int, value: bytes) -> bytes:
     return struct.pack("=HH", length, kind) + value + bytes(-length % 4)
 
 
-def query(protocol: int, kind: int, flags: int, body: bytes) -> Iterator[bytes]:
+def query(protocol: int, kind: int, flags: int, body: bytes) -> Generator[bytes, None, None]:
     """Send a request to the kernel, and yield the body of each reply. Raises OSError."""
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, protocol) as kernel:
         kernel.settimeout(TIMEOUT)

@@ -21,9 +21,11 @@ from roamcast.node.host import DaemonError, print_status
 from roamcast.node.host.network import nl80211
 from roamcast.node.host.network.interface import (
     POLL_INTERVAL,
+    Connection,
     InterfaceState,
     LinkMonitor,
     bind_to_device,
+    connection,
     interface_name,
     interface_state,
     is_managed,
@@ -110,6 +112,8 @@ class UdpTransport:
         self._ancillary: list[tuple[int, int, bytes]] = []
         self._listener: tuple[InputClock, Receiver] | None = None
         self._state = interface_state(self.interface, self._family)
+        self._connection: Connection | None = None
+        self._on_link_up: Callable[[], object] | None = None
         if needs_address or self._state is None or self._state.address:
             self._check(self._state)
         self._adopt(self._state)
@@ -283,6 +287,8 @@ class UdpTransport:
             while True:
                 self._record_radio(signals, tick)
                 await monitor.wait()
+                self._check_connection(tick)  # at once, since a handoff waits for it
+                await monitor.settle()
                 self.refresh(tick)
         finally:
             monitor.close()
@@ -293,6 +299,24 @@ class UdpTransport:
         state = interface_state(self.interface, self._family)
         if state != self._state:
             self._changed(state, tick)
+        self._check_connection(tick)
+
+    def watch_connection(self, on_link_up: Callable[[], object]) -> None:
+        """Have `follow` and `refresh` report when the interface regains its carrier, or has another cell or address."""
+        self._enter_namespace()
+        self._connection = connection(self.interface, self._family)
+        self._on_link_up = on_link_up
+
+    def _check_connection(self, tick: Callable[[], object]) -> None:
+        if self._on_link_up is None:
+            return
+        self._enter_namespace()
+        current = connection(self.interface, self._family)
+        is_new = current is not None and current != self._connection
+        self._connection = current
+        if is_new:
+            tick()
+            self._on_link_up()
 
     def _changed(self, state: InterfaceState | None, tick: Callable[[], object]) -> None:
         before = self._state

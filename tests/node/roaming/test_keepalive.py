@@ -5,19 +5,7 @@ from __future__ import annotations
 import pytest
 
 from roamcast.node.roaming.keepalive import ALIVE_BEACONS, MAX_TRIES
-from tests.node.support.roaming_world import DEVICE, World, broker_of, last_record, world_with_device
-
-
-def sent_by(world: World, host: int, kind: str) -> int:
-    """Return the number of messages of this type that the host has sent."""
-    world.sim.brokers[host].flush_records()
-    return sum(
-        row["messages"]
-        for _, node, _, fields in world.kinds("traffic")
-        if node == host
-        for row in fields["sent"]
-        if row["type"] == kind
-    )
+from tests.node.support.roaming_world import DEVICE, World, broker_of, last_record, sent_by, world_with_device
 
 
 def test_the_broker_answers_each_alive():

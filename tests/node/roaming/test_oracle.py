@@ -1,7 +1,7 @@
 """Roaming devices, checked against jaeger-self-managing-thesis, definition 5, in the simulator.
 
-A random history consists of changes in radio range, announced moves, unsubscriptions, broker crashes and restarts, and
-link failures. The network is then reconnected and left to settle, and these properties are checked:
+A random history consists of changes in radio range or of the cell, announced moves, unsubscriptions, broker crashes and
+restarts, and link failures. The network is then reconnected and left to settle, and these properties are checked:
 
     safety      no event is delivered twice, without being published, or without a subscription
     custody     an event that enters a session reaches the device, unless a broker crashes while holding it
@@ -33,6 +33,7 @@ COUNTED = 1.5  # s after a subscription until it must be known everywhere
 brokers = st.integers(0, BROKERS - 1)
 moves = st.one_of(
     st.tuples(st.just("hear"), st.sets(brokers, max_size=2)),
+    st.tuples(st.just("join_cell"), st.sets(brokers, max_size=2)),
     st.tuples(st.just("move_out"), st.none()),
     st.tuples(st.just("move_in"), st.none()),
 )
@@ -85,6 +86,9 @@ def act(world: World, what: str, value) -> None:
     device = world.sim.brokers[DEVICE]
     if what == "hear":
         world.hear(DEVICE, value)
+    elif what == "join_cell":
+        world.hear(DEVICE, value)
+        device.link_up()
     elif what in ("move_out", "move_in"):
         getattr(device, what)()
     elif what in ("subscribe", "unsubscribe"):

@@ -226,6 +226,19 @@ def published(world: World, count: int, seconds: float = 0.1, host: int = 3) -> 
     return events
 
 
+def sent_by(world: World, host: int, kind: str) -> int:
+    """Return the number of messages of this type that the host has sent."""
+    if (running := world.sim.brokers[host]) is not None:
+        running.flush_records()
+    return sum(
+        row["messages"]
+        for _, node, _, fields in world.kinds("traffic")
+        if node == host
+        for row in fields["sent"]
+        if row["type"] == kind
+    )
+
+
 def last_record(world: World, kind: str, **fields) -> dict:
     """The latest record of this kind with these fields."""
     found = [record[3] for record in world.kinds(kind) if fields.items() <= record[3].items()]
