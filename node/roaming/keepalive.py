@@ -4,7 +4,7 @@ The device probes periodically, and at once when a beacon is missing, data goes 
 retries until the silence is too unlikely for a broker in range, given the measured beacon loss.
 
 While it retries, the device asks other brokers to answer (solicitation.py). A needless move loses no event, so with
-such an alternative the device gives up sooner. On a loaded channel it does neither: queues explain a short silence
+such an alternative the device gives up sooner. On a saturated channel it does neither: queues explain a short silence
 there, and a move adds to the load.
 
 ALIVE carries a digest of the device's filters. The channel of a device that only subscribes is idle, so nothing else
@@ -21,7 +21,7 @@ from enum import auto
 from roamcast.node import wire
 from roamcast.node.base.interfaces import Radio
 from roamcast.node.environment import Timer
-from roamcast.node.link.channel_load import CONTENDED_LOAD, ChannelLoad
+from roamcast.node.link.channel_load import SATURATION, ChannelLoad
 from roamcast.node.link.discovery.neighbor import FALSE_TIMEOUT_PROBABILITY, MAX_PROBES
 from roamcast.node.link.unicast.relay import ACK_TIMEOUTS
 from roamcast.node.roaming.broker_selection import BrokerSelector
@@ -101,7 +101,7 @@ class Keepalive:
         delay = self._selector.beacon_deadline(node) + self._jitter - self._env.now()
         if delay >= self._config.hello_interval / 2:
             return
-        if self._is_loaded():
+        if self._is_saturated():
             if self._selector.is_suspected(node):
                 self._probe()
         elif delay > 1e-9:
@@ -112,7 +112,7 @@ class Keepalive:
     def on_unanswered_data(self, sent_at: float) -> None:
         """Probe if the broker has been silent since the data was sent (s)."""
         if self._phase is Phase.WAITING and self._target is not None:
-            if self._selector.heard_at(self._target[0].node) < sent_at and not self._is_loaded():
+            if self._selector.heard_at(self._target[0].node) < sent_at and not self._is_saturated():
                 self._probe()
 
     def on_link_up(self) -> None:
@@ -154,7 +154,7 @@ class Keepalive:
         timeout = ACK_TIMEOUTS[min(self._tries, len(ACK_TIMEOUTS) - 1)] * self._env.random.uniform(0.85, 1.15)
         self._tries += 1
         self._timer = self._env.call_later(timeout, self._send_alive)
-        if self._tries == 2 and self._is_silent(broker.node) and not self._is_loaded():
+        if self._tries == 2 and self._is_silent(broker.node) and not self._is_saturated():
             self._solicitor.start()  # first, because the radio's retries of ALIVE would hold it up
         self._endpoint.unicast(broker.node, wire.Alive(link_token, self._digest()))
 
@@ -166,13 +166,13 @@ class Keepalive:
         if self._follows_link_up:
             return True
         probability = self._selector.silence_probability(node, self._tries)
-        return probability <= NEEDLESS_MOVE_PROBABILITY and not self._is_loaded()
+        return probability <= NEEDLESS_MOVE_PROBABILITY and not self._is_saturated()
 
     def _is_silent(self, node: NodeId) -> bool:
         return self._selector.heard_at(node) <= self._probing_since
 
-    def _is_loaded(self) -> bool:
-        return self._load.neighborhood().total() >= CONTENDED_LOAD
+    def _is_saturated(self) -> bool:
+        return self._load.neighborhood().total() >= SATURATION
 
     def _is_unreachable(self, node: NodeId) -> bool:
         if self._tries < MAX_PROBES:
