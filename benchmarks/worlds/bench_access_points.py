@@ -1,6 +1,7 @@
 """The walk past three access points in the guest: Roamcast's handoff beside one Mosquitto. Needs tshark.
 
-Run by name: python -m benchmarks.worlds.bench_access_points [--write] [--out FOLDER] [--seeds N] [--first-seed N] [-j N]
+Run by name: python -m benchmarks.worlds.bench_access_points [--write] [--out FOLDER] [--seeds N]
+    [--first-seed N] [-j N]
 """
 
 from __future__ import annotations
