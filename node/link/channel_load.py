@@ -127,6 +127,12 @@ class ChannelLoad(Component):
             recovery += report.load.recovery
         return Load(fresh, recovery)
 
+    def is_saturated(self) -> bool:
+        """Return whether the channel has no room for more, or one neighbor takes more time than LOAD can state."""
+        if self.neighborhood().total() >= SATURATION:
+            return True
+        return any(report.load.fresh >= 0xFF * UNIT for report in self._reports.values())
+
     def is_heavy_sender(self) -> bool:
         """Return whether fresh traffic fills the channel around here, and this node sends at least an equal part."""
         fresh = self.neighborhood().fresh

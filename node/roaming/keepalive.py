@@ -21,7 +21,7 @@ from enum import auto
 from roamcast.node import wire
 from roamcast.node.base.interfaces import Radio
 from roamcast.node.environment import Timer
-from roamcast.node.link.channel_load import SATURATION, ChannelLoad
+from roamcast.node.link.channel_load import ChannelLoad
 from roamcast.node.link.discovery.neighbor import FALSE_TIMEOUT_PROBABILITY, MAX_PROBES
 from roamcast.node.link.unicast.relay import ACK_TIMEOUTS
 from roamcast.node.roaming.broker_selection import BrokerSelector
@@ -101,7 +101,7 @@ class Keepalive:
         delay = self._selector.beacon_deadline(node) + self._jitter - self._env.now()
         if delay >= self._config.hello_interval / 2:
             return
-        if self._is_saturated():
+        if self._load.is_saturated():
             if self._selector.is_suspected(node):
                 self._probe()
         elif delay > 1e-9:
@@ -112,7 +112,7 @@ class Keepalive:
     def on_unanswered_data(self, sent_at: float) -> None:
         """Probe if the broker has been silent since the data was sent (s)."""
         if self._phase is Phase.WAITING and self._target is not None:
-            if self._selector.heard_at(self._target[0].node) < sent_at and not self._is_saturated():
+            if self._selector.heard_at(self._target[0].node) < sent_at and not self._load.is_saturated():
                 self._probe()
 
     def on_link_up(self) -> None:
@@ -154,7 +154,7 @@ class Keepalive:
         timeout = ACK_TIMEOUTS[min(self._tries, len(ACK_TIMEOUTS) - 1)] * self._env.random.uniform(0.85, 1.15)
         self._tries += 1
         self._timer = self._env.call_later(timeout, self._send_alive)
-        if self._tries == 2 and self._is_silent(broker.node) and not self._is_saturated():
+        if self._tries == 2 and self._is_silent(broker.node) and not self._load.is_saturated():
             self._solicitor.start()  # first, because the radio's retries of ALIVE would hold it up
         self._endpoint.unicast(broker.node, wire.Alive(link_token, self._digest()))
 
@@ -166,13 +166,10 @@ class Keepalive:
         if self._follows_link_up:
             return True
         probability = self._selector.silence_probability(node, self._tries)
-        return probability <= NEEDLESS_MOVE_PROBABILITY and not self._is_saturated()
+        return probability <= NEEDLESS_MOVE_PROBABILITY and not self._load.is_saturated()
 
     def _is_silent(self, node: NodeId) -> bool:
         return self._selector.heard_at(node) <= self._probing_since
-
-    def _is_saturated(self) -> bool:
-        return self._load.neighborhood().total() >= SATURATION
 
     def _is_unreachable(self, node: NodeId) -> bool:
         if self._tries < MAX_PROBES:

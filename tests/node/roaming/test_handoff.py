@@ -387,7 +387,7 @@ def test_a_merge_refreshes_the_duplicate_history():
     ("back", "phases"),
     [
         (
-            0.2,
+            0.04,
             [Phase.FETCHING, Phase.REGISTERING, Phase.SERVED_EARLY, Phase.SERVED],
         ),  # the wait ends between ATTACH and MOVE_IN
         (0.5, [Phase.FETCHING, Phase.REGISTERING, Phase.FETCHING, Phase.SERVED]),
@@ -413,6 +413,7 @@ def test_reattachment_during_a_handoff(back, phases, monkeypatch):
     world.sim.brokers[DEVICE].move_out()
     world.run(began + NodeConfig().handoff_wait - back - world.clock.time)
     world.sim.brokers[DEVICE].move_in()
+    world.sim.brokers[DEVICE]._attach_to_best()  # now, and not at the next poll
     world.run(4.0)
     assert [phase for time, phase in seen if time >= began] == phases
     events = published(world, 3)

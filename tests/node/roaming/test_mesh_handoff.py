@@ -35,6 +35,7 @@ def test_buffered_events_wait_for_the_recovery_budget_of_the_previous_broker():
     for previous, new in [(0, 2), (2, 0)]:
         world.hear(DEVICE, [])
         events += published(world, 3)
+        world.run(2)  # or the publisher would send such recent events to the new broker itself
         world.sim.brokers[previous].budget.charge(8.0)
         world.hear(DEVICE, [new])
         world.run(6)

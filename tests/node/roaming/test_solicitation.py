@@ -184,9 +184,9 @@ def test_devices_neither_solicit_nor_move_on_a_saturated_channel():
     def publish() -> None:
         world.sim.brokers[1].publish(APP, {"kind": "a"}, bytes(1000))
 
-    world.every(0.01, publish, world.clock.time + 8.0)
+    world.every(0.05, publish, world.clock.time + 8.0)
     world.run(2.0)
-    assert world.sim.brokers[world.devices[0]]._keepalive._is_saturated()
+    assert world.sim.brokers[world.devices[0]]._keepalive._load.is_saturated()
     solicitations = sent_by_all(world, "SOLICIT")
     world.run(6.0)
     assert sent_by_all(world, "SOLICIT") == solicitations
