@@ -37,12 +37,13 @@ _RECONCILIATION = {
     *("RESERVE", "RESERVED", "REC_ACK", "BROKEN", "PATH_REFUSED"),
 }
 _DEPARTURE = {"ALIVE", "MOVE_ON", "MOVE_OUT", "MOVED_OUT", "RESET"}
+_SOLICITATION = {"SOLICIT", "AVAILABLE"}
 _ATTACHMENT = {"ATTACH", "ATTACHED", "WANT", "DENIED", "MOVE_IN", "READY", "SETTLED"}
 _TRANSFER = {"STOP", "HANDED", "FETCH"}
 _CLIENT_EVENTS = {"HAND_OUT", "PUBLISH"}
 TYPES = {
     "repair": _ROUTING_UPDATES | _BACKFILL | _LINK_TESTS | _REQUESTS | _REPLIES | _RECONCILIATION,
-    "handoff": _ROUTING_UPDATES | _BACKFILL | _DEPARTURE | _ATTACHMENT | _TRANSFER | _CLIENT_EVENTS,
+    "handoff": _ROUTING_UPDATES | _BACKFILL | _DEPARTURE | _SOLICITATION | _ATTACHMENT | _TRANSFER | _CLIENT_EVENTS,
 }
 
 
@@ -119,6 +120,9 @@ class _Handoff:
             if message.type == "STOP" and is_current and (handoff.host, message.sender) == handoff.new_link:
                 self._requests.add(message.fields["request"])
             return message.fields["request"] in self._requests
+        if message.type in _SOLICITATION:  # of the client, and of the broker that it then chose
+            is_during = handoff.start - CLOCK_TOLERANCE <= message.t <= handoff.end
+            return is_during and message.sender in (handoff.new_link or ())
         ends = {message.sender, *(message.recipients or ())}
         if handoff.host not in ends:
             return False

@@ -134,6 +134,16 @@ def test_a_handoff_has_the_clients_exchange_with_its_old_broker_during_the_outag
     check(history, HANDOFF, own, others)
 
 
+def test_a_handoff_has_the_clients_solicitation_and_the_answer_of_its_new_broker(history):
+    own = [sent(8.5, 5, None, "SOLICIT"), sent(8.55, 2, None, "AVAILABLE")]
+    others = [
+        sent(7.9, 5, None, "SOLICIT"),
+        sent(8.5, 6, None, "SOLICIT"),  # of another client
+        sent(8.55, 1, None, "AVAILABLE"),  # of a broker that was not chosen
+    ]
+    check(history, HANDOFF, own, others)
+
+
 def test_a_handoff_has_the_attachment_until_the_client_is_served_and_its_later_confirmation(history):
     own = [
         sent(HANDOFF.noticed - JITTER, 5, None, "ATTACH"),

@@ -176,6 +176,7 @@ def test_only_a_few_of_many_brokers_answer():
 
 @pytest.mark.extended
 def test_devices_neither_solicit_nor_move_on_a_saturated_channel():
+    """The broker is masked again and again for a moment, as by hidden terminals."""
     world = crowd_at_one_broker(3)
     for device in world.devices:
         world.subscribe(device, 'kind = "a"')
@@ -188,6 +189,10 @@ def test_devices_neither_solicit_nor_move_on_a_saturated_channel():
     world.run(2.0)
     assert world.sim.brokers[world.devices[0]]._keepalive._load.is_saturated()
     solicitations = sent_by_all(world, "SOLICIT")
-    world.run(6.0)
+    for _ in range(4):
+        for brokers, seconds in (([1, 2], 0.3), ([0, 1, 2], 1.2)):
+            for device in world.devices:
+                world.hear(device, brokers)
+            world.run(seconds)
     assert sent_by_all(world, "SOLICIT") == solicitations
     assert not world.kinds("device_detached")
