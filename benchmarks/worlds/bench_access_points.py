@@ -26,7 +26,7 @@ from tests.support.guest import ROOT, roamcast
 COMMAND = "benchmarks/worlds/bench_access_points.py --write"
 SYSTEMS = {  # by the name of its runs: the column's title, and the arguments of `run`
     "roamcast": ("Roamcast", ["access-points"]),
-    "roamcast-key": ("Roamcast with a key", ["access-points", "--set=node.secret=a passphrase for the walk"]),
+    "roamcast-key": ("Roamcast with a key", ["access-points", "--set=node.secret=emulated"]),
     "mqtt-5": ("Mosquitto, keep-alive 5 s", ["access-points-mqtt", "--set=middleware.settings.keepalive=5"]),
     "mqtt-1": ("Mosquitto, keep-alive 1 s", ["access-points-mqtt", "--set=middleware.settings.keepalive=1"]),
 }
