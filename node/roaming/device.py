@@ -239,8 +239,7 @@ class Device:
             self._end(self._attachment)
         self._selector.on_link_up(self.broker)
         if not self._suspended:
-            self._solicitor.stop()
-            self._solicitor.start()
+            self._solicitor.start_in_new_cell()
         self._keepalive.on_link_up()
 
     def is_established(self, node: NodeId) -> bool:
@@ -380,6 +379,8 @@ class Device:
         self._selector.on_available(sender)
         if self._attachment is None:
             self.env.call_later(CHOICE_DELAY * self.env.random.uniform(0.5, 1.5), self._attach_to_best)
+        else:
+            self._keepalive.on_available()
 
     def _attach_to_best(self, exclude: NodeId | None = None) -> None:
         """Attach to the best broker, unless the device is attached or suspended."""

@@ -36,8 +36,9 @@ MAX_TRIES = 32  # per probe; about 5 s
 TRIES_WITH_ALTERNATIVE = 3
 # Its own broker must then be in range with at most this probability.
 NEEDLESS_MOVE_PROBABILITY = 1e-3
-# This many tries suffice after the link has come up, since the device has probably joined another cell.
-TRIES_AFTER_LINK_UP = 2
+# After the link has come up, the device has probably joined another cell. It then waits only this many seconds for its
+# broker, which are a few round trips, before it leaves for one that has answered.
+WAIT_AFTER_LINK_UP = 0.01
 # Devices that miss the same beacon spread their probes over this share of `hello_interval`.
 PROBE_JITTER = 0.1
 DIGEST_BYTES = 8
@@ -120,6 +121,12 @@ class Keepalive:
         if self._target is not None:
             self._probe(follows_link_up=True)
 
+    def on_available(self) -> None:
+        """Prepare to leave at once if another broker answers in a new cell."""
+        if self._phase is Phase.PROBING and self._follows_link_up:
+            remaining = self._probing_since + WAIT_AFTER_LINK_UP - self._env.now()
+            self._env.call_later(max(remaining, 0.0), self._move_if_silent)
+
     def on_served(self, sender: Peer, message: wire.Served) -> None:
         if self._target == (sender, message.link_token) and self._phase is Phase.PROBING:
             self._solicitor.stop()
@@ -147,9 +154,7 @@ class Keepalive:
         assert self._target is not None
         broker, link_token = self._target
         if self._should_move(broker.node) or self._is_unreachable(broker.node):
-            self._selector.give_up(broker.node, self._probing_since)
-            self.stop()
-            self._on_timeout()
+            self._give_up(broker.node)
             return
         timeout = ACK_TIMEOUTS[min(self._tries, len(ACK_TIMEOUTS) - 1)] * self._env.random.uniform(0.85, 1.15)
         self._tries += 1
@@ -158,13 +163,23 @@ class Keepalive:
             self._solicitor.start()  # first, because the radio's retries of ALIVE would hold it up
         self._endpoint.unicast(broker.node, wire.Alive(link_token, self._digest()))
 
+    def _move_if_silent(self) -> None:
+        if self._phase is Phase.PROBING and self._target is not None and self._should_move(self._target[0].node):
+            self._give_up(self._target[0].node)
+
+    def _give_up(self, node: NodeId) -> None:
+        self._selector.give_up(node, self._probing_since)
+        self.stop()
+        self._on_timeout()
+
     def _should_move(self, node: NodeId) -> bool:
         """Return whether the broker has probably gone, while another one has answered."""
-        min_tries = TRIES_AFTER_LINK_UP if self._follows_link_up else TRIES_WITH_ALTERNATIVE
-        if self._tries < min_tries or not self._is_silent(node) or not self._selector.has_alternative(node):
+        if not self._is_silent(node) or not self._selector.has_alternative(node):
             return False
         if self._follows_link_up:
-            return True
+            return self._env.now() - self._probing_since >= WAIT_AFTER_LINK_UP - 1e-9
+        if self._tries < TRIES_WITH_ALTERNATIVE:
+            return False
         probability = self._selector.silence_probability(node, self._tries)
         return probability <= NEEDLESS_MOVE_PROBABILITY and not self._load.is_saturated()
 

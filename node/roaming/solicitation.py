@@ -20,8 +20,10 @@ from roamcast.node.base.interfaces import Broadcaster, Neighborhood
 from roamcast.node.environment import Timer
 from roamcast.node.types import Peer
 
-# A device waits this many seconds after each SOLICIT of a search. The first pause suffices for a keyed handshake.
+# A device waits this many seconds after each SOLICIT of a search.
 PAUSES = (0.04, 0.08, 0.16, 0.32, 0.64)
+# In a new cell, the search begins with a shorter pause: with a key, the first SOLICIT only starts the handshakes.
+PAUSES_IN_NEW_CELL = (0.01, *PAUSES)
 # A device does not ask within this many seconds after another device, whose answers it will hear too.
 HOLD_OFF = 0.05
 # The answers are spread over this many seconds per broker in the neighborhood, which is a few frames at 1 Mbit/s.
@@ -40,12 +42,20 @@ class Solicitor:
         self._endpoint = endpoint
         self._env = endpoint.env
         self._timer: Timer | None = None
+        self._pauses: tuple[float, ...] = PAUSES
         self._overheard_at = -math.inf
 
     def start(self) -> None:
         """Begin a search, unless one is under way."""
         if self._timer is None:
+            self._pauses = PAUSES
             self._solicit(0)
+
+    def start_in_new_cell(self) -> None:
+        """Begin a search in place of any other, whose solicitations have reached other brokers or none."""
+        self.stop()
+        self._pauses = PAUSES_IN_NEW_CELL
+        self._solicit(0)
 
     def stop(self) -> None:
         if self._timer is not None:
@@ -57,12 +67,12 @@ class Solicitor:
         self._overheard_at = self._env.now()
 
     def _solicit(self, turn: int) -> None:
-        if turn == len(PAUSES):
+        if turn == len(self._pauses):
             self._timer = None
             return
-        pause = PAUSES[turn] * self._env.random.uniform(0.75, 1.25)
+        pause = self._pauses[turn] * self._env.random.uniform(0.75, 1.25)
         self._timer = self._env.call_later(pause, lambda: self._solicit(turn + 1))
-        has_overheard = self._env.now() - self._overheard_at < max(HOLD_OFF, PAUSES[turn] / 2)
+        has_overheard = self._env.now() - self._overheard_at < max(HOLD_OFF, self._pauses[turn] / 2)
         if has_overheard or self._has_answer():
             return
         if self._endpoint.limiter.allow("solicitations"):

@@ -6,7 +6,7 @@ from itertools import combinations
 
 import pytest
 
-from roamcast.node.roaming.solicitation import ENOUGH_ANSWERS, PAUSES
+from roamcast.node.roaming.solicitation import ENOUGH_ANSWERS, PAUSES_IN_NEW_CELL
 from roamcast.node.util.ratelimit import LIMITS
 from tests.node.support.roaming_world import APP, DEVICE, World, broker_of, published, sent_by, world_with_device
 
@@ -55,7 +55,7 @@ def test_a_device_that_joins_another_cell_attaches_there_at_once(config):
     events = []
     for broker in (2, 1, 2):
         join_cell(world, [broker])
-        world.run(0.15)
+        world.run(0.04)
         assert broker_of(world) == broker
         events += published(world, 10)
     assert world.got(DEVICE) == events
@@ -120,7 +120,7 @@ def test_a_full_broker_does_not_answer():
     world.hear(other, [0])
     world.sim.brokers[other].link_up()
     world.run(2.0)
-    assert sent_by(world, other, "SOLICIT") == len(PAUSES)
+    assert sent_by(world, other, "SOLICIT") == len(PAUSES_IN_NEW_CELL)
     assert sent_by(world, 0, "AVAILABLE") == 0
 
 
