@@ -39,6 +39,7 @@ from roamcast.analysis.definitions.facts import (
     Records,
     Recovery,
     Repairs,
+    Returns,
     Roaming,
     Safety,
     Sent,
@@ -235,6 +236,17 @@ METRICS: list[Metric] = [
     Metric("availability", "Churn", "availability", "share", NEITHER,
            of(Churn, lambda f: share(f.uptime, f.host_seconds)),
            "share of the time that hosts were up, while present in the movement"),
+    Metric("returns", "Churn", "returns", "count", NEITHER, of(Returns, lambda f: f.returns),
+           "times a subscriber's host came back", shown="some"),
+    Metric("return_wait_median", "Churn", "wait after a return", "seconds", LOWER,
+           of(Returns, lambda f: f.wait_median), "median time from a host's restart to its first event",
+           shown="known", compared=True),
+    Metric("return_wait_p95", "Churn", "wait after a return, 95th perc.", "seconds", LOWER,
+           of(Returns, lambda f: f.wait_p95), "the same time, at this percentile", shown="known", compared=True,
+           plain=True),
+    Metric("return_ratio", "Churn", "ratio after a return", "share", HIGHER,
+           of(Returns, lambda f: share(f.first_delivered, f.first_pairs)),
+           "of the events published in a host's first second back", shown="known", compared=True),
 
     Metric("latency_mean", "Latency", "mean end-to-end delay", "seconds", LOWER, of(Flows, lambda f: f.delay),
            "mean time from publication to delivery, for deliveries in time", compared=True, plain=True),
@@ -422,19 +434,22 @@ METRICS: list[Metric] = [
     Metric("seeking_p95", "Tree", "seeking, 95th percentile", "seconds", LOWER,
            of(Tree, lambda f: percentile(f.seeking, 95)), "the same time, at this percentile", shown="known",
            compared=True, plain=True),
-    Metric("outage_count", "Tree", "radio losses of tree links", "count", NEITHER,
-           of(Outages, lambda f: f.counted), "losses where another radio path still connected the ends",
+    Metric("outage_count", "Tree", "outages", "count", NEITHER,
+           of(Outages, lambda f: f.counted), "gaps in the tree whose ends another radio path still connected",
            shown="known", compared=True),
+    Metric("outage_departures", "Tree", "outages after departures", "count", NEITHER,
+           of(Outages, lambda f: f.departures), "those that a host left by going down; the others are radio losses",
+           shown="some"),
     Metric("outage_noticed", "Tree", "noticed, median", "seconds", LOWER, of(Outages, lambda f: f.noticed),
-           "time from the radio loss until an end closed the link", shown="known", compared=True),
+           "time from the loss until an end closed its link", shown="known", compared=True),
     Metric("outage_median", "Tree", "one tree again, median", "seconds", LOWER, of(Outages, lambda f: f.median),
-           "time from the radio loss until the ends share a tree", shown="known", compared=True),
+           "time from the loss until the ends share a tree", shown="known", compared=True),
     Metric("outage_p95", "Tree", "one tree again, 95th perc.", "seconds", LOWER, of(Outages, lambda f: f.p95),
            "95th percentile of the time until the ends share a tree", shown="known", compared=True, plain=True),
     Metric("outage_worst", "Tree", "one tree again, worst", "seconds", LOWER, of(Outages, lambda f: f.worst),
            "including waits that were cut short", shown="known"),
     Metric("outage_prompt", "Tree", "one tree again within 2 s", "share", HIGHER,
-           of(Outages, lambda f: f.prompt), "share of tree link radio losses repaired within 2 s", shown="known",
+           of(Outages, lambda f: f.prompt), "share of the outages that ended within 2 s", shown="known",
            compared=True, plain=True),
     Metric("outage_cut_short", "Tree", "waits cut short", "count", NEITHER, of(Outages, lambda f: f.censored),
            "the ends lost their last radio path, or the run ended", shown="some"),
@@ -512,7 +527,10 @@ def _plugin_metrics() -> list[Metric]:
     """Return the metrics of plugins (docs/how-to/simulate/plugins.md). Raises PluginError."""
     metrics: list[Metric] = []
     for plugin in plugins.discover(METRIC_PLUGINS):
-        for metric in plugin.value if isinstance(plugin.value, list | tuple) else [plugin.value]:
+        declared = plugin.value
+        if not isinstance(declared, list | tuple):
+            declared = [declared]
+        for metric in declared:
             if not isinstance(metric, Metric):
                 raise plugins.PluginError(
                     f"{plugin.source}: found {type(metric).__name__} among its metrics; expected Metric"

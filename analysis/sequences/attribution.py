@@ -47,6 +47,17 @@ TYPES = {
 }
 
 
+def purpose(message: Message) -> str:
+    """Return "reconciliation", "backfill", or "control" for a message that replaces the link itself."""
+    if message.type == "REPLACED":  # The tree reports its new link, whichever reconciler runs.
+        return "control"
+    if message.type in _ROUTING_UPDATES or message.type in _RECONCILIATION:
+        return "reconciliation"
+    if message.type in _BACKFILL or message.type in _CLIENT_EVENTS:
+        return "backfill"
+    return "control"
+
+
 def attribute(
     history: History,
     replacement: Replacement,
@@ -173,5 +184,7 @@ class _Consequences:
                 self._backfilled.setdefault(host, {})[message.event] = message.t
 
     def _add_cause(self, host: int, t: float, kinds: tuple[str, ...]) -> None:
-        for kind in ANY_UPDATE if kinds and self._mixes_updates else kinds:
+        if kinds and self._mixes_updates:
+            kinds = ANY_UPDATE
+        for kind in kinds:
             self._causes[host, kind].append(t)

@@ -25,9 +25,10 @@ from roamcast import topologies
 from roamcast.analysis.pipeline.streaming import MetricsCollector
 from roamcast.analysis.report.means import without_nan
 from roamcast.diagnostics import Diagnostic
-from roamcast.emulation import rundir, runner
+from roamcast.emulation import rundir, runner, worlds
 from roamcast.emulation.experiments.studies import inputs
 from roamcast.emulation.experiments.studies.engine import INPUT_ROOT, Params, Result
+from roamcast.emulation.field.loop import with_devices
 from roamcast.emulation.observe import observe
 from roamcast.emulation.worlds.base import WorldError
 from roamcast.emulation.worlds.sim.involvement import Involvement
@@ -39,6 +40,8 @@ from roamcast.util.source_digest import RESULT_PACKAGES, source_digest
 
 TIMEOUT = 4 * 3600  # s per run; enough for the classic 900 s with 50 busy hosts on a slow machine
 MAX_ATTEMPTS = 3  # of a run that is not valid
+# The captures that a run records only for its own analysis take at most this many bytes, over all hosts.
+MAX_TEMPORARY_CAPTURES = 1 << 30
 _SCRATCH = "roamcast-run-"  # prefix of temporary folders, followed by the user id and the process id
 
 
@@ -163,6 +166,13 @@ def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
     scenario.set_file_names(params.get("file_names", FileNames()))
     run_id = params["run_id"]
     folder = params["folder"]
+    # The cost of repairs and handoffs is read from captures, which slow a simulation down only slightly.
+    has_repairs = scenario.node.tree != "none" or bool(scenario.workload.roam)
+    captures_temporarily = not folder and scenario.run.world == "sim" and has_repairs
+    if captures_temporarily:
+        limit = MAX_TEMPORARY_CAPTURES // len(scenario.names)
+        capturing = scenario.run.model_copy(update={"capture": True, "capture_limit": limit})
+        scenario = scenario.model_copy(update={"run": capturing})
     with _scratch_folder() as scratch:
         path = Path(folder, RUN_DIRECTORIES, run_id) if folder else scratch / "run"
         tables = Warehouse(Path(folder or scratch, WAREHOUSE)).partition(run_id)
@@ -177,16 +187,32 @@ def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
         if root:  # or the run's settings and warnings would differ from worker to worker
             manifest = path / "manifest.json"
             manifest.write_text(manifest.read_text().replace(json.dumps(root)[1:-1], ""))
+        if captures_temporarily:
+            _drop_capture_note(path / "manifest.json")
         result = analyse_run(
-            path, tables, setting=params["setting"], keep_records=bool(folder), report=params.get("report", False)
+            path,
+            tables,
+            study=params.get("study", ""),
+            setting=params["setting"],
+            keep_records=bool(folder),
+            report=params.get("report", False),
         )
         files = [file for file in (scratch / WAREHOUSE).rglob("*") if file.is_file()]
         return {
             "numbers": {key: None if math.isnan(value) else value for key, value in result.numbers.items()},
             "notes": notes + [str(item) for item in result.diagnostics if item.level == "warning"],
             "cpu": round(cpu, 3),
+            "version": result.run.manifest.get("roamcast"),
+            "commit": result.run.manifest.get("commit"),
             "files": {str(file.relative_to(scratch / WAREHOUSE)): file.read_bytes() for file in files},
         }
+
+
+def _drop_capture_note(path: Path) -> None:
+    """Remove the warning about cut captures from a manifest, since the user has not asked for any captures."""
+    manifest = json.loads(path.read_text())
+    manifest["notes"] = [note for note in manifest["notes"] if "run.capture_limit" not in note]
+    path.write_text(json.dumps(manifest))
 
 
 def _is_running(pid: int) -> bool:
@@ -199,7 +225,7 @@ def _is_running(pid: int) -> bool:
 
 def _record(scenario: Scenario, path: Path, virtual_time: bool) -> list[str]:
     """Record a complete and valid run in `path`, and return a note for each invalid attempt. Raises WorldError."""
-    world = None
+    world = with_devices(worlds.named(scenario.run.world), scenario)
     if virtual_time:  # this import needs Linux
         from roamcast.emulation.guest.world import GuestWorld
 

@@ -7,12 +7,12 @@ does not report its own lateness, but the radios count the frames that it failed
 from __future__ import annotations
 
 import math
-import os
 import select
 import socket
 import struct
 import time
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from functools import partial
 from os import read, write
 from typing import Any
@@ -25,10 +25,11 @@ from roamcast.emulation.realtime.carrier import BATCH, READ_BYTES, device_drops
 from roamcast.emulation.realtime.clock import RealTimeScheduler
 from roamcast.emulation.realtime.ipc import Channel
 from roamcast.emulation.realtime.plan import CarrierContext, Plan
+from roamcast.emulation.realtime.ports import Port
 from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.scheduler import Scheduler
 from roamcast.emulation.worlds.hwsim import radio
-from roamcast.emulation.worlds.mininet import real_devices, station
+from roamcast.emulation.worlds.mininet import station
 from roamcast.emulation.worlds.mininet.custom import ObservedNetwork
 from roamcast.emulation.worlds.mininet.monitors import Monitors
 from roamcast.emulation.worlds.mininet.snr import LinkSnrs
@@ -138,9 +139,11 @@ class WmediumdCarrier:
         self._context = context
         self._scheduler = context.scheduler
         self._stations = context.stations
-        self._namespaces = context.namespaces
         self.refused = 0
-        self._home_namespace = os.open("/proc/self/ns/net", os.O_RDONLY)
+        # The ports are opened first, while this process is still in the machine's own namespace.
+        self._port_descriptors = {host: port.open_port(interface) for host, interface in plan.ports.items()}
+        self._port_hosts = {descriptor: host for host, descriptor in self._port_descriptors.items()}
+        self._ports = {host: Port(context, host, descriptor) for host, descriptor in self._port_descriptors.items()}
         self._start_ns = 0  # Unix time; earlier frames are not captured
         self._end_ns = math.inf
         self._monitors = Monitors(plan, context.namespaces)
@@ -160,13 +163,17 @@ class WmediumdCarrier:
         self._rings = {
             descriptor: Ring(socket.socket(fileno=descriptor), station.BLOCKS) for descriptor in context.endpoints
         }
-        self._port_hosts: dict[int, int] = {}  # the descriptor of a port -> its host
-        self._ports: dict[int, int] = {}
-        for host, interface in plan.ports.items():
+        # A real device gets its station's frames from a plain socket, because the capture ring would hold them back.
+        self._relayed_radios: dict[int, int] = {}  # the descriptor of such a socket -> its host
+        for host in plan.ports:
             kernel.setns(context.namespaces[host], kernel.CLONE_NEWNET)
-            self._ports[host] = opened = port.open_port(interface)
-            self._port_hosts[opened] = host
-        for descriptor in (*context.endpoints, *self._port_hosts, self._network.channel.fileno()):
+            self._relayed_radios[port.open_port(addresses.INTERFACE)] = host
+        for descriptor in (
+            *context.endpoints,
+            *self._port_hosts,
+            *self._relayed_radios,
+            self._network.channel.fileno(),
+        ):
             plan.poll.register(descriptor, select.EPOLLIN)
         for host, own in plan.interfaces.items():
             self._stations.rename(host, own.name)
@@ -193,6 +200,8 @@ class WmediumdCarrier:
             self._monitors.read(descriptor)
         elif descriptor in self._port_hosts:
             self._from_device(self._port_hosts[descriptor], descriptor)
+        elif descriptor in self._relayed_radios:
+            self._to_device(self._relayed_radios[descriptor], descriptor)
         else:
             self._from_ring(self._hosts[descriptor], descriptor)
 
@@ -210,9 +219,6 @@ class WmediumdCarrier:
         self._read_last_frames()
         if self._observed is not None:
             self._observed.end()
-        for host, interface in self._context.plan.ports.items():
-            kernel.setns(self._namespaces[host], kernel.CLONE_NEWNET)
-            real_devices.move_back(interface, self._home_namespace)
 
     def files(self) -> Iterable[AppendOnlyFile]:
         return [*self._captures, *self._monitors.files.values()]
@@ -256,7 +262,6 @@ class WmediumdCarrier:
         start_ns = self._start_ns
         own = self._stations.mac(host)
         file = self._captures[host] if self._captures else None
-        device = self._ports.get(host)
         ring = self._rings[descriptor]
         # clear the pending error, or an interface that is down stays readable
         ring.socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
@@ -270,15 +275,20 @@ class WmediumdCarrier:
                 self._observed.on_frame(host, data)
             if data[6:12] != own:
                 self.air.receptions += 1
-                if device is not None:
-                    self._forward(device, data)
+
+    def _to_device(self, host: int, descriptor: int) -> None:
+        """Forward the frames that a station's radio has received to its real device."""
+        with suppress(OSError):  # there are no more, or the radio is off
+            for _ in range(BATCH):
+                if (frame := self._ports[host].to_device(read(descriptor, READ_BYTES))) is not None:
+                    self._forward(self._port_descriptors[host], frame)
 
     def _from_device(self, host: int, descriptor: int) -> None:
         """Forward a real device's frames to its station's radio, if they carry the station's MAC address."""
         try:
             for _ in range(BATCH):
-                frame = read(descriptor, READ_BYTES)
-                self._stations.heard(host, frame[6:12])
+                if (frame := self._ports[host].to_medium(read(descriptor, READ_BYTES))) is None:
+                    continue
                 if frame[6:12] != addresses.mac(host) or len(frame) > port.MAX_FRAME_BYTES:
                     self.refused += 1
                     continue

@@ -10,12 +10,12 @@ import pandas as pd
 
 from roamcast.analysis.comparison import repetitions
 from roamcast.analysis.comparison.groups import Runs, factors, group_runs, partition, resolve_keys
-from roamcast.analysis.definitions.registry import BY_KEY, find_metric
+from roamcast.analysis.definitions.registry import find_metric
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.metrics.bins import AXIS_LABELS
-from roamcast.analysis.report import key_labels
 from roamcast.analysis.report.line_styles import LineStyle, RunStyles, shared_style
 from roamcast.analysis.report.points import Chart, summarize
+from roamcast.analysis.report.studies import key_labels
 
 _AVERAGING_REMEDY = "add {key} to `by=`, give it to `panels=`, or choose one of its values with `where=`"
 
@@ -43,6 +43,7 @@ def chart_runs(
     lines = by or _line_keys(runs, keys)
     repetitions.refuse_averaging(runs, [*keys, *lines], _AVERAGING_REMEDY)
     frame["line"] = _labels(runs, lines)
+    frame = frame.assign(run_id=[run.run_id for run in runs]).drop_duplicates()  # studies may share a run
     chart = summarize(
         frame, metric, x=name, by="line" if lines else (), against=against, position=position, xlabel=xlabel
     )
@@ -59,15 +60,13 @@ def chart_bins(
     runs: Runs, bins: pd.DataFrame, metric: str, over: str, by: Sequence[str], against: str | None, styles: RunStyles
 ) -> Chart:
     """Return a metric against the dimension `over`, from its rows of the view `delivery_bins`. Raises AnalysisError."""
-    if metric not in (metrics := [name for name in bins if name in BY_KEY and (name != "goodput" or over == "time")]):
-        raise AnalysisError(f"{metric}: not available over {over}; give one of {', '.join(metrics)}")
     if bins["low"].isna().all():
         raise AnalysisError(f"{over}: no expected delivery of these runs has a value for it; choose another dimension")
     runs = repetitions.pool_files(runs, by)
     lines = by or _line_keys(runs, ())
     repetitions.refuse_averaging(runs, lines, _AVERAGING_REMEDY)
     frame = pd.DataFrame([(run.run_id, run.repetition) for run in runs], columns=["run_id", "seed"])
-    frame = frame.assign(line=_labels(runs, lines)).merge(bins)
+    frame = frame.assign(line=_labels(runs, lines)).drop_duplicates().merge(bins)
     frame[over] = pd.Categorical(frame["bin"], bins.sort_values("low")["bin"].unique(), ordered=True)
     chart = summarize(frame, metric, x=over, by="line" if lines else (), against=against, xlabel=AXIS_LABELS[over])
     return replace(
@@ -141,5 +140,5 @@ def _numeric_axis(runs: Runs, key: str) -> tuple[list[float], str] | None:
 
 
 def _labels(runs: Runs, keys: Sequence[str]) -> list[str]:
-    labels = {run.run_id: group.label for group in group_runs(runs, keys) for run in group.runs}
-    return [labels[run.run_id] for run in runs]
+    labels = {run.place: group.label for group in group_runs(runs, keys) for run in group.members}
+    return [labels[run.place] for run in runs]
