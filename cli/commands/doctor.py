@@ -154,7 +154,8 @@ def _reported_problems(control: Path | None, interfaces: list[str], port: int) -
     from roamcast.node.host.control import paths
     from roamcast.node.host.network.problems import Problem
 
-    for path in [control] if control else paths.search_path():
+    candidates = [control] if control else paths.search_path()
+    for path in candidates:
         if not os.path.exists(path):
             continue
         try:

@@ -20,7 +20,7 @@ from roamcast.cli.errors import UserError
 if TYPE_CHECKING:
     from roamcast.analysis.live.snapshot import LiveMap
 
-HELP = "show runs, a study, a live map of a run or a fleet, or the tutorial notebook in a local browser"
+HELP = "show runs, a study, a live map or the tutorial notebook in a local browser"
 PORT = 8470
 TUTORIAL = Path(__file__).parents[2] / "analysis" / "tutorial.ipynb"
 COPY = Path("roamcast-tutorial.ipynb")

@@ -132,7 +132,7 @@ def test_a_value_set_both_directly_and_in_a_table_is_refused(refused, other):
     assert "seed: found its value twice" in refused(f"run s.toml {other} --set run={{seed=4}}")[0]
 
 
-@pytest.mark.parametrize("value", ['workload.event."a=1', "workload.event.a=12#3", 'run."seed"=1 --seed 2'])
+@pytest.mark.parametrize("value", ['workload.event."a=1', "workload.event.a=[12]#3", 'run."seed"=1 --seed 2'])
 def test_set_refuses_open_quotes_comments_and_a_second_spelling(refused, value):
     assert refused(f"run s.toml --set {value}")[0].startswith("--set")
 

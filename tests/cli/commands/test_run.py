@@ -234,6 +234,7 @@ def test_the_output_fits_a_screen_and_has_each_warning_once(tmp_path, options):
 @pytest.mark.parametrize("command", ["check", "run --measure", "run --no-analysis"])
 def test_a_trace_is_summarized_once(tmp_path, command):
     (tmp_path / "two.movements").write_text("0 1 1 50 1 20\n0 5 5 50 5 30\n")
+    (tmp_path / "two.params").write_text("duration=50\n")  # or the paths would count as handwritten, and stay
     (tmp_path / "s.toml").write_text('run.duration = 40\nmobility.trace = "two.movements"')
     result = here(*command.split(), "s.toml", cwd=tmp_path)
     assert result.stdout.count(topologies.load(tmp_path / "s.toml").trace().summary(with_speed=False)) == 1

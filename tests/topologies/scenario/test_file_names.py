@@ -126,7 +126,7 @@ def test_a_grid_can_hold_no_churn(folder):
         assert not none.scenario.all_faults()
 
 
-@pytest.mark.parametrize("text", ["802.11g", "node,up,down", "10-1.csv", "../a b/c", "{seed}.csv", "path"])
+@pytest.mark.parametrize("text", ["802.11g", "node,up,down", "10-1.csv", "../a b/c", "{seed}.csv", "12#3", "path"])
 def test_a_text_needs_no_quotes(text):
     assert parse_value(text) == text
 
