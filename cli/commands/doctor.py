@@ -19,7 +19,7 @@ from roamcast.util.operating_system import is_linux
 if TYPE_CHECKING:
     from roamcast.node.host.network.problems import Problem
 
-HELP = "check a device's radio, firewall, clock and disk, or list what each world still needs; gives the fixes"
+HELP = "check a device's radio, firewall, clock and disk, or list what each world still needs"
 NODE_FILE = Path("/etc/roamcast/node.toml")
 WORLDS = ("sim", "netns", "hwsim", "mininet")  # repeated here because the help must work before the set-up
 # The doctor waits this many seconds for the answer of a running node.

@@ -429,6 +429,7 @@ def test_selecting_a_repair_or_a_handoff_shows_its_sequence_diagram(browser, rep
         assert explained == list(dict.fromkeys(one.messages[0].type for one in arrows))
         assert len(panel.find_elements(By.TAG_NAME, "li")) == len(diagram.pairs) > 0
         assert clock(browser) == pytest.approx(diagram.replacement.restored, abs=0.07)
+        browser.execute_script("scrollTo(0, 0)")  # the driver would click through the fixed navigation bar
         browser.find_element(By.XPATH, "//button[text()='Close']").click()
         assert not panel.is_displayed()
         if kind == "repair":

@@ -1,5 +1,7 @@
 """One broker in each role of a reconfiguration path. Each test takes the same broker through two reconfigurations."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from roamcast.node import wire
@@ -250,8 +252,31 @@ def test_the_initiator_waits_for_each_acknowledgement_for_a_limited_time(broker)
         broker.close_all()
 
 
+def watch_timers(broker, watched_delay):
+    """Return a set that holds the broker's timers of one delay, from their start until they expire or are cancelled."""
+    running = set()
+
+    def call_later(delay, action):
+        def expire():
+            running.discard(action)
+            action()
+
+        def cancel():
+            running.discard(action)
+            timer.cancel()
+
+        if delay == watched_delay:
+            running.add(action)
+        timer = broker.call_later(delay, expire)
+        return SimpleNamespace(cancel=cancel)
+
+    broker.core.env.call_later = call_later
+    return running
+
+
 def test_the_timers_of_unacknowledged_recs_are_limited_and_all_end():
     broker = LoneBroker(ReconfigurationPath, path_wait=0.05)
+    timers = watch_timers(broker, ACK_TIMEOUT)
     for _ in range(2):
         for _ in range(MAX_RECONFIGURATIONS + 2):
             lost, following = initiate(broker, BLACK)
@@ -259,9 +284,9 @@ def test_the_timers_of_unacknowledged_recs_are_limited_and_all_end():
             broker.wait(0.06)
             assert broker.core.routing.has_unconfirmed(following)
             broker.lose(following)
-        assert len(broker.core.reconciler._ack_timers) == MAX_RECONFIGURATIONS
+        assert len(timers) == MAX_RECONFIGURATIONS
         broker.close_all()
-        assert not broker.core.reconciler._ack_timers
+        assert not timers
 
 
 @pytest.mark.parametrize("has_begun", [False, True])

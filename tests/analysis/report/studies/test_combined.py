@@ -112,7 +112,7 @@ def test_several_settings_are_compared_in_one_report(seeds):
     runs = cells(page, 'id="runs"')
     assert [row[0] for row in runs] == ["seed-1", "seed-2", "<other>-1", "<other>-2"]
     assert "<other>" not in page
-    assert [row[1] for row in runs] == ["backfill window = 120 s"] * 2 + ["backfill window = 0 s"] * 2
+    assert [row[1] for row in runs] == [pair.left.label] * 2 + ["backfill window = 0 s"] * 2
     table = comparison_table.build([pair])
     numbers = [row[-len(table.headings) :] for row in cells(page, 'class="numbers"')]
     assert numbers == [[cell.value + cell.mark + cell.interval for cell in row.cells] for row in table.blocks[0]]
