@@ -13,6 +13,9 @@ if TYPE_CHECKING:
     from roamcast.analysis.io.run import Run
 
 _UNFINISHED = {"running": "the run is still in progress, or was killed", "killed": "the run was killed"}
+# The 90th percentile of the waiting in wmediumd may reach this many seconds. Longer waits pass for lost frames, because
+# they are as long as the node's timeouts for an acknowledgement or a route reply.
+MAX_QUEUEING_DELAY = 0.05
 
 
 def check_files(run: Run) -> list[Diagnostic]:
@@ -29,13 +32,21 @@ def check_files(run: Run) -> list[Diagnostic]:
 
 
 def check_fidelity(fidelity: Mapping[str, Any]) -> Iterator[Diagnostic]:
-    """Yield the notes in a manifest's table `fidelity`. In virtual time, the first one only describes the clock."""
+    """Yield the findings in a manifest's table `fidelity`. In virtual time, its first note describes the clock."""
     if desk := fidelity.get("desk"):
         skew = f"{desk['skew_ms']:,.1f} ± {desk['uncertainty_ms']:.1f} ms (limit: {desk['limit_ms']:g} ms)"
         yield Diagnostic("clock-accuracy", "", f"in this desk replay, the nodes kept in step to {skew}")
     for index, note in enumerate(fidelity.get("notes", [])):
         describes_clock = index == 0 and fidelity.get("virtual_time")
         yield Diagnostic("clock-accuracy" if describes_clock else "recording-problem", "", note)
+    if (delay := fidelity.get("queueing_delay")) and delay["p90"] > MAX_QUEUEING_DELAY:
+        message = (
+            f"a tenth of the broadcasts waited {1000 * delay['p90']:,.0f} ms or more in wmediumd, which queues the "
+            "frames of all stations together, even of those out of each other's range: delivery and latency may differ "
+            "from those of real radios"
+        )
+        hint = "repeat the run with `--world hwsim`, where a station waits only for those that it can hear"
+        yield Diagnostic("shared-queue", "", message, hint)
 
 
 def check_clocks(clocks: Sequence[Mapping[str, Any]]) -> Iterator[Diagnostic]:

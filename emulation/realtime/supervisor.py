@@ -325,9 +325,8 @@ class Supervisor:
         counters = [stats.counters for stats in plan.nodes]
         setup_cpu = self._hosts.creation_cpu + sum(row[SETUP_CPU] for row in counters) * 1e-9
         hosts = self._hosts.cpu_seconds() - report["total_processor"] - setup_cpu
-        optional = {
-            name: report[name] for name in ("ports", "links", "capture_drops", "without_monitor") if report.get(name)
-        }
+        optional_names = ("ports", "links", "capture_drops", "without_monitor", "queueing_delay")
+        optional = {name: report[name] for name in optional_names if report.get(name)}
         return {
             "real_time": True,
             **optional,

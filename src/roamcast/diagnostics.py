@@ -85,6 +85,7 @@ ANALYSIS_CODES: dict[str, str] = {
     "safety-violation": "An event was delivered twice, unpublished, or without a subscription.",
     "saturated-channel": "Fresh traffic filled the channel around some hosts, and events were late or lost.",
     "schema-mismatch": "Records have kinds that this version does not know.",
+    "shared-queue": "Frames waited long in the queue that wmediumd keeps for all stations, which distorts the result.",
     "settings-mismatch": "Nodes ran different versions, or with incompatible settings.",
     "storage-failed": "A node could not write its event log, and refused publications meanwhile.",
     "slow-disk": "A node's disk was slow to sync, so a power cut may have lost records.",

@@ -29,11 +29,14 @@ from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.scheduler import Scheduler
 from roamcast.emulation.worlds.hwsim import radio
 from roamcast.emulation.worlds.mininet import real_devices, station
+from roamcast.emulation.worlds.mininet.access_category import QosMaps
 from roamcast.emulation.worlds.mininet.custom import ObservedNetwork
 from roamcast.emulation.worlds.mininet.monitors import Monitors
 from roamcast.emulation.worlds.mininet.snr import LinkSnrs
 
 STEP = 0.1  # s between updates
+# The QoS maps are renewed, and unmatched broadcasts are forgotten, at intervals of this many seconds.
+MAINTENANCE_INTERVAL = 1.0
 DRAIN_TIME = 0.1  # s for a stopping host's last frames to leave its radio
 _RECORD_HEADER = struct.Struct("<IIII")  # of a pcap file's record
 
@@ -130,6 +133,16 @@ class DriverClient:
             self._positions.late(self._scheduler.elapsed() - at, at)
 
 
+def _radios(plan: Plan, namespaces: list[int]) -> list[tuple[int, str]]:
+    """Return the namespace and the interface of each radio of the hosts and the access points."""
+    radios = list(plan.access_points)
+    for host, namespace in enumerate(namespaces):
+        interface = plan.interface(host)
+        if not interface.wired:
+            radios += [(namespace, name) for name in interface.radios or [interface.name]]
+    return radios
+
+
 class WmediumdCarrier:
     """A `Carrier` that leaves frames to wmediumd, and only forwards those of real devices."""
 
@@ -144,6 +157,7 @@ class WmediumdCarrier:
         self._start_ns = 0  # Unix time; earlier frames are not captured
         self._end_ns = math.inf
         self._monitors = Monitors(plan, context.namespaces)
+        self._qos_maps = QosMaps(_radios(plan, context.namespaces))
         self._observed = ObservedNetwork(plan, context.scheduler.now, context.record) if plan.scenario.mininet else None
         self._network = DriverClient(plan, context.scheduler, self._update)
         self.air: ObservedNetwork | PlannedLinks = self._observed or PlannedLinks(
@@ -179,6 +193,7 @@ class WmediumdCarrier:
         self._start_ns = round(epoch * 1e9)
         self._monitors.begin(epoch)
         self._scheduler.call_at(0.0, self._network.step)
+        self._scheduler.call_at(0.0, self._maintain)
 
     def discard(self) -> None:
         for descriptor, ring in self._rings.items():
@@ -223,12 +238,18 @@ class WmediumdCarrier:
         return sum(device_drops(device) + radio.dropped(device) for device in devices)
 
     def manifest_entries(self) -> dict[str, object]:
-        """Return the gaps in the captures, and the observations of a user's network."""
+        """Return the gaps in the captures, the waiting in wmediumd, and the observations of a user's network."""
         return {
             "capture_drops": sum(ring.dropped for ring in self._rings.values()) + self._monitors.dropped,
             "without_monitor": len(self._monitors.missing),
+            "queueing_delay": self._monitors.queueing_delay.summary(),
             **(self._observed.manifest_entries() if self._observed else {}),
         }
+
+    def _maintain(self) -> None:
+        self._qos_maps.apply()
+        self._monitors.queueing_delay.expire(time.time())
+        self._scheduler.call_at(self._scheduler.now() + MAINTENANCE_INTERVAL, self._maintain)
 
     def _update(self, time: float) -> dict[str, Any]:
         return self.air.update(time)
@@ -272,6 +293,8 @@ class WmediumdCarrier:
                 self.air.receptions += 1
                 if device is not None:
                     self._forward(device, data)
+            else:
+                self._monitors.queueing_delay.queued(host, seconds + nanoseconds * 1e-9, data)
 
     def _from_device(self, host: int, descriptor: int) -> None:
         """Forward a real device's frames to its station's radio, if they carry the station's MAC address."""

@@ -23,6 +23,7 @@ from roamcast.emulation.linux import kernel
 from roamcast.emulation.realtime.plan import PathLoss, Plan
 from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.worlds.mininet import snr
+from roamcast.emulation.worlds.mininet.queueing_delay import QueueingDelay
 from roamcast.emulation.worlds.mininet.traffic import Traffic
 from roamcast.topologies import Scenario
 from roamcast.topologies.scenario.schema.radio import LogDistanceRadio
@@ -60,6 +61,7 @@ class Monitors:
         self._end = math.inf
         self._off: dict[int, tuple[float, float]] = {}  # s since 1970: each host's latest time off the air
         self.traffic = Traffic()
+        self.queueing_delay = QueueingDelay()
         home = os.open("/proc/self/ns/net", os.O_RDONLY)
         for host, namespace in enumerate(namespaces):
             kernel.setns(namespace, kernel.CLONE_NEWNET)
@@ -126,6 +128,9 @@ class Monitors:
             seconds, nanoseconds = struct.unpack_from("<II", header)
             at = seconds + nanoseconds * 1e-9
             if self._epoch <= at <= self._end and not since <= at < until and not radiotap.is_beacon_copy(data):
-                self.traffic.add(data)
+                status = radiotap.transmit_status(data)
+                self.traffic.add(status)
+                if status is not None and host != ACCESS_POINT:
+                    self.queueing_delay.sent(host, at, status)
                 if host in self.files:
                     self.files[host].append(header + data)

@@ -12,6 +12,11 @@ PHY = Phy(dsss=True)
 COUNTS = ("broadcasts", "unicasts", "retries", "receptions", "gave_up", "collided", "overflowed")
 
 
+def frame_airtime(status: radiotap.TransmitStatus) -> float:
+    """Return the seconds that one attempt to send a frame takes."""
+    return PHY.frame_time(len(status.frame) + FCS_BYTES, status.rate or PHY.base_rate)
+
+
 class Traffic:
     """Sums frames for the record `radio_traffic`. wmediumd has no collisions, and does not report lost broadcasts."""
 
@@ -24,14 +29,17 @@ class Traffic:
         self._retry_airtime = 0.0  # s, part of the airtime
         self._ack_airtime = 0.0  # s, in addition to the airtime
 
-    def add(self, data: bytes) -> None:
-        """Count a monitor's frame. Retries count at the rate of the first attempt, as Linux reports no other."""
+    def add(self, status: radiotap.TransmitStatus | None) -> None:
+        """Count a monitor's frame, which has no status if it was received.
+
+        Retries count at the rate of the first attempt, as Linux reports no other.
+        """
         counts = self._counts
-        if (status := radiotap.transmit_status(data)) is None:
+        if status is None:
             counts["receptions"] += 1
             return
         rate = status.rate or PHY.base_rate
-        airtime = PHY.frame_time(len(status.frame) + FCS_BYTES, rate)
+        airtime = frame_airtime(status)
         if status.frame[4] & 1:
             counts["broadcasts"] += 1
             self._airtime += airtime
