@@ -13,8 +13,8 @@ if TYPE_CHECKING:
     from roamcast.analysis.io.run import Run
 
 _UNFINISHED = {"running": "the run is still in progress, or was killed", "killed": "the run was killed"}
-# The 90th percentile of the waiting in wmediumd may reach this many seconds. Longer waits pass for lost frames, because
-# they are as long as the node's timeouts for an acknowledgement or a route reply.
+# The 90th percentile of the waiting in wmediumd may reach this many seconds. With longer waits, a request and its reply
+# over two hops exceed the default node.request_wait, so repairs time out.
 MAX_QUEUEING_DELAY = 0.05
 
 

@@ -1,12 +1,13 @@
-"""The same scenarios in sim, hwsim and mininet: the shipped study of speed, a saturated channel and a fading radio.
+"""The same scenarios in sim, hwsim and mininet: the shipped study, its tree seed by seed, and two other radios.
 
-Run by name: python -m benchmarks.worlds.bench_worlds {speed | radios} [--write]
+Run by name: python -m benchmarks.worlds.bench_worlds {protocols | tree | radios} [--write]
 It needs the guest and Mininet-WiFi. The sweeps go to studies/, and resume if they are interrupted.
 """
 
 from __future__ import annotations
 
 import argparse
+import math
 from collections import defaultdict
 from statistics import fmean
 
@@ -20,19 +21,39 @@ from roamcast.emulation.experiments.studies.study import SweepResults
 PAGE = ROOT / "docs/results/worlds.md"
 FIGURE = "figures/studies/worlds.svg"
 WORLDS = ("sim", "hwsim", "mininet")
+# The cases in RADIOS use a small network without churn, and the tree as published.
+SMALL_NETWORK = {
+    "run.duration": 22,
+    "run.warm_up": 6,
+    "run.deadline": 1,
+    "hosts.count": 8,
+    "churn.uptime": math.inf,
+    "node.preset": "published",
+    "workload.kinds": 2,
+    "workload.publish_interval": 1,
+}
 RADIOS = [
     {
+        **SMALL_NETWORK,
         "label": "saturated",
-        "run": {"duration": 10, "grace": 2},
-        "hosts": {"count": 6},
-        "mobility": {"area": [80, 80], "speed": 1},
-        "radio": {"data_rate": 6e6},
-        "workload": {"kinds": 1, "start": 4, "publish_interval": 0.04, "payload": 1000},
+        "run.duration": 10,
+        "run.grace": 2,
+        "hosts.count": 6,
+        "mobility.area": [80, 80],
+        "mobility.speed": 1,
+        "radio.data_rate": 6e6,
+        "workload.kinds": 1,
+        "workload.start": 4,
+        "workload.publish_interval": 0.04,
+        "workload.payload": 1000,
     },
     {
+        **SMALL_NETWORK,
         "label": "fading",
-        "mobility": {"area": [450, 450], "speed": 5},
-        "radio": {"model": "log_distance", "tx_power": 16},
+        "mobility.area": [450, 450],
+        "mobility.speed": 5,
+        "radio.model": "log_distance",
+        "radio.tx_power": 16,
     },
 ]
 COLUMNS = (  # title, key, factor, decimals
@@ -44,7 +65,7 @@ COLUMNS = (  # title, key, factor, decimals
 
 
 def sweep(folder: str, **tables) -> SweepResults:
-    results = roamcast.sweep("worlds", ROOT / "studies" / folder, virtual_time=True, **tables)
+    results = roamcast.sweep("worlds", ROOT / "studies" / folder, virtual_time=True, jobs=1, **tables)
     assert not results.failed, results.failed
     return results
 
@@ -54,8 +75,9 @@ def table(results: SweepResults) -> str:
     cpu = {path.stem[:12]: store.read(path)["cpu"] for path in results.folder.glob("results/*.json")}
     settings = defaultdict(list)
     for row in results.outcome.table.rows:
-        label, has_label, _ = row.setting.partition(":")
-        name = label if has_label else f"{row.values['mobility.speed'][0]:g} m/s"
+        name, _, varied = row.setting.partition(":")
+        if "uptime" in varied:
+            name += ", no churn" if "uptime=inf" in varied else ", churn"
         settings[name, row.values["run.world"]].append(row.numbers | {"cpu": cpu[row.run_id.partition("-")[2]]})
     header = ["", "world", "delivered, %", *(title for title, *_ in COLUMNS)]
     rows = [header, ["---"] * len(header)]
@@ -69,22 +91,43 @@ def table(results: SweepResults) -> str:
     return "".join(f"| {' | '.join(row)} |\n" for row in rows)
 
 
+def table_by_seed(results: SweepResults) -> str:
+    """Return the delivery of each seed in sim and in mininet, and whether the run warned of waiting in wmediumd."""
+    runs = {(row.seed, row.values["run.world"]): row for row in results.outcome.table.rows}
+    rows = []
+    differences = []
+    for seed in sorted({seed for seed, _ in runs}):
+        simulated = 100 * runs[seed, "sim"].numbers["ratio"]
+        emulated = 100 * runs[seed, "mininet"].numbers["ratio"]
+        warned = "[shared-queue]" in runs[seed, "mininet"].warnings
+        differences.append(emulated - simulated)
+        rows.append([seed, f"{simulated:.1f}", f"{emulated:.1f}", f"{differences[-1]:+.1f}", "yes" if warned else "no"])
+    heading = ["seed", "delivered in `sim`, %", "in `mininet`, %", "difference, points", "warning `shared-queue`"]
+    means = f"The mean difference is {fmean(differences):+.1f} points, and {fmean(map(abs, differences)):.1f} without signs."
+    return f"{measured.table(heading, rows)}\n{means}\n"
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("part", choices=("speed", "radios"))
+    parser.add_argument("part", choices=("protocols", "tree", "radios"))
     parser.add_argument("--write", action="store_true")
     args = parser.parse_args()
     text = f"{measured.stamp(load=False)}\n"
-    if args.part == "speed":
+    if args.part == "protocols":
         results = sweep("worlds")
-        text += f"![Delivery, repairs and bytes per delivery against speed in three worlds]({FIGURE})\n\n"
+        text += f"![The delivery of three protocols with and without churn in three worlds]({FIGURE})\n\n"
         if args.write:
             path = PAGE.parent / FIGURE
-            charts = results.charts(["ratio", "repairs", "bytes_per_delivery"])
+            charts = results.charts(["ratio"])
             path.write_bytes(figures.export(charts, path.with_suffix(""))[path])
+        text += table(results)
+    elif args.part == "tree":
+        grid = {"run.world": ["sim", "mininet"]}
+        results = sweep("worlds", settings=[{"label": "tree"}], grid=grid, seeds="1-5")
+        text += table_by_seed(results)
     else:
         results = sweep("worlds-radios", settings=RADIOS, grid={"run.world": WORLDS}, seeds="1")
-    text += table(results)
+        text += table(results)
     print(text)
     if args.write:
         measured.write(PAGE, f"benchmarks/worlds/bench_worlds.py {args.part} --write", text)

@@ -21,8 +21,8 @@ def test_every_attempt_of_a_sent_frame_takes_airtime(name):
     data = HEADERS[name] + UNICAST
     decoded = decode_headers(RADIOTAP, len(data), data)
     traffic = Traffic()
-    traffic.add(data)
-    traffic.add(radiotap.header(6_000_000, 2412, -60) + UNICAST)
+    traffic.add(radiotap.transmit_status(data))
+    traffic.add(radiotap.transmit_status(radiotap.header(6_000_000, 2412, -60) + UNICAST))
     records = []
     for _ in range(2):
         traffic.record(lambda kind, **fields: records.append(fields))
@@ -37,7 +37,7 @@ def test_every_attempt_of_a_sent_frame_takes_airtime(name):
 @pytest.mark.parametrize(("failed", "seconds"), [(0, 44e-6), (1, 0)])
 def test_only_a_unicast_that_arrived_costs_an_ack_frame(failed, seconds):
     traffic = Traffic()
-    traffic.add(struct.pack("<2xHIBxHB", 13, 0x28004, 48, failed, 2) + UNICAST)
+    traffic.add(radiotap.transmit_status(struct.pack("<2xHIBxHB", 13, 0x28004, 48, failed, 2) + UNICAST))
     recorded = {}
     traffic.record(lambda kind, **fields: recorded.update(fields))
     assert recorded["ack_airtime"] == seconds
