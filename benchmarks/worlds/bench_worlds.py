@@ -99,11 +99,12 @@ def table_by_seed(results: SweepResults) -> str:
     for seed in sorted({seed for seed, _ in runs}):
         simulated = 100 * runs[seed, "sim"].numbers["ratio"]
         emulated = 100 * runs[seed, "mininet"].numbers["ratio"]
-        warned = "[shared-queue]" in runs[seed, "mininet"].warnings
+        warned = "[shared-queue]" in runs[seed, "mininet"].notes
         differences.append(emulated - simulated)
         rows.append([seed, f"{simulated:.1f}", f"{emulated:.1f}", f"{differences[-1]:+.1f}", "yes" if warned else "no"])
     heading = ["seed", "delivered in `sim`, %", "in `mininet`, %", "difference, points", "warning `shared-queue`"]
-    means = f"The mean difference is {fmean(differences):+.1f} points, and {fmean(map(abs, differences)):.1f} without signs."
+    absolute = fmean(map(abs, differences))
+    means = f"The mean difference is {fmean(differences):+.1f} points, and the mean absolute difference {absolute:.1f}."
     return f"{measured.table(heading, rows)}\n{means}\n"
 
 
