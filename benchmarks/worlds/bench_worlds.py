@@ -119,7 +119,7 @@ def main() -> None:
         text += f"![The delivery of three protocols with and without churn in three worlds]({FIGURE})\n\n"
         if args.write:
             path = PAGE.parent / FIGURE
-            charts = results.charts(["ratio"])
+            charts = results.charts("ratio", x="churn.uptime", panels="node.strategy")
             path.write_bytes(figures.export(charts, path.with_suffix(""))[path])
         text += table(results)
     elif args.part == "tree":
