@@ -87,6 +87,7 @@ def table(results: SweepResults) -> str:
         if len(ratios) > 1:
             delivery += f" ({', '.join(f'{ratio:.0f}' for ratio in ratios)})"
         means = [f"{factor * fmean(run[key] for run in runs):.{decimals}f}" for _, key, factor, decimals in COLUMNS]
+        means = [mean.replace("nan", "") for mean in means]  # only the tree has repairs
         rows.append([name if world == WORLDS[0] else "", f"`{world}`", delivery, *means])
     return "".join(f"| {' | '.join(row)} |\n" for row in rows)
 
