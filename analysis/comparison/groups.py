@@ -6,12 +6,14 @@ import difflib
 import json
 import math
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
+from functools import cached_property
 
+from roamcast import validity
 from roamcast.analysis.comparison.confidence import Repetition
 from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.io.catalog import RunSummary
+from roamcast.analysis.io.catalog import STUDY_KEYS, RunSummary, distinct, join_names
 from roamcast.analysis.io.schema import column_name
 from roamcast.diagnostics import Diagnostic
 
@@ -36,7 +38,12 @@ class RunGroup:
     """Runs under a short label."""
 
     label: str
-    runs: Runs
+    members: Runs  # a run that studies share occurs once for each study
+
+    @cached_property
+    def runs(self) -> Runs:
+        """Each run once."""
+        return distinct(self.members)
 
     @property
     def seeds(self) -> list[int]:
@@ -58,9 +65,11 @@ class RunGroup:
 
 def resolve_keys(runs: Runs, names: str | Iterable[str]) -> list[str]:
     """Return the dotted keys for names such as `churn.uptime`, `churn_uptime` or `uptime`. Raises AnalysisError."""
-    known = ["setting", "label", *_all_keys(runs)]
+    if isinstance(names, str):
+        names = [names]
+    known = [*STUDY_KEYS, *_all_keys(runs)]
     keys = []
-    for name in [names] if isinstance(names, str) else names:
+    for name in names:
         matches = [key for key in known if name in (key, column_name(key))]
         matches = matches or [key for key in known if key.endswith(f".{name}")]
         if len(matches) > 1:
@@ -86,10 +95,17 @@ def partition(runs: Runs, keys: Sequence[str]) -> list[list[RunSummary]]:
 
 def varying_keys(runs: Runs) -> list[str]:
     """Return the keys that can affect a metric and have several values, except those that vary within a setting."""
-    ignored = frozenset.intersection(*{run.repetition_keys for run in runs}) if runs else frozenset()
-    keys = [key for key in _all_keys(runs) if not key.startswith(IGNORED_KEYS) and key not in ignored]
-    keys.sort(key=lambda key: (key not in LEADING_KEYS, key.startswith(HASH_KEYS)))
-    return [key for key in keys if any(run.value(key) != runs[0].value(key) for run in runs)]
+    if not runs:
+        return []
+    repetition_keys = frozenset.intersection(*{run.repetition_keys for run in runs})
+    varying = []
+    for key in _all_keys(runs):
+        if key.startswith(IGNORED_KEYS) or key in repetition_keys:
+            continue
+        first = runs[0].value(key)
+        if any(run.value(key) != first for run in runs):
+            varying.append(key)
+    return sorted(varying, key=lambda key: (key not in LEADING_KEYS, key.startswith(HASH_KEYS)))
 
 
 def factors(runs: Runs, given: Sequence[str] = ()) -> list[str]:
@@ -111,16 +127,36 @@ def group_runs(runs: Runs, keys: Sequence[str]) -> list[RunGroup]:
     parts = partition(runs, keys)
     if not keys:
         return [RunGroup("", part) for part in parts]
-    described = [", ".join(describe_value(part[0], key, runs) for key in keys) for part in parts]
-    candidates = (
-        [{run.value("label") for run in part} for part in parts],
-        [{run.setting for run in part} for part in parts],
-        [{label if len(label) <= MAX_LABEL else ""} for label in described],
-        [{run.name for run in part} for part in parts],
-        [{f"setting {number}"} for number in range(1, len(parts) + 1)],
-    )
-    labels = next(sets for sets in candidates if sum(map(len, sets)) == len(set().union(*sets) - {""}) == len(parts))
-    return [RunGroup(label, part) for (label,), part in zip(labels, parts, strict=True)]
+    for choices in _candidate_labels(parts, keys, runs):
+        labels = [label for choice in choices for label in choice]
+        has_one_each = all(len(choice) == 1 for choice in choices)
+        are_distinct = len(set(labels)) == len(labels)
+        if has_one_each and are_distinct and "" not in labels:
+            return [RunGroup(label, part) for label, part in zip(labels, parts, strict=True)]
+    return [RunGroup(f"setting {number}", part) for number, part in enumerate(parts, 1)]
+
+
+def _candidate_labels(parts: Sequence[Runs], keys: Sequence[str], runs: Runs) -> Iterator[list[set[str]]]:
+    """Yield the ways to label the parts, the best first. Each gives a set of labels for every part."""
+    descriptions = []
+    for part in parts:
+        values = [describe_value(part[0], key, runs) for key in keys]
+        descriptions.append(", ".join(values))
+    if "study" in keys:  # a study's own labels do not name the study
+        yield [{description} for description in descriptions]
+    yield [_study_names(part, "label") for part in parts]
+    yield [_study_names(part, "setting") for part in parts]
+    if all(len(description) <= MAX_LABEL for description in descriptions):
+        yield [{description} for description in descriptions]
+    yield [{run.name for run in part} for part in parts]
+
+
+def _study_names(runs: Runs, key: str) -> set[str]:
+    """Return the runs' values of `label` or `setting`. If each study has one name for them all, join these names."""
+    names = {(run.study, run.value(key)) for run in runs}
+    if len(names) == len({run.study for run in runs}) and all(name for _, name in names):
+        return {join_names(name for _, name in names)}
+    return {name for _, name in names}
 
 
 def format_value(value: object) -> str:
@@ -155,7 +191,8 @@ def check_runs(runs: Runs) -> list[Diagnostic]:
     by_code: dict[str, dict[Diagnostic, list[RunSummary]]] = defaultdict(lambda: defaultdict(list))
     for run in runs:
         for item in run.diagnostics:
-            by_code[item.code][item].append(run)
+            if item.code != "unused-key" or not _is_used_elsewhere(item.key, runs):
+                by_code[item.code][item].append(run)
     diagnostics = []
     for code, items in by_code.items():
         for item, affected in list(items.items())[:MAX_REPEATS]:
@@ -170,12 +207,19 @@ def check_runs(runs: Runs) -> list[Diagnostic]:
     return diagnostics
 
 
+def _is_used_elsewhere(key: str, runs: Runs) -> bool:
+    """Return whether all runs have the same value of a key, and some use it, as only AODV uses AODV's timers."""
+    if any(run.value(key) != runs[0].value(key) for run in runs):
+        return False
+    return any(("unused-key", key) not in {(item.code, item.key) for item in run.diagnostics} for run in runs)
+
+
 def check_validity(runs: Runs) -> list[Diagnostic]:
     """Return a warning for each real-time run that its machine disturbed."""
     return [
-        Diagnostic("invalid-run", str(run), f"NOT VALID, the numbers reflect the machine: {reason}")
+        Diagnostic("invalid-run", str(run), f"NOT VALID: {validity.explain(run.invalid_because)}")
         for run in runs
-        for reason in run.invalid_because
+        if run.invalid_because
     ]
 
 
@@ -191,7 +235,7 @@ def describe_value(run: RunSummary, key: str, runs: Runs) -> str:
     if value and key.startswith(HASH_KEYS):
         versions = [*dict.fromkeys(filter(None, (other.value(key) for other in runs)))]
         return f"{name} {versions.index(value) + 1}" if versions[1:] else name
-    if isinstance(value, str) and (key == "label" or value[:1].isalpha()):
+    if isinstance(value, str) and (key in ("study", "label") or value[:1].isalpha()):
         return value
     if value is None and any(other.startswith(f"{key}[") for other in run.keys):
         return name  # a list of tables, which is empty in other runs

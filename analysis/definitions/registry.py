@@ -10,7 +10,7 @@ import difflib
 import math
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass, replace
-from typing import Any, Literal, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
 
 import numpy as np
 
@@ -36,8 +36,10 @@ from roamcast.analysis.definitions.facts import (
     Ordered,
     Outages,
     Protocol,
+    Records,
     Recovery,
     Repairs,
+    Returns,
     Roaming,
     Safety,
     Sent,
@@ -49,8 +51,11 @@ from roamcast.analysis.definitions.facts import (
 )
 from roamcast.analysis.definitions.reasons import REASONS
 from roamcast.analysis.errors import AnalysisError
-from roamcast.node.schema import messages, plugins
+from roamcast.node.schema import messages, plugins, records
 from roamcast.util.metric_plugins import METRIC_PLUGINS
+
+if TYPE_CHECKING:
+    import pandas as pd
 
 F = TypeVar("F")
 Better = Literal["higher", "lower", ""]  # "": neither
@@ -91,11 +96,23 @@ class Formula(NamedTuple):
 
     facts: type
     function: Callable[[Any], float]
+    record_kind: str | None = None  # that the group Records must hold
 
 
 def of(facts: type[F], function: Callable[[F], float]) -> Formula:
     """Return the formula that applies `function` to the group of type `facts`."""
     return Formula(facts, function)
+
+
+def of_records(kind: str, function: Callable[[pd.DataFrame], float]) -> Formula:
+    """Return the formula that applies `function` to the records of one kind that were written in the measured window.
+
+    The DataFrame has the columns `t` (s), `node` and the kind's fields, and may be empty. A null number is NaN.
+    Raises ValueError for an unknown kind.
+    """
+    if kind not in records():
+        raise ValueError(f"found {kind!r}, which is not a kind of record; see the reference of records")
+    return Formula(Records, lambda facts: float(function(facts.by_kind[kind])), kind)
 
 
 @dataclass(frozen=True)
@@ -219,6 +236,17 @@ METRICS: list[Metric] = [
     Metric("availability", "Churn", "availability", "share", NEITHER,
            of(Churn, lambda f: share(f.uptime, f.host_seconds)),
            "share of the time that hosts were up, while present in the movement"),
+    Metric("returns", "Churn", "returns", "count", NEITHER, of(Returns, lambda f: f.returns),
+           "times a subscriber's host came back", shown="some"),
+    Metric("return_wait_median", "Churn", "wait after a return", "seconds", LOWER,
+           of(Returns, lambda f: f.wait_median), "median time from a host's restart to its first event",
+           shown="known", compared=True),
+    Metric("return_wait_p95", "Churn", "wait after a return, 95th perc.", "seconds", LOWER,
+           of(Returns, lambda f: f.wait_p95), "the same time, at this percentile", shown="known", compared=True,
+           plain=True),
+    Metric("return_ratio", "Churn", "ratio after a return", "share", HIGHER,
+           of(Returns, lambda f: share(f.first_delivered, f.first_pairs)),
+           "of the events published in a host's first second back", shown="known", compared=True),
 
     Metric("latency_mean", "Latency", "mean end-to-end delay", "seconds", LOWER, of(Flows, lambda f: f.delay),
            "mean time from publication to delivery, for deliveries in time", compared=True, plain=True),
@@ -406,19 +434,22 @@ METRICS: list[Metric] = [
     Metric("seeking_p95", "Tree", "seeking, 95th percentile", "seconds", LOWER,
            of(Tree, lambda f: percentile(f.seeking, 95)), "the same time, at this percentile", shown="known",
            compared=True, plain=True),
-    Metric("outage_count", "Tree", "radio losses of tree links", "count", NEITHER,
-           of(Outages, lambda f: f.counted), "losses where another radio path still connected the ends",
+    Metric("outage_count", "Tree", "outages", "count", NEITHER,
+           of(Outages, lambda f: f.counted), "gaps in the tree whose ends another radio path still connected",
            shown="known", compared=True),
+    Metric("outage_departures", "Tree", "outages after departures", "count", NEITHER,
+           of(Outages, lambda f: f.departures), "those that a host left by going down; the others are radio losses",
+           shown="some"),
     Metric("outage_noticed", "Tree", "noticed, median", "seconds", LOWER, of(Outages, lambda f: f.noticed),
-           "time from the radio loss until an end closed the link", shown="known", compared=True),
+           "time from the loss until an end closed its link", shown="known", compared=True),
     Metric("outage_median", "Tree", "one tree again, median", "seconds", LOWER, of(Outages, lambda f: f.median),
-           "time from the radio loss until the ends share a tree", shown="known", compared=True),
+           "time from the loss until the ends share a tree", shown="known", compared=True),
     Metric("outage_p95", "Tree", "one tree again, 95th perc.", "seconds", LOWER, of(Outages, lambda f: f.p95),
            "95th percentile of the time until the ends share a tree", shown="known", compared=True, plain=True),
     Metric("outage_worst", "Tree", "one tree again, worst", "seconds", LOWER, of(Outages, lambda f: f.worst),
            "including waits that were cut short", shown="known"),
     Metric("outage_prompt", "Tree", "one tree again within 2 s", "share", HIGHER,
-           of(Outages, lambda f: f.prompt), "share of tree link radio losses repaired within 2 s", shown="known",
+           of(Outages, lambda f: f.prompt), "share of the outages that ended within 2 s", shown="known",
            compared=True, plain=True),
     Metric("outage_cut_short", "Tree", "waits cut short", "count", NEITHER, of(Outages, lambda f: f.censored),
            "the ends lost their last radio path, or the run ended", shown="some"),
@@ -472,7 +503,7 @@ METRICS: list[Metric] = [
            "arrivals within the window at other hosts than the publisher's; the divisor of all costs", shown="never"),
     Metric("messages", "Totals", "messages", "count", LOWER, of(Sent, lambda f: f.messages),
            "sent by all nodes", shown="never"),
-    Metric("bytes", "Totals", "bytes", "count", LOWER, of(Sent, lambda f: f.bytes), "sent by all nodes",
+    Metric("bytes", "Totals", "bytes", "bytes", LOWER, of(Sent, lambda f: f.bytes), "sent by all nodes",
            shown="never"),
     Metric("links_lost", "Totals", "tree links lost", "count", NEITHER, of(Cost, lambda f: f.lost_links),
            "tree links that broke", shown="never"),
@@ -496,7 +527,10 @@ def _plugin_metrics() -> list[Metric]:
     """Return the metrics of plugins (docs/how-to/simulate/plugins.md). Raises PluginError."""
     metrics: list[Metric] = []
     for plugin in plugins.discover(METRIC_PLUGINS):
-        for metric in plugin.value if isinstance(plugin.value, list | tuple) else [plugin.value]:
+        declared = plugin.value
+        if not isinstance(declared, list | tuple):
+            declared = [declared]
+        for metric in declared:
             if not isinstance(metric, Metric):
                 raise plugins.PluginError(
                     f"{plugin.source}: found {type(metric).__name__} among its metrics; expected Metric"
@@ -506,7 +540,9 @@ def _plugin_metrics() -> list[Metric]:
                     f"{plugin.source}: {metric.key}: found an unknown form, or a key that is taken; use one of the "
                     f"forms {', '.join(FORMS)} and another key"
                 )
-            if (group := metric.formula.facts) not in (groups := {known.formula.facts for known in BUILTIN_METRICS}):
+            group = metric.formula.facts
+            groups = {known.formula.facts for known in BUILTIN_METRICS}
+            if group not in groups and metric.formula.record_kind is None:
                 raise plugins.PluginError(
                     f"{plugin.source}: {metric.key}: found {getattr(group, '__name__', group)}, which is not a group "
                     f"of facts; give `of` one of {', '.join(sorted(known.__name__ for known in groups))}"
@@ -527,11 +563,12 @@ def _locating_errors(metric: Metric, plugin: plugins.Plugin) -> Formula:
                 f"the metric {metric.key} failed: {plugins.describe_error(error, [plugin.file])}"
             ) from error
 
-    return Formula(metric.formula.facts, compute)
+    return metric.formula._replace(function=compute)
 
 
 METRICS += _plugin_metrics()
 BY_KEY = {metric.key: metric for metric in METRICS}
+RECORD_KINDS = {metric.formula.record_kind for metric in METRICS if metric.formula.record_kind}  # of `of_records`
 UNITS = {
     "count": "",
     "number": "",
@@ -578,7 +615,7 @@ def compute_metrics(*facts: object, unknown: Collection[type] = ()) -> dict[str,
     values = {}
     counters = [COUNTER_PREFIX + name for group in facts if isinstance(group, Counters) for name in group.totals]
     for metric in (*with_counters(counters), *STREAMING_METRICS):
-        group_type, function = metric.formula
+        group_type, function, _ = metric.formula
         if group_type in groups:
             values[metric.key] = function(groups[group_type])
         elif group_type in unknown:

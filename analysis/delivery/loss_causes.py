@@ -61,6 +61,7 @@ CLIENT_MOVED = "handoff", "the client moved before the deadline"
 BROKER_KEPT = "handoff", "its broker did not deliver it"
 NOT_DELIVERED = "unknown", "it reached the subscriber's host, and no record says why it was not delivered"
 HELD = "unknown", "the durable subscriber's node may have held it, waiting for an earlier event"
+NOT_SUBSCRIBED_AGAIN = "stale_route", "the client had not yet subscribed again after its host's restart"
 NEXT_HOST_DOWN = "node_down", "the next host on its way was down"
 HOLDER_DOWN = "node_down", "a host went down with it"
 LINK_CLOSED = "link_broke", "a link broke before the event reached it"
@@ -99,9 +100,9 @@ class LossClassifier:
         self._filters = filters
         self._transmissions = transmissions
         fetched_by = {
-            host
-            for _, host, name, _, recovered, _ in event.records("delivered")
-            if recovered and evidence.is_durable(name)
+            delivery.node
+            for delivery in event.records("delivered")
+            if delivery.recovered and evidence.is_durable(delivery.client)
         }
         self._trace = EventTrace(event, fetched_by)
         self._deadline = min(state.config.due(due), event.expires)
@@ -133,6 +134,7 @@ class LossClassifier:
         elif cause is None:
             cause = self._tree_split(host) if path is None else self._on_path(host, remaining)
             cause = self._moved(host, remaining, cause) or cause
+        cause = self._not_subscribed_again(client, cause) or cause
         cause = self._held(client, remaining, cause) or cause
         cause = self._corrupted(client, remaining, cause) or cause
         cause = self._on_air(*hop, cause) or cause
@@ -177,7 +179,7 @@ class LossClassifier:
         if client[0] in self._behind_weak_links and client not in self._trace.slow_clients:
             return "weak_link", REASONS["weak_link"]
         if deliveries := self._event.deliveries.get(client):
-            _, _, recovered = deliveries[0]
+            recovered = deliveries[0].recovered
             if self._evidence.middleware:
                 return "late", REASONS["late"]
             how = "by a backfill, a recovery or a handoff" if recovered else "in its publisher's order"
@@ -240,6 +242,14 @@ class LossClassifier:
         if needs_tree and self._state.radio.needs_one_way_link(source, host, published):
             return "no_end_to_end_path", "hosts connected only over a one-way link, which a tree cannot use"
         return None
+
+    def _not_subscribed_again(self, client: Client, cause: Cause) -> Cause | None:
+        """After a restart, a client wants its events before its node knows of that."""
+        if cause[0] not in WEAK_REASONS or self._for_late_subscriber:
+            return None
+        published = self._event.published
+        subscribers = self._state.subscriptions.subscribers(self._filters)
+        return None if subscribers.is_subscribed(client, published, published) else NOT_SUBSCRIBED_AGAIN
 
     def _held(self, client: Client, remaining: list[Hop], cause: Cause) -> Cause | None:
         """A held event leaves no record, so at a leaf of the tree it looks like a loss on the last link."""
@@ -364,7 +374,10 @@ class LossClassifier:
             on_uplink = bool(remaining) and remaining[0].near in attachments.devices
             if on_uplink and not self._only_at_source:
                 return "handoff", "the publisher had to hand it to another broker"
-            for device in (host, self._event.source) if on_uplink else (host,):
+            devices = [host]
+            if on_uplink:
+                devices.append(self._event.source)
+            for device in devices:
                 until = attachments.until(device, self._event.published)
                 if until is not None and until < self._deadline:
                     return CLIENT_MOVED
@@ -502,7 +515,7 @@ class LossClassifier:
         """
         if not (holders := self._trace.seen.keys() & self._evidence.selfish_hosts):
             return holders
-        senders = {record[1] for kind in ("forwarded", "event_sent") for record in self._event.records(kind)}
+        senders = {record.node for kind in ("forwarded", "event_sent") for record in self._event.records(kind)}
         return holders - senders - {self._event.source}
 
     @cached_property

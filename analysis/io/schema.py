@@ -12,7 +12,9 @@ from typing import NamedTuple
 
 import pyarrow as pa
 
+from roamcast.analysis.io.record_docs import field_meanings
 from roamcast.analysis.io.records import schemas, table_schema
+from roamcast.node.schema import records as record_kinds
 
 
 class Column(NamedTuple):
@@ -27,30 +29,79 @@ class Table(NamedTuple):
     columns: tuple[Column, ...]
 
 
+def _in_window(condition: str) -> Column:
+    """Return the column that every table with times has. The metrics cover the rows in which it is true."""
+    return Column("in_window", "bool", "", f"{condition} the measured window")
+
+
+def _traffic(control: str) -> tuple[Column, ...]:
+    """Return the columns that count the messages of a repair or a handoff."""
+    contents = {
+        "control": control,
+        "reconciliation": "messages that updated the routing tables",
+        "backfill": "messages that offered, requested or carried the missed events",
+    }
+    columns = []
+    for purpose, content in contents.items():
+        columns.append(Column(f"{purpose}_messages", "int64", "", f"{content}; null without complete captures"))
+        columns.append(Column(f"{purpose}_bytes", "int64", "B", "their UDP payload; null likewise"))
+    return tuple(columns)
+
+
 def _interval(*ends: Column) -> tuple[Column, ...]:
     return (
         *ends,
         Column("up", "double", "s", "start of the interval"),
         Column("down", "double", "s", "end of the interval, or of the run"),
+        _in_window("the interval overlaps"),
     )
 
 
 _I, _J = Column("i", "int64", "", "the host with the lower id"), Column("j", "int64", "", "the other host")
 _LINK = Column("link", "string", "", "the tree link, `low-high.nonce`")
+_NAMES = (
+    Column(
+        "setting",
+        "string",
+        "",
+        "the name of a study's setting; empty outside studies. If studies share the run, `|` separates their names",
+    ),
+    Column("label", "string", "", "`setting` without the values of the study's grid; likewise"),
+    Column("seed", "int64", "", "the run's seed"),
+)
+# These tables describe whole runs, and are derived from the commit markers (runs_table.py).
+RUN_TABLES = ("runs", "run_settings", "study_runs")
 TABLES = {
     "runs": Table(
-        "one row per run. Besides the columns below, there is one for each [metric](metrics.md), and one for each "
-        "scenario key, with `_` for `.` (`churn_uptime`). Lists of numbers are arrays, and other lists are JSON text. "
-        "A key or metric that a run lacks is null",
+        "one row per run with its keys and metrics. Besides the columns below, there is one for each "
+        "[metric](metrics.md), and one for each scenario key, with `_` for `.` (`churn_uptime`). Lists of numbers are "
+        "arrays. Other lists are JSON text, and so is a key whose values have several types. A key or metric that a "
+        "run lacks is null",
         (
-            Column("path", "string", "", "the run directory at the time of the analysis"),
-            Column("name", "string", "", "the scenario's name"),
+            Column("path", "string", "", "the run directory; null if a sweep did not keep it"),
+            Column("name", "string", "", "the name of the scenario or study"),
+            Column("studies", "list<string>", "", "the studies that have this run; see `study_runs`"),
+            *_NAMES,
             Column("world", "string", "", "the world that it ran in"),
-            Column("setting", "string", "", "the label of a study's setting; empty outside studies"),
-            Column("seed", "int64", "", "the run's seed"),
             Column("hosts", "int64", "", "the number of hosts"),
+            Column("version", "string", "", "the version of Roamcast that made the run"),
+            Column("commit", "string", "", "the Git commit of that version; null if it did not run from a checkout"),
             Column("correct", "bool", "", "no safety property was violated"),
             Column("valid", "bool", "", "the machine kept up with real time, as far as the world needs that"),
+        ),
+    ),
+    "run_settings": Table(
+        "one row per run with only its keys. Besides the columns below, it has the scenario keys of `runs`. A join "
+        "with any table but `runs` has no ambiguous name. To that end, a study's parameter `speed` is called "
+        "`parameter_speed` here",
+        _NAMES,
+    ),
+    "study_runs": Table(
+        "one row per study and run. A run that two studies share has two rows, so group by `study` after a join",
+        (
+            Column("study", "string", "", "the study's name, or its folder if two studies have the same name"),
+            Column("study_setting", "string", "", "the name of the run's setting in this study"),
+            Column("study_label", "string", "", "that name without the values of the study's grid"),
         ),
     ),
     "outcomes": Table(
@@ -71,6 +122,13 @@ TABLES = {
             Column("local", "bool", "", "the client is on the publisher's host; excluded from the delivery ratio"),
             Column(
                 "node_down", "bool", "", "the subscriber's host was not up throughout; excluded from the delivery ratio"
+            ),
+            Column(
+                "subscriber_up",
+                "bool",
+                "",
+                "the subscriber's host was up from the publication to the deadline. With `node_down`, the host had "
+                "started within the grace period",
             ),
             Column("source_down", "bool", "", "the publisher's host went down before the deadline"),
             Column("delivered", "double", "s", "time of the first delivery, even a late one; null: never"),
@@ -108,7 +166,7 @@ TABLES = {
                 "reason",
                 "string",
                 "",
-                "why it was lost; null if delivered in time; with `node_down`, null or `unknown`",
+                "why it was lost; null if delivered in time. Without `subscriber_up`, it is null or `unknown`",
             ),
             Column("detail", "string", "", "the evidence in the records"),
             Column("near", "int64", "", "the near host of the hop where the event was lost"),
@@ -116,6 +174,20 @@ TABLES = {
             Column("speed", "double", "m/s", "the subscriber's speed at publication; null if unknown"),
             Column("distance", "int64", "", "radio hops from the publisher at publication; null without a known path"),
             Column("since_change", "double", "s", "time since a tree link last ended; null if none has"),
+            Column(
+                "since_subscriber_start",
+                "double",
+                "s",
+                "time from the latest start of the subscriber's host to the publication; null if the host was down",
+            ),
+            Column("since_publisher_start", "double", "s", "the same for the publisher's host"),
+            Column(
+                "hosts_down",
+                "int64",
+                "",
+                "hosts that were down at publication, without those that were absent from the movement or never ran",
+            ),
+            _in_window("always true, because the table has only the pairs of"),
         ),
     ),
     "uptime": Table("when each host's node was up", _interval(Column("node", "int64", "", "the host"))),
@@ -132,25 +204,89 @@ TABLES = {
     ),
     "tree_links": Table("tree links that both ends held", _interval(_LINK, _I, _J)),
     "outages": Table(
-        "one row per tree link that lost radio contact",
+        "one row per gap in the tree. A tree link that loses radio contact leaves one gap. A host that goes down "
+        "leaves one between its tree neighbor with the lowest id and each of the others",
         (
-            _LINK,
-            _I,
-            _J,
-            Column("lost", "double", "s", "when radio contact was lost"),
+            Column("link", "string", "", "the tree link that broke; after a departure, the one that led to `j`"),
+            Column("i", "int64", "", "the end of the gap with the lower id"),
+            Column("j", "int64", "", "the other end"),
+            Column("cause", "string", "", "`radio`, or a host's `crash` or orderly `stop`"),
+            Column("departed", "int64", "", "the host that went down; null for `radio`"),
+            Column("lost", "double", "s", "when radio contact was lost, or the host went down"),
             Column(
                 "noticed",
                 "double",
                 "s",
-                "when the first end closed the link; null: never, or an end went down before that",
+                "when the first end closed its link; null: never, or an end went down before that",
             ),
             Column(
                 "seconds",
                 "double",
                 "s",
-                "time from the loss until the ends were in one tree again, or the wait ended for another reason",
+                "time from the loss until the ends were in one tree again, or the wait ended for another reason; "
+                "null if no radio path was left",
             ),
             Column("outcome", "string", "", "how the outage ended, as counted by the `outage_...` metrics"),
+            _in_window("`lost` is in"),
+        ),
+    ),
+    "repairs": Table(
+        "one row per repair, in which a host lost its parent and joined a tree again. "
+        "[Repairs and their cost](../concepts/delivery.md#repairs-and-their-cost) says which messages count. To find "
+        "the `outages` of the same event, join on `lost`, since a departure breaks several links at once",
+        (
+            Column("id", "string", "", "the name for `roamcast explain`, such as `repair-3`; null outside the window"),
+            Column("node", "int64", "", "the host that lost its parent"),
+            Column("old_parent", "int64", "", "that parent; null for a search after an interrupted merge"),
+            Column("link", "string", "", "the lost link, as in `tree_links`; null likewise"),
+            Column("new_link", "string", "", "the link that replaced it; null if another search found the parent"),
+            Column(
+                "cause",
+                "string",
+                "",
+                "`radio`, the parent's `crash` or orderly `stop`, an interrupted `merge`, or `other` if no record "
+                "shows that the link broke, as after a timeout on a busy channel",
+            ),
+            Column("lost", "double", "s", "when the link broke; null if no record shows that"),
+            Column("noticed", "double", "s", "when the host began to seek a parent"),
+            Column("joined", "double", "s", "when it had one again"),
+            Column("seconds", "double", "s", "the duration, from `lost` or else `noticed` until `joined`"),
+            *_traffic("messages that tested the old link, and found and opened the new one"),
+            _in_window("`noticed` is in"),
+        ),
+    ),
+    "handoffs": Table(
+        "one row per move of a roaming client from one broker to another. Its messages count as in `repairs`",
+        (
+            Column("id", "string", "", "the name for `roamcast explain`, such as `handoff-3`; null outside the window"),
+            Column("device", "int64", "", "the client's host"),
+            Column("old_broker", "int64", "", "the broker that it left"),
+            Column("new_broker", "int64", "", "the broker that it attached to"),
+            Column("cause", "string", "", "why it left: the `reason` of its record `device_detached`, or null"),
+            Column("lost", "double", "s", "when its link to the old broker broke; null if no record shows that"),
+            Column("noticed", "double", "s", "when it gave up the old broker"),
+            Column("attached", "double", "s", "when it attached to the new broker; `at` in `moves`"),
+            Column("served", "double", "s", "when the handoff finished; null if the client left first"),
+            Column("seconds", "double", "s", "the duration, from `lost` or else `noticed` until `served`"),
+            Column("timed_out", "bool", "", "a former broker did not hand over in time"),
+            Column("fetched_events", "int64", "", "events from former brokers"),
+            Column("duplicate_events", "int64", "", "events that arrived more than once"),
+            *_traffic("messages that detached and attached the client, and moved its buffer between the brokers"),
+            _in_window("`attached` is in"),
+        ),
+    ),
+    "positions": Table(
+        "one row per host and whole second, while the host is present in the movement, whether it is up or down. "
+        "Beyond a million rows, the step grows to several seconds. A field run has a row for each recorded position "
+        "instead, and a contact trace has none",
+        (
+            Column("node", "int64", "", "the host"),
+            Column("t", "double", "s", "the time"),
+            Column("x", "double", "m", "the first coordinate; in the field, east of the origin"),
+            Column("y", "double", "m", "the second coordinate; in the field, north of the origin"),
+            Column("z", "double", "m", "the height; null in two dimensions"),
+            Column("speed", "double", "m/s", "the host's speed; null if unknown"),
+            _in_window("`t` is in"),
         ),
     ),
     "moves": Table(
@@ -167,6 +303,7 @@ TABLES = {
             Column("first", "double", "s", "time until the first event of another host; null if none arrived"),
             Column("fetched", "int64", "", "events from former brokers"),
             Column("duplicates", "int64", "", "events that arrived more than once"),
+            _in_window("`at` is in"),
         ),
     ),
     "misordered": Table(
@@ -179,6 +316,7 @@ TABLES = {
             Column("after", "string", "", "an event that the client already had, and that should have followed it"),
             Column("order", "string", "", "`fifo` if both have the same publisher, else `causal`"),
             Column("recovered", "bool", "", "backfill or recovery brought the event"),
+            _in_window("`t` is in"),
         ),
     ),
     "signals": Table(
@@ -189,13 +327,14 @@ TABLES = {
         (
             Column("receiver", "int64", "", "the receiving host"),
             Column("sender", "int64", "", "the sending host"),
-            Column("t", "double", "s", "timestamp"),
+            Column("t", "double", "s", "time since the run's start"),
             Column("signal", "int64", "dBm", "signal strength reported by the radio"),
             Column("rate", "double", "bit/s", "data rate; null if the header has none"),
             Column("bytes", "int64", "B", "size of the 802.11 frame, including its check sequence"),
             Column("distance", "double", "m", "between the two hosts; null if the manifest has no `path_loss`"),
             Column("model", "double", "dBm", "the model's mean signal at that distance; null likewise"),
             Column("fade", "double", "dB", "`signal` minus `model`; null likewise"),
+            _in_window("`t` is in"),
         ),
     ),
     "messages": Table(
@@ -233,7 +372,7 @@ TABLES = {
     ),
 }
 RECORD_HEADER = (
-    Column("t", "double", "s", "timestamp"),
+    Column("t", "double", "s", "time since the run's start"),
     Column("node", "int64", "", "the node that wrote the record; -1: the world"),
     Column("line", "struct<block: int64, row: int64>", "", "the record's position in the file"),
 )
@@ -243,21 +382,23 @@ RECORD_HEADER = (
 def arrow_schema(table: str) -> pa.Schema:
     """Return the schema of a table in TABLES or of a record kind, without `run_id`. Raises KeyError."""
     if table in TABLES:
-        return pa.schema([(column.name, pa.type_for_alias(column.type)) for column in TABLES[table].columns])
+        return pa.schema([(column.name, _arrow_type(column.type)) for column in TABLES[table].columns])
     return table_schema(table)
 
 
+def _arrow_type(name: str) -> pa.DataType:
+    return pa.list_(pa.string()) if name == "list<string>" else pa.type_for_alias(name)
+
+
+@cache
 def column_name(key: str) -> str:
-    """Return the column of `runs` for a dotted scenario key."""
+    """Return the column for a dotted scenario key, which is the same in every table."""
     return re.sub(r"\W", "_", key).lower()
 
 
 def record_fields(kind: str) -> tuple[Column, ...]:
     """Return the columns of a record kind's table that follow RECORD_HEADER."""
-    return tuple(Column(field.name, str(field.type), _unit(field), "") for field in schemas()[kind])
-
-
-def _unit(field: pa.Field) -> str:
-    return {"unix_time": "s since 1970", "bytes": "B", "battery": "J"}.get(
-        field.name, "s" if field.type == pa.float64() else ""
-    )
+    units = record_kinds()[kind].units
+    meanings = field_meanings(record_kinds()[kind])
+    types = {field.name: str(field.type) for field in schemas()[kind]}
+    return tuple(Column(name, types[name], units.get(name, ""), meanings[name]) for name in types)

@@ -12,12 +12,14 @@ from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcast.analysis.definitions import facts, registry
-from roamcast.analysis.metrics import aggregate, energy, overhead, recovery
+from roamcast.analysis.io.ingest import to_frame
+from roamcast.analysis.metrics import aggregate, energy, overhead, recovery, returns
 from roamcast.analysis.network import modes, outages, roaming, tree, uptime
 from roamcast.analysis.network.timeline import within
 
 if TYPE_CHECKING:
     import pandas as pd
+    import pyarrow as pa
 
     from roamcast.analysis.delivery.safety import Violation
     from roamcast.analysis.io.run import MeasurementConfig
@@ -39,9 +41,11 @@ class Measurements(NamedTuple):
     contacts: pd.DataFrame
     classes: pd.DataFrame  # aggregate.by_class
     flows: facts.Flows
+    arrivals: pa.Table  # returns.samples
     violations: list[Violation]
     totals: Counter[str]  # EventTotals.counts
     sums: WindowSums
+    metric_records: Mapping[str, pa.Table]  # of the kinds in registry.RECORD_KINDS
 
 
 def collect_facts(measured: Measurements) -> list[object]:
@@ -71,9 +75,11 @@ def _measurements(result: RunResult) -> Measurements:
         contacts=result.contacts,
         classes=result.breakdown.classes,
         flows=result.breakdown.flows,
+        arrivals=result.breakdown.arrivals,
         violations=result.violations,
         totals=result.totals,
         sums=result.sums,
+        metric_records={kind: result.tables.read(kind) for kind in registry.RECORD_KINDS},
     )
 
 
@@ -91,6 +97,7 @@ def _delivery(measured: Measurements) -> Iterator[object]:
     yield aggregate.all_pairs(measured.classes, radio_known)
     yield facts.Gaps(len(measured.records["gap"]))
     yield measured.flows
+    yield returns.return_facts(measured.arrivals, measured.uptime, measured.config.window)
     yield facts.Safety(**{violation.name: violation.deliveries for violation in measured.violations})
 
 
@@ -148,7 +155,15 @@ def _network(measured: Measurements) -> Iterator[object]:
         yield facts.Tree(tree.count_joins(repairs, "merge"), links.elections, links.gained, seeking)
 
 
-FACTS = (_delivery, _overhead, _network)
+def _records(measured: Measurements) -> Iterator[object]:
+    by_kind = {}
+    for kind, table in measured.metric_records.items():
+        rows = within(to_frame(table.drop_columns("line")), measured.config.window)
+        by_kind[kind] = rows.sort_values(["t", "node"], kind="stable", ignore_index=True)
+    yield facts.Records(by_kind)
+
+
+FACTS = (_delivery, _overhead, _network, _records)
 
 
 def _losses(result: RunResult) -> Iterator[object]:

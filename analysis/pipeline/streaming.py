@@ -13,7 +13,7 @@ import pandas as pd
 import pyarrow as pa
 
 from roamcast.analysis.definitions.facts import LatencyParts, Modes, Repairs, Tree
-from roamcast.analysis.definitions.registry import compute_metrics
+from roamcast.analysis.definitions.registry import RECORD_KINDS, compute_metrics
 from roamcast.analysis.delivery.event import EVENT_FIELDS, Records
 from roamcast.analysis.delivery.outcomes import EventResults, evaluate_grouped
 from roamcast.analysis.delivery.state import NetworkState
@@ -21,7 +21,7 @@ from roamcast.analysis.io.ingest import to_frame
 from roamcast.analysis.io.records import table_schema
 from roamcast.analysis.io.run import MeasurementConfig
 from roamcast.analysis.io.summaries import AGGREGATES, COUNTED, KEPT, summarize_records
-from roamcast.analysis.metrics import aggregate, flows
+from roamcast.analysis.metrics import aggregate, flows, returns
 from roamcast.analysis.metrics.collect import Measurements, collect_facts
 from roamcast.analysis.metrics.window import SUMMED_KINDS, WindowSums
 from roamcast.analysis.network import roaming
@@ -65,6 +65,7 @@ class MetricsCollector:
         self._events: defaultdict[str, Records] = defaultdict(dict)
         self._rows: dict[str, list[tuple[Any, ...]]] = {kind: [] for kind in KEPT}
         self._line = 0
+        self._metric_records: dict[str, list[dict[str, Any]]] = {kind: [] for kind in RECORD_KINDS}
         self._batches: defaultdict[str, list[dict[str, Any]]] = defaultdict(list)
         self._summaries: defaultdict[str, list[pa.Table]] = defaultdict(list)
 
@@ -73,6 +74,8 @@ class MetricsCollector:
         self.counts[kind] += 1
         if kind in _EVENT_FIELDS:
             self._events[fields["event"]].setdefault(kind, []).append((t, node, *map(fields.get, _EVENT_FIELDS[kind])))
+        if kind in self._metric_records:
+            self._metric_records[kind].append({**fields, "t": t, "node": node})
         if kind in KEPT:
             self._line += 1
             self._rows[kind].append((t, node, self._line, *map(fields.get, KEPT[kind])))
@@ -150,9 +153,13 @@ class MetricsCollector:
             contacts=self._intervals.contacts,
             classes=aggregate.by_class(outcomes, window),
             flows=flows.flow_facts(flows.samples(outcomes), window, self._run.grace),
+            arrivals=returns.samples(outcomes),
             violations=totals.safety.violations(),
             totals=totals.counts,
             sums=self._sums,
+            metric_records={
+                kind: pa.Table.from_pylist(rows, table_schema(kind)) for kind, rows in self._metric_records.items()
+            },
         )
         pairs = outcomes.select(["in_time", "local", "node_down", "published", "bound", "delivered"]).to_pandas()
         timely = pairs[pairs["in_time"] & ~pairs["local"] & ~pairs["node_down"]]

@@ -11,11 +11,13 @@ from pyspark.errors import AnalysisException
 from pyspark.sql import DataFrame, SparkSession
 
 from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.io import catalog, records
-from roamcast.analysis.io.schema import TABLES, arrow_schema
+from roamcast.analysis.io import catalog, records, runs_table
+from roamcast.analysis.io.filesystem import AnyPath
+from roamcast.analysis.io.schema import RUN_TABLES, TABLES, arrow_schema
 from roamcast.analysis.spark.parquet import from_arrow, read_parquet
 from roamcast.analysis.spark.session import is_connect
 from roamcast.analysis.sql import VIEWS, functions
+from roamcast.analysis.sql.comments import add_comments
 
 CAPTURE_VIEWS = ("frames", "airtime")
 NAMES = (*TABLES, *VIEWS, "bins", *CAPTURE_VIEWS)  # besides the kinds of records
@@ -30,15 +32,21 @@ class Views:
         self._runs = runs
         self._frames: dict[str, DataFrame] = {}
         self._custom = {name.lower(): query for name, query in custom.items()}
+        self._has_comments = False  # they add a step to each plan, so only DESCRIBE gets them
 
     def replace(self, custom: Mapping[str, str]) -> Views:
         """Return these views with the user's own, as SQL by name. In a definition, its own name means the original."""
-        return Views(self.spark, self._runs, custom)
+        views = Views(self.spark, self._runs, custom)
+        views._has_comments = self._has_comments
+        return views
 
     def table(self, name: str) -> DataFrame:
         """Return a table, a view or the records of one kind. Raises AnalysisError."""
         if name not in self._frames:
-            self._frames[name] = self._build(name)
+            frame = self._build(name)
+            if self._has_comments and name not in self._custom:
+                frame = add_comments(name, frame)
+            self._frames[name] = frame
         return self._frames[name]
 
     def sql(self, query: str) -> DataFrame:
@@ -48,6 +56,10 @@ class Views:
         code = _COMMENT_OR_STRING.sub(" ", query).replace("`", "").lower().strip()
         if code.split() == ["show", "tables"]:
             return from_arrow(self.spark, self._listing())
+        if code.startswith("desc") and not self._has_comments:
+            commented = self.replace(self._custom)
+            commented._has_comments = True
+            return commented.sql(query)
         names = re.findall(r"\b(?:from|join|desc|describe|table)(?=[\s(]+(\w+))", code)
         subqueries = re.findall(r"(\w+)\s+as\s*\(", code)  # of a WITH clause; they may hide a table, or read it
         listed = re.findall(r",\s*(\w+)", code.partition("from")[2])  # joined tables, or merely columns
@@ -87,8 +99,8 @@ class Views:
             return self.replace(others).sql(self._custom[name])
         if name in VIEWS:
             return self.sql(VIEWS[name])
-        if name == "runs":
-            return from_arrow(self.spark, catalog.runs_table(self._runs))
+        if name in RUN_TABLES:
+            return from_arrow(self.spark, runs_table.build(name, self._runs))
         if name == "bins":
             from roamcast.analysis.metrics.bins import bins_table
 
@@ -97,9 +109,18 @@ class Views:
         if name in CAPTURE_VIEWS:
             from roamcast.analysis.spark import capture_tables
 
-            if not (folders := {run.run_id: str(run.path.resolve()) for run in self._runs if run.path}):
-                raise AnalysisError(f'{name}: these runs have no captures; repeat the sweep with `keep="captures"`')
+            folders = {
+                run.run_id: str(run.path.resolve()) for run in self._runs if run.path and _has_captures(run.path)
+            }
+            for run in self._runs:
+                if run.run_id not in folders:
+                    remedy = 'repeat its sweep with `keep="captures"`, or select other runs with `where=`'
+                    raise AnalysisError(f"{name}: a run has no captures ({run}); {remedy}")
             return capture_tables.view(self.spark, name, folders)
         if name in TABLES or name in records.schemas():
             return read_parquet(self.spark, catalog.partitions(self._runs, name), name, arrow_schema(name))
         raise AnalysisError(f"{name}: no such table; give a kind of record, or one of {', '.join(NAMES)}")
+
+
+def _has_captures(folder: AnyPath) -> bool:
+    return any((folder / "captures").glob("*"))

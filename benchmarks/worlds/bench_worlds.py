@@ -114,7 +114,8 @@ def main() -> None:
     parser.add_argument("part", choices=("protocols", "tree", "radios"))
     parser.add_argument("--write", action="store_true")
     args = parser.parse_args()
-    text = f"{measured.stamp(load=False)}\n"
+    stamp = measured.stamp(load=False)
+    text = ""
     if args.part == "protocols":
         results = sweep("worlds")
         text += f"![The delivery of three protocols with and without churn in three worlds]({FIGURE})\n\n"
@@ -130,6 +131,7 @@ def main() -> None:
     else:
         results = sweep("worlds-radios", settings=RADIOS, grid={"run.world": WORLDS}, seeds="1")
         text += table(results)
+    text = measured.with_provenance(text, stamp)
     print(text)
     if args.write:
         measured.write(PAGE, f"benchmarks/worlds/bench_worlds.py {args.part} --write", text)

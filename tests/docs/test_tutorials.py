@@ -14,6 +14,11 @@ def with_two_seeds(name: str) -> str:
     return re.sub(r'(seeds[ ="]+1-)\d+', r"\g<1>2", pages.read(pages.TUTORIALS[name]))
 
 
+def test_the_scenario_of_the_readme_runs(tmp_path):
+    [summary] = pages.follow(pages.read(pages.TUTORIALS["readme"]), tmp_path)
+    assert "physical bound" in summary
+
+
 def test_the_quick_start_shows_a_significant_gain(tmp_path):
     _, comparison = pages.follow(pages.read(pages.TUTORIALS["quickstart"]), tmp_path)
     assert (tmp_path / "runs/first/report.html").is_file()
@@ -36,11 +41,14 @@ def test_a_trace_becomes_a_figure(tmp_path):
 
 
 def test_sql_gives_the_printed_delivery_ratio_under_churn(tmp_path):
-    overview, comparison, ratios = pages.follow(with_two_seeds("churn"), tmp_path)
+    overview, comparison, ratios, returns, outages, repairs = pages.follow(with_two_seeds("churn"), tmp_path)
     first, second = (float(line.split()[2]) for line in ratios.splitlines()[-2:])
     assert float(re.search(r"uptime=30 +2 +([\d.]+)", overview)[1]) == pytest.approx(50 * (first + second), abs=0.11)
     assert "no churn" in comparison
     assert "paired t" in comparison
+    assert "separate_trees" in returns
+    assert "crash" in outages
+    assert "NaN" not in repairs
 
 
 @pytest.mark.wifi

@@ -19,7 +19,6 @@ from roamcast.node.host import DaemonError
 
 SIOCGIFFLAGS = 0x8913  # netdevice(7)
 SIOCGIFADDR = 0x8915  # netdevice(7)
-SIOCGIFBRDADDR = 0x8919  # netdevice(7)
 SIOCGIWMODE = 0x8B07  # wireless.h
 IFF_UP = 0x1
 IFF_RUNNING = 0x40
@@ -28,6 +27,8 @@ LINK_SCOPE, TENTATIVE = 0x20, 0x40  # of an address in if_inet6
 MANAGED = 2
 ALL_NODES = "ff02::1"  # on the link: RFC 4291, section 2.7.1
 ALL_HOSTS = "224.0.0.1"  # likewise in IPv4: RFC 1112, section 4
+# Unlike a subnet's broadcast address, this one reaches neighbors with any netmask (RFC 919, section 7).
+LIMITED_BROADCAST = "255.255.255.255"
 POLL_INTERVAL = 5.0  # s; the state is checked at least this often
 DEBOUNCE = 0.05  # s to wait for further notifications
 
@@ -38,11 +39,14 @@ class InterfaceState(NamedTuple):
     number: int
     up: bool
     address: str | None
-    broadcast: str | None
+    broadcast: str  # the address that reaches all hosts on the link
 
 
-def interface_state(name: str, family: str) -> InterfaceState | None:
-    """Return the state of an interface, or None if it does not exist. `family` is ipv4 or ipv6."""
+def interface_state(name: str, family: str, preferred: str | None = None) -> InterfaceState | None:
+    """Return the state of an interface, or None if it does not exist. `family` is ipv4 or ipv6.
+
+    Of several IPv4 addresses, the state has the `preferred` one, or else the first.
+    """
     try:
         index = socket.if_nametoindex(name)
         flags = struct.unpack_from("H", _ioctl(name, SIOCGIFFLAGS), 16)[0]
@@ -51,7 +55,7 @@ def interface_state(name: str, family: str) -> InterfaceState | None:
     up: bool = flags & (IFF_UP | IFF_RUNNING) == IFF_UP | IFF_RUNNING
     if family == "ipv6":
         return InterfaceState(index, up, _link_local(name), ALL_NODES)
-    return InterfaceState(index, up, _ipv4(name, SIOCGIFADDR), _ipv4(name, SIOCGIFBRDADDR))
+    return InterfaceState(index, up, _ipv4(name, SIOCGIFADDR, preferred), LIMITED_BROADCAST)
 
 
 def interface_name(interface: str | None, address: str | None) -> str:
@@ -62,11 +66,10 @@ def interface_name(interface: str | None, address: str | None) -> str:
             return interface
         raise DaemonError(f"there is no interface {interface}; there are {', '.join(names)}")
     for name in names:
-        if _ipv4(name, SIOCGIFADDR) == address:
+        if _ipv4(name, SIOCGIFADDR, address) == address:
             return name
     raise DaemonError(
-        f"found no interface whose first IPv4 address is {address}; see `ip address`, and give "
-        "each node its own interface"
+        f"found no interface with the IPv4 address {address}; see `ip address`, and give each node its own interface"
     )
 
 
@@ -94,14 +97,16 @@ def bind_to_device(sock: socket.socket, name: str) -> None:
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, name.encode() + b"\0")
 
 
-def _ioctl(name: str, request: int) -> bytes:
+def _ioctl(name: str, request: int, argument: bytes = b"") -> bytes:
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
-        return fcntl.ioctl(probe, request, struct.pack("256s", name.encode()[:15]))
+        return fcntl.ioctl(probe, request, struct.pack("16s240s", name.encode()[:15], argument))
 
 
-def _ipv4(name: str, request: int) -> str | None:
+def _ipv4(name: str, request: int, preferred: str | None) -> str | None:
     try:
-        found = socket.inet_ntoa(_ioctl(name, request)[20:24])
+        # Linux answers for the address in the request, if the interface has that address.
+        argument = struct.pack("H2x4s", socket.AF_INET, socket.inet_aton(preferred)) if preferred else b""
+        found = socket.inet_ntoa(_ioctl(name, request, argument)[20:24])
     except OSError:
         return None
     return None if found == "0.0.0.0" else found

@@ -11,8 +11,10 @@ from roamcast.mobility.models import Model
 from roamcast.node.schema import config
 from roamcast.node.schema.plugins import PARTS
 from roamcast.topologies.scenario.errors import Finding, format_problem, show
+from roamcast.topologies.scenario.lint.radio import half_range
 from roamcast.topologies.scenario.scenario import Scenario
 from roamcast.topologies.scenario.schema.mobility import NoPositions, PluginModel, Trace
+from roamcast.topologies.scenario.schema.radio import LogDistanceRadio
 from roamcast.topologies.scenario.validation import (
     churn,
     faults,
@@ -98,9 +100,11 @@ def _check_run(scenario: Scenario) -> Iterator[Finding]:
 def _check_radio(scenario: Scenario) -> Iterator[Finding]:
     if getattr(scenario.radio, "range", None) and "tx_power" in scenario.radio.model_fields_set:
         yield "radio.tx_power", "radio.range as well, which sets the power", "give one of the two"
+    if isinstance(scenario.radio.links, str):  # the name of a file
+        return
     count = len(scenario.names)
     seen = set()
-    for k, link in enumerate(() if isinstance(scenario.radio.links, str) else scenario.radio.links):
+    for k, link in enumerate(scenario.radio.links):
         yield from check_id(f"radio.links[{k}].from", link.from_, count)
         yield from check_id(f"radio.links[{k}].to", link.to, count)
         if link.from_ == link.to:
@@ -113,6 +117,17 @@ def _check_radio(scenario: Scenario) -> Iterator[Finding]:
             pair = " to ".join(scenario.naming.describe(host).removeprefix("host ") for host in (link.from_, link.to))
             yield f"radio.links[{k}]", f"{pair} a second time", "give each direction once"
         seen.add((link.from_, link.to))
+
+
+def _check_carrier_sense_range(scenario: Scenario) -> Iterator[Finding]:
+    radio = scenario.radio
+    if not isinstance(radio, LogDistanceRadio) or radio.carrier_sense_range is None:
+        return
+    sensitivity = min(radio.broadcast_sensitivity, radio.unicast_sensitivity)
+    reception_range = round(half_range(radio, sensitivity), 2)
+    if radio.carrier_sense_range < reception_range - 0.01:
+        found = f"{radio.carrier_sense_range:g} m, but frames are received up to {reception_range:g} m"
+        yield "radio.carrier_sense_range", found, "use at least that distance; ns-2 has 2.2 times as much"
 
 
 def _check_link_table(scenario: Scenario, table: LinkTable) -> Iterator[Finding]:
@@ -147,6 +162,7 @@ _CHECKS = (  # each check with the tables that it reads
     (groups.check_groups, {"groups", "hosts", "run"}),
     (mobility.check, {"mobility", "hosts", "groups", "run"}),
     (_check_radio, {"radio", "hosts"}),
+    (_check_carrier_sense_range, {"radio"}),
     (node.check, {"node", "radio"}),
     (node.check_overrides, {"node", "hosts", "groups"}),
     (stabilization.check_lease, {"node", "hosts", "workload", "mobility", "groups", "radio"}),
