@@ -242,4 +242,4 @@ def test_time_to_first_event_after_a_move_ignores_own_events(tmp_path):
 
 def test_a_denial_is_a_control_message():
     assert "DENIED" in roaming.CONTROL
-    assert len(roaming.CONTROL) == 16
+    assert len(roaming.CONTROL) == 18

@@ -24,7 +24,20 @@ UPDATES = ["SUB", "UNSUB"]
 LINK_TESTS = ["PROBE", "LEAVE", "RESET"]
 SEARCH = [*LINK_TESTS, "RREQ", "RREP", "JOIN", "GRANT", "REFUSE", "ACTIVATE", "REPLACED"]
 BACKFILL = ["BACKFILL_OFFER", "EVENT_REQUEST", "LATE"]
-HANDOFF = ["ATTACH", "ATTACHED", "WANT", "MOVE_IN", "READY", "SETTLED", "STOP", "HANDED", "FETCH", "RESET"]
+HANDOFF = [
+    "SOLICIT",
+    "AVAILABLE",
+    "ATTACH",
+    "ATTACHED",
+    "WANT",
+    "MOVE_IN",
+    "READY",
+    "SETTLED",
+    "STOP",
+    "HANDED",
+    "FETCH",
+    "RESET",
+]
 
 
 def table(result, name: str) -> pd.DataFrame:

@@ -213,7 +213,7 @@ def test_measure_prints_a_brief_table_and_writes_nothing(tmp_path):
     )
     numbers = json.loads(as_json.stdout)["numbers"]
     assert numbers["delivered"] > 0
-    assert re.search(rf"delivered in time +{numbers['delivered']}\n", brief.stdout)
+    assert re.search(rf"delivered in time +{numbers['delivered']} ", brief.stdout)
     assert len(brief.stdout.splitlines()) <= 15
     assert "radio busy" in full.stdout
     assert "radio busy" not in brief.stdout
