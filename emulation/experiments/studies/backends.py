@@ -15,11 +15,14 @@ import signal
 import tempfile
 import threading
 import time
+import tomllib
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from types import FrameType
 from typing import Any, NamedTuple
+
+import tomli_w
 
 from roamcast import topologies
 from roamcast.analysis.pipeline.streaming import MetricsCollector
@@ -36,6 +39,7 @@ from roamcast.node.schema.plugins import PluginCrash, PluginError
 from roamcast.topologies import Scenario
 from roamcast.topologies.scenario.file_names import FileNames
 from roamcast.topologies.scenario.keys import split_key
+from roamcast.util.checksums import fingerprint
 from roamcast.util.source_digest import RESULT_PACKAGES, source_digest
 
 TIMEOUT = 4 * 3600  # s per run; enough for the classic 900 s with 50 busy hosts on a slow machine
@@ -199,7 +203,7 @@ def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
             report=params.get("report", False),
         )
         if captures_temporarily and folder:
-            shutil.rmtree(path / "captures", ignore_errors=True)
+            _remove_captures(path, params["scenario"]["run"].get("capture_limit"))
             # Without this, the next reader would analyse the run again, and lose the costs.
             tables.commit(**(tables.marker() or {}) | {"inputs": input_fingerprint(read(path))})
         files = [file for file in (scratch / WAREHOUSE).rglob("*") if file.is_file()]
@@ -211,6 +215,21 @@ def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
             "commit": result.run.manifest.get("commit"),
             "files": {str(file.relative_to(scratch / WAREHOUSE)): file.read_bytes() for file in files},
         }
+
+
+def _remove_captures(path: Path, capture_limit: int | None) -> None:
+    """Make a run directory equal to one that was recorded without captures, and with the user's `capture_limit`."""
+    shutil.rmtree(path / "captures", ignore_errors=True)
+    scenario_file = path / "scenario.toml"
+    tables = tomllib.loads(scenario_file.read_text(encoding="utf-8"))
+    tables["run"] |= {"capture": False, "capture_limit": capture_limit}
+    if capture_limit is None:
+        del tables["run"]["capture_limit"]
+    scenario_file.write_text(tomli_w.dumps(tables), encoding="utf-8")
+    manifest = json.loads((path / "manifest.json").read_text())
+    files = {name: digest for name, digest in manifest["files"].items() if not name.startswith("captures/")}
+    manifest["files"] = files | {scenario_file.name: fingerprint(scenario_file)}
+    (path / "manifest.json").write_text(json.dumps(manifest, indent=1))
 
 
 def _drop_capture_note(path: Path) -> None:
