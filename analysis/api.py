@@ -164,7 +164,7 @@ class Results:
         remote: str | None = None,
     ) -> None:
         self._members = list(runs)  # a run that studies share occurs once for each study
-        self.runs = list({run.run_id: run for run in runs}.values())
+        self.runs = catalog.best_copies(runs)
         self.failed = list(failed)
         self._deployment = (spark, master, remote)
         self._loaded = self._members  # before any selection, which must not change the colors
@@ -512,6 +512,7 @@ def _kept_directories(warehouse: Warehouse, places: Iterable[tuple[str, str]]) -
     directories = []
     for run_id in sorted({run_id for _, run_id in places}):
         run = catalog.read_run(warehouse.partition(run_id))
+        # A sweep names a run's directory after its id, to which a warehouse may add a suffix.
         if run and run.path and run.path.name in run_id and run.path.is_dir():
             directories.append(run.path)
     return directories

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 
+from roamcast import validity
 from roamcast.analysis.comparison.confidence import Repetition
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io.catalog import STUDY_KEYS, RunSummary, distinct, join_names
@@ -193,6 +194,8 @@ def check_runs(runs: Runs) -> list[Diagnostic]:
             if item.code != "unused-key" or not _is_used_elsewhere(item.key, runs):
                 by_code[item.code][item].append(run)
     diagnostics = []
+    if departures := by_code.pop("left-tree", None):
+        diagnostics.append(_summarize_departures(departures, len(runs)))
     for code, items in by_code.items():
         for item, affected in list(items.items())[:MAX_REPEATS]:
             where = f"{affected[0]} and {len(affected) - 1} more" if affected[1:] else str(affected[0])
@@ -206,6 +209,14 @@ def check_runs(runs: Runs) -> list[Diagnostic]:
     return diagnostics
 
 
+def _summarize_departures(departures: dict[Diagnostic, list[RunSummary]], run_count: int) -> Diagnostic:
+    """Return one note for all runs that left the tree, because their own notes differ only in times and hosts."""
+    count = sum(map(len, departures.values()))
+    example, (run, *_) = next(iter(departures.items()))
+    message = f"{count} of {run_count} runs gave up the tree. With seed {run.seed}, for example, {example.message}"
+    return replace(example, message=message)
+
+
 def _is_used_elsewhere(key: str, runs: Runs) -> bool:
     """Return whether all runs have the same value of a key, and some use it, as only AODV uses AODV's timers."""
     if any(run.value(key) != runs[0].value(key) for run in runs):
@@ -216,9 +227,9 @@ def _is_used_elsewhere(key: str, runs: Runs) -> bool:
 def check_validity(runs: Runs) -> list[Diagnostic]:
     """Return a warning for each real-time run that its machine disturbed."""
     return [
-        Diagnostic("invalid-run", str(run), f"NOT VALID, the numbers reflect the machine: {reason}")
+        Diagnostic("invalid-run", str(run), f"NOT VALID: {validity.explain(run.invalid_because)}")
         for run in runs
-        for reason in run.invalid_because
+        if run.invalid_because
     ]
 
 

@@ -48,7 +48,8 @@ BAD = {
 @pytest.mark.parametrize("name", BAD)
 def test_bad_input_gives_one_line_with_file_key_and_hint_and_starts_nothing(tmp_path, name):
     text, key, cure = BAD[name]
-    (tmp_path / "two.movements").write_text("0.0 1.0 1.0 50.0 1.0 2.0\n0.0 5.0 5.0 50.0 5.0 6.0\n")
+    # The times are not round, because a run may outlast handwritten paths.
+    (tmp_path / "two.movements").write_text("0 1 1 17.318 1 9 50 1 20\n0 5 5 31.077 5 8 50 5 30\n")
     (tmp_path / "bad.toml").write_text(text)
     shown = here("run", "bad.toml", cwd=tmp_path)
     assert shown.returncode == 2
@@ -212,7 +213,7 @@ def test_measure_prints_a_brief_table_and_writes_nothing(tmp_path):
     )
     numbers = json.loads(as_json.stdout)["numbers"]
     assert numbers["delivered"] > 0
-    assert re.search(rf"delivered in time +{numbers['delivered']}\n", brief.stdout)
+    assert re.search(rf"delivered in time +{numbers['delivered']} ", brief.stdout)
     assert len(brief.stdout.splitlines()) <= 15
     assert "radio busy" in full.stdout
     assert "radio busy" not in brief.stdout

@@ -12,7 +12,6 @@ from types import SimpleNamespace
 import pytest
 import trio
 
-from roamcast.node.host import DaemonError
 from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.host.network.udp import TIME_SLICE, UdpTransport
 from roamcast.node.host.recording.record_kinds import is_host_record
@@ -67,13 +66,14 @@ def test_a_full_queue_drops_the_newest_datagrams_and_records_that_once(radio, mo
 
     async def run() -> None:
         port = HostEnvironment(Settings(1, records=path), radio, 1)
-        send(radio, 10)
-        radio.read(port, SimpleNamespace(datagram_received=lambda datagram, *_: received.extend(datagram)))
+        for _ in range(3):
+            send(radio, 10)
+            radio.read(port, SimpleNamespace(datagram_received=lambda datagram, *_: received.extend(datagram)))
         port.records.close()
 
     trio.run(run)
     record = json.loads(path.read_text())
-    assert received == [0, 1, 2]
+    assert received == [0, 1, 2] * 3
     assert record["name"] == "receive_queue"
     assert is_host_record(record)
 
@@ -92,9 +92,11 @@ def test_echoes_of_own_broadcasts_are_ignored():
     assert (radio.broadcasts_sent, radio.received) == (100, 1)
 
 
-def test_loopback_needs_a_broadcast_address():
-    with pytest.raises(DaemonError, match='lo has no broadcast address; give `broadcast="127.255.255.255"`$'):
-        UdpTransport(Settings(node=1, interface="lo", port=0))
+def test_the_default_broadcast_address_works_on_loopback_too():
+    with closing(UdpTransport(Settings(node=1, interface="lo", port=own_port()))) as radio:
+        radio.broadcast(b"hello")
+        assert radio.broadcast_address == "255.255.255.255"
+        assert select.select([radio._socket], [], [], 60)[0]
 
 
 @pytest.mark.parametrize(
