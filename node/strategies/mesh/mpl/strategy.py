@@ -181,7 +181,8 @@ class Mpl(MeshForwarding):
         now = self._env.now()
         span = summary.span / 1000
         tags = split_tags(summary.tags)
-        self._summaries.received(span, tags)
+        out_of_range = self._two_hop.not_reached(self._two_hop.dependents(), sender.node)
+        self._summaries.received(span, tags, reaches_all=not out_of_range)
         known = self._history.by_tag
         listed = zip(tags, summary.ages, strict=False)
         unknown = {tag: Listing(now - age % LARGE, age >= LARGE) for tag, age in listed if tag not in known}

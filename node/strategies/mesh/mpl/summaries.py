@@ -106,8 +106,11 @@ class Summaries:
         samples = self._env.random.sample(older, min(len(older), OLDER_SAMPLES))
         return self._summary(age_of(since, now), [*recent, *filter(self._is_stored, samples)])
 
-    def received(self, span: float, tags: Sequence[Tag]) -> None:
-        """Offer the events that a neighbor's summary lacks. A `span` of 0 marks an offer."""
+    def received(self, span: float, tags: Sequence[Tag], reaches_all: bool = True) -> None:
+        """Offer the events that a neighbor's summary lacks. A `span` of 0 marks an offer.
+
+        `reaches_all` tells whether all of this node's neighbors are in range of the summary's sender.
+        """
         now = self._env.now()
         by_tag = self._history.by_tag
         if not span:
@@ -126,13 +129,20 @@ class Summaries:
         if lacking:
             self.offer(lacking)
             self.trickle.reset()
-        elif listed <= by_tag.keys() and self._covers_next_summary(span):
+        elif listed <= by_tag.keys() and self._covers_next_summary(span, reaches_all):
             self.trickle.heard_consistent()
 
-    def _covers_next_summary(self, span: float) -> bool:
-        """Return whether a neighbor's summary reaches back as far as this node's. After a restart, it does not."""
+    def _covers_next_summary(self, span: float, reaches_all: bool) -> bool:
+        """Return whether a neighbor's summary can stand in for this node's next one.
+
+        The rare summaries of the longer intervals are the last chance of a lost event. A substitute must therefore
+        reach the same neighbors, or the two ends of the only link between two groups would stay silent for good. It
+        must also reach back as far, which it does not after a restart.
+        """
         if self.trickle.interval == 1:
             return True
+        if not reaches_all:
+            return False
         now = self._env.now()
         entries = self._history.received_since(now - min(SPAN * self.trickle.interval, self.window))
         return not entries or entries[-1].received_at >= now - span - SPAN_MARGIN

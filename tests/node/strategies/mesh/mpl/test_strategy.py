@@ -367,3 +367,21 @@ def test_memory_levels_off_under_forged_events_and_summaries():
     network.link(0, 1)
     network.run(10)
     network.assert_all_delivered_once()
+
+
+def test_an_event_crosses_the_only_link_between_two_groups_that_each_agree_among_themselves():
+    network = Network(8, (1, 0, 2), (0, 3), (0, 4), (5, 4, 6), (4, 7))
+    transmit = network.transmit
+
+    def lose_floods_between_the_groups(sender, receiver, datagram):
+        kinds = set(map(type, network.decode(datagram, False).messages))
+        is_lost = {sender, receiver} == {0, 4} and kinds & {wire.StrategyEvent, wire.MplSummary}
+        return not is_lost and transmit(sender, receiver, datagram)
+
+    for _ in range(2):
+        with patch.object(network, "transmit", lose_floods_between_the_groups):
+            network.publish(1)
+            network.publish(5)
+            network.run(4)
+        network.run(20)
+        network.assert_all_delivered_once()
