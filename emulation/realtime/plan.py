@@ -12,7 +12,7 @@ from roamcast.emulation import addresses
 from roamcast.emulation.realtime.clock import RealTimeScheduler
 from roamcast.emulation.realtime.fidelity import ProcessStats, allocate_stats
 from roamcast.emulation.realtime.ipc import Channel
-from roamcast.emulation.realtime.stations import Stations
+from roamcast.emulation.realtime.medium.stations import Stations
 from roamcast.emulation.records import AppendOnlyFile
 from roamcast.mobility import Movement
 from roamcast.topologies import Scenario

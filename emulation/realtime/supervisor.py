@@ -20,7 +20,7 @@ from typing import Any
 from roamcast.emulation.linux import kernel
 from roamcast.emulation.linux.link_monitor import LinkMonitor
 from roamcast.emulation.radio.medium import propagation_of
-from roamcast.emulation.realtime import fidelity, medium, probe
+from roamcast.emulation.realtime import fidelity, probe
 from roamcast.emulation.realtime.fidelity import (
     DELIVERED,
     NEIGHBORS,
@@ -33,6 +33,7 @@ from roamcast.emulation.realtime.fidelity import (
 )
 from roamcast.emulation.realtime.interfaces import Interfaces
 from roamcast.emulation.realtime.ipc import Channel, HasFileno
+from roamcast.emulation.realtime.medium import process as medium_process
 from roamcast.emulation.realtime.plan import Plan
 from roamcast.emulation.realtime.processes import Failed, Hosts, fork, reap, wait_for
 from roamcast.node.link.auth.keys import Keyring
@@ -77,7 +78,7 @@ class Supervisor:
         taps = [host.tap for host in hosts.all]
         namespaces = [host.namespace for host in hosts.all]
         self._medium_pid, self._channel = fork(
-            partial(medium.run, self._plan, taps, namespaces),
+            partial(medium_process.run, self._plan, taps, namespaces),
             keep=[*taps, *namespaces, self._plan.poll.fileno(), *self._network()],
         )
         for tap in taps:

@@ -14,9 +14,9 @@ from roamcast.emulation.capture import radiotap
 from roamcast.emulation.capture.pcap import RADIOTAP, Captures
 from roamcast.emulation.linux import genetlink, port
 from roamcast.emulation.radio.frame import Frame
-from roamcast.emulation.realtime.carrier import Power, RadioModel, device_drops
+from roamcast.emulation.realtime.medium.carrier import Power, RadioModel, device_drops
+from roamcast.emulation.realtime.medium.ports import Port
 from roamcast.emulation.realtime.plan import CarrierContext
-from roamcast.emulation.realtime.ports import Port
 from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.worlds.hwsim import frames, radio
 

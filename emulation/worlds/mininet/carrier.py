@@ -21,11 +21,11 @@ from roamcast.emulation import addresses
 from roamcast.emulation.capture.pcap import ETHERNET, file_header
 from roamcast.emulation.capture.sniffer import BLOCK_TIMEOUT, Ring
 from roamcast.emulation.linux import kernel, port
-from roamcast.emulation.realtime.carrier import BATCH, READ_BYTES, device_drops
 from roamcast.emulation.realtime.clock import RealTimeScheduler
 from roamcast.emulation.realtime.ipc import Channel
+from roamcast.emulation.realtime.medium.carrier import BATCH, READ_BYTES, device_drops
+from roamcast.emulation.realtime.medium.ports import Port
 from roamcast.emulation.realtime.plan import CarrierContext, Plan
-from roamcast.emulation.realtime.ports import Port
 from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.scheduler import Scheduler
 from roamcast.emulation.worlds.hwsim import radio

@@ -8,10 +8,10 @@ from pathlib import Path
 from roamcast.emulation.capture.pcap import Captures
 from roamcast.emulation.linux import port
 from roamcast.emulation.radio.frame import Frame
-from roamcast.emulation.realtime.carrier import Power, RadioModel, device_drops
 from roamcast.emulation.realtime.fidelity import BROADCASTS_READ, INTERFACE_RECEIVED
+from roamcast.emulation.realtime.medium.carrier import Power, RadioModel, device_drops
+from roamcast.emulation.realtime.medium.ports import Port
 from roamcast.emulation.realtime.plan import CarrierContext
-from roamcast.emulation.realtime.ports import Port
 from roamcast.node import wire
 from roamcast.node.schema.ieee80211 import EXTRA_HEADER_BYTES
 

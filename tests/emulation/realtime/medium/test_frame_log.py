@@ -7,7 +7,7 @@ from collections import Counter
 
 import pytest
 
-from roamcast.emulation.realtime.frame_log import FrameLog
+from roamcast.emulation.realtime.medium.frame_log import FrameLog
 from tests.support.medium.air import Air, line
 
 FRAMES = 400

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from roamcast.emulation.addresses import NOBODY, mac
-from roamcast.emulation.realtime.stations import Stations
+from roamcast.emulation.realtime.medium.stations import Stations
 
 OTHER = bytes.fromhex("0a0000000001")
 THIRD = bytes.fromhex("0a0000000002")

@@ -16,8 +16,8 @@ from roamcast.emulation.realtime import virtual
 from roamcast.emulation.realtime.clock import RealTimeScheduler
 from roamcast.emulation.realtime.fidelity import NEIGHBORS
 from roamcast.emulation.realtime.ipc import Channel
+from roamcast.emulation.realtime.medium.stations import Stations
 from roamcast.emulation.realtime.plan import CarrierContext, Plan
-from roamcast.emulation.realtime.stations import Stations
 from roamcast.emulation.record_writer import RecordWriter
 from roamcast.emulation.records import DiskFull, Flushable, flush_all
 from roamcast.topologies.scenario.inputs.churn import absence_records

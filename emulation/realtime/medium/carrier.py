@@ -17,7 +17,7 @@ from roamcast.emulation.radio.medium import Capture, Medium
 from roamcast.emulation.realtime import probe, virtual
 from roamcast.emulation.realtime.clock import RealTimeScheduler
 from roamcast.emulation.realtime.fidelity import ProcessStats
-from roamcast.emulation.realtime.frame_log import FrameLog
+from roamcast.emulation.realtime.medium.frame_log import FrameLog
 from roamcast.emulation.realtime.plan import CarrierContext
 from roamcast.emulation.records import AppendOnlyFile
 
