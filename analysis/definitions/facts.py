@@ -27,6 +27,7 @@ class Delivered(NamedTuple):
     hops: float  # of those in time, summed
     recovered: int  # of those in time, that recovery or backfill delivered
     withheld: int = 0  # of those in time, whose clock error has no bound: not in `latency`
+    late: int = 0  # delivered after the deadline
 
 
 class Flows(NamedTuple):

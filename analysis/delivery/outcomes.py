@@ -57,7 +57,7 @@ class EventTotals:
     """Totals over a set of events. The keys of `counts` are:
 
     sent, misrouted         event messages over tree links, of the events first forwarded in the measurement window
-    remote                  first deliveries in the window, to clients that are not on the publisher's host
+    remote                  first deliveries in the window and in time, to clients on other hosts than the publisher
     published_twice         events with several publication records
     repeats_after_restart   deliveries that an earlier incarnation of the host had already made
     left, left_served       remote subscribers that withdrew before the deadline, and those of them served in time
@@ -263,8 +263,13 @@ def _count(state: NetworkState, event: Event, subscribers: Subscribers | None, t
         sent, misrouted = count_messages(event, interested_brokers(state, event, subscribers))
         counts["sent"] += sent
         counts["misrouted"] += misrouted
+    # A retained value has no single deadline, because it is due anew to each later subscriber.
+    deadline = math.inf
+    if isinstance(event, PublishedEvent) and event.id not in state.retained_until:
+        deadline = round_time(state.config.due(event.published))
     for (host, _), deliveries in event.deliveries.items():
-        counts["remote"] += host != event.source and in_window(deliveries[0].t, window)
+        arrival = deliveries[0].t
+        counts["remote"] += host != event.source and arrival <= deadline and in_window(arrival, window)
     counts["published_twice"] += publications > 1
 
     beyond = event.sequence > state.publications.last.get(event.incarnation, 0)

@@ -32,7 +32,7 @@ _GROUP_KEYS = {  # by field of Breakdown
     "hops": ["hops"],
 }
 _WITH_LATENCY = ("classes", "kinds", "nodes", "sources")
-_SUMS = "expected undecided reachable delivered repeats impossible early withheld recovered hops_sum".split()
+_SUMS = "expected undecided reachable late delivered repeats impossible early withheld recovered hops_sum".split()
 
 
 class Breakdown(NamedTuple):
@@ -42,6 +42,7 @@ class Breakdown(NamedTuple):
     undecided     whose subscriber's host may have lost the record of the delivery in a power cut
     reachable     within the physical bound, and not undecided
     repeats       deliveries after the first
+    late          delivered after the deadline
     delivered     in time; the remaining columns cover only these pairs
     impossible    delivered before the bound, or without one
     early         delivered before the publication, by more than the clock error
@@ -105,6 +106,7 @@ def delivery_facts(row: Mapping[str, Any], radio_known: bool) -> Delivered:
         hops=row["hops_sum"],
         recovered=int(row["recovered"]),
         withheld=int(row["withheld"]),
+        late=int(row["late"]),
     )
 
 
@@ -138,6 +140,7 @@ def _indicators(outcomes: pa.Table, window: tuple[float, float]) -> pa.Table:
         "expected": np.ones_like(in_time),
         "undecided": undecided,
         "reachable": (bound < math.inf) & ~undecided,
+        "late": ~in_time & ~np.isnan(delivered),
         "delivered": in_time,
         "repeats": np.maximum(values("times") - 1, 0),
         "impossible": in_time & (delivered < bound - TIME_TOLERANCE),

@@ -35,14 +35,14 @@ def write(summaries: Mapping[str, Summary], path: Path) -> None:
     """Write the summary of each setting, by label. Times are in s, and shares from 0 to 1. Raises AnalysisError."""
     documents = [_document(label, summary) for label, summary in summaries.items()]
     if path.suffix == ".json":
-        write_text(path, json.dumps(documents if documents[1:] else documents[0], indent=1) + "\n")
+        write_text(path, json.dumps(documents if len(documents) > 1 else documents[0], indent=1) + "\n")
         return
     import pandas as pd
 
     rows = []
     for document in documents:
         notes = notes_cell([*(f"NOT VALID: {reason}" for reason in document["invalid_because"]), *document["notes"]])
-        setting = {"setting": document["setting"]} if documents[1:] else {}
+        setting = {"setting": document["setting"]} if len(documents) > 1 else {}
         for index, row in enumerate(document["metrics"]):
             seeds = {f"seed {seed}": value for seed, value in row.pop("values").items()}
             rows.append(setting | row | seeds | {"notes": "" if index else notes})

@@ -28,7 +28,7 @@ HEADLINE = {
     *("batteries_empty", "network_lifetime"),
 }
 # These rows are added where they are not zero.
-OCCASIONAL = ("broadcast_share", "repairs", "roam_moves")
+OCCASIONAL = ("delivered_late", "broadcast_share", "repairs", "roam_moves")
 # If hosts went down, the table starts with these rows.
 CHURN_HEADLINE = ("host_churn", "link_churn", "return_wait_median", "return_ratio", "ratio", "ratio_all")
 MAX_LOSS_ROWS = 3
@@ -225,10 +225,12 @@ def has_observed_bound(diagnostics: Sequence[Diagnostic]) -> bool:
 
 def run_title(run: Run) -> str:
     """Return one line that identifies a run and its measurement settings."""
-    return (
-        f"{run.name}: {', '.join(run_labels(run))}; events published {run.window[0]:g}-{run.window[1]:g} s, "
-        f"grace {run.grace:g} s, deadline {run.deadline:g} s"
-    )
+    return f"{run.name}: {', '.join(run_labels(run))}; {window_label(run.window, run.grace, run.deadline)}"
+
+
+def window_label(window: Sequence[float], grace: float, deadline: float) -> str:
+    """Return the clause of a title that tells which events are measured. Times are in seconds."""
+    return f"events published {window[0]:g}-{window[1]:g} s, grace {grace:g} s, deadline {deadline:g} s"
 
 
 def run_labels(run: Run) -> list[str]:

@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Any
 from roamcast.cli import progress, scenarios, spark_options
 from roamcast.cli.arguments import add_verbosity, integer
 from roamcast.cli.commands.analyse import add_full, print_results, print_summary
-from roamcast.cli.console import info, is_quiet, print_error, raw, warn
+from roamcast.cli.console import hint, info, is_quiet, print_error, raw, warn
 from roamcast.cli.errors import FAILED, INTERRUPTED, INVALID, Restart, UserError, with_flags
 
 if TYPE_CHECKING:
@@ -70,7 +70,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--measure",
         action="store_true",
-        help="simulate and print the results, without Spark, a run directory or a report",
+        help="simulate and print the results, without the reasons for losses, a run directory or a report",
     )
     parser.add_argument("--json", action="store_true", help="with --measure: print all numbers as JSON")
     add_full(parser)
@@ -207,14 +207,16 @@ def _measure(args: Arguments) -> int:
     from roamcast.analysis.io.catalog import flatten
     from roamcast.analysis.report import flow_table
     from roamcast.analysis.report.setup_labels import setup_labels
-    from roamcast.analysis.report.text import Summary
+    from roamcast.analysis.report.text import Summary, window_label
     from roamcast.diagnostics import Diagnostic
     from roamcast.emulation.experiments.studies.backends import measure_scenario, warnings
 
     scenario = _load(args, args.seed)
     result = measure_scenario(scenario, warnings(scenario))
     numbers = {key: math.nan if value is None else value for key, value in result["numbers"].items()}
-    title = f"{scenario.run.name}: {len(scenario.names)} hosts, {scenario.run.duration:g} s, seed {scenario.run.seed}"
+    run = scenario.run
+    window = window_label(run.window, run.grace, run.deadline)
+    title = f"{run.name}: {len(scenario.names)} hosts, {run.duration:g} s, seed {run.seed}; {window}"
     setup = setup_labels(flatten(scenario.model_dump(mode="json", exclude_none=True)))
     diagnostics = list(map(Diagnostic.from_dict, result["diagnostics"]))
     summary = Summary(
@@ -230,6 +232,8 @@ def _measure(args: Arguments) -> int:
             warn(warning)
     else:
         print_summary(summary, args.full)
+        if summary["delivered"] < summary["expected"]:
+            hint("Leave out --measure to learn why events were lost.")
     return 0
 
 

@@ -251,7 +251,7 @@ class Ack(Message):
 
 @final
 class Reset(Message):
-    """The sender has no link with this token; the reply to a message from a dead incarnation."""
+    """The sender does not have the link that a message has named, usually because one of its ends has restarted."""
 
     __slots__ = ("link_token",)
     _fields: ClassVar = ("link_token",)
@@ -1262,7 +1262,7 @@ class Join(Message):
 
 @final
 class Grant(Message):
-    """The node at the end of the walk lets the root join. Returns along the walk and the route."""
+    """The JOIN cannot close a loop, so its sender may join the tree. The answer returns along the path of the JOIN."""
 
     __slots__ = ("request", "route", "walk", "link_token", "height")
     _fields: ClassVar = ("request", "route", "walk", "link_token", "height")
@@ -1285,7 +1285,7 @@ class Grant(Message):
 
 @final
 class Refuse(Message):
-    """The JOIN was refused. Returns along the walk and the route."""
+    """The JOIN was refused. The answer returns along the path of the JOIN."""
 
     __slots__ = ("request", "route", "walk", "reason")
     _fields: ClassVar = ("request", "route", "walk", "reason")
@@ -1331,7 +1331,7 @@ class Activate(Message):
 
 @final
 class Replaced(Message):
-    """A link was replaced. Travels from the far new end along the reconfiguration path to the far old end."""
+    """A link was replaced. The news travels along the tree, from the new link to the place where the old one broke."""
 
     __slots__ = ("reconfiguration_id", "new", "path")
     _fields: ClassVar = ("reconfiguration_id", "new", "path")
@@ -1375,7 +1375,7 @@ class Offer(Message):
 
 @final
 class Leave(Message):
-    """The sender has closed its tree link to the receiver that has this token."""
+    """The sender has closed its tree link to the receiver."""
 
     __slots__ = ("link_token",)
     _fields: ClassVar = ("link_token",)

@@ -18,7 +18,7 @@ def select_tests(module: Path, extra: Iterable[Path] = ()) -> list[Path]:
     ]
     groups = [
         folder.glob(f"test_{module.stem}*.py"),
-        folder.glob("test_*_rules.py"),
+        folder.glob("test_*_rules.py"),  # quick tests of single rules, which end most mutants early
         [file for file in importers if file.parent == folder],
         folder.glob("test_*.py"),
         importers,

@@ -38,6 +38,8 @@ def split_key(key: str) -> list[str]:
             if not match[3]:
                 return names
             position = match.end()
+    if "[" in key:
+        raise ScenarioError([f"found the key {show(key)}; a list can only be set as a whole, as in faults=[{{...}}]"])
     hint = 'give names joined by dots, and put one with characters other than _ and - in quotes: workload.event."a.b"'
     raise ScenarioError([f"found the key {show(key)}; {hint}"])
 

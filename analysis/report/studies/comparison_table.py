@@ -305,7 +305,7 @@ def _differences_note(comparisons: Sequence[Comparison]) -> str:
     listed = ", ".join(keys[:MAX_KEYS])
     if len(keys) > MAX_KEYS:
         listed += f" and {len(keys) - MAX_KEYS} more"
-    return f"The settings differ in {listed}."
+    return f"The settings that are compared with each other differ in {listed}."
 
 
 def _unpaired_shared_seeds(comparisons: Sequence[Comparison]) -> list[int]:

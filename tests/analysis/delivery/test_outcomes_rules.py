@@ -184,3 +184,8 @@ def test_a_violation_names_its_five_earliest_deliveries_or_the_last_repeat():
     assert unpublished.examples + twice.examples == [
         f"event 0.1.1 at client app of host 2, t = {t}.000 s" for t in (0, 1, 2, 3, 4, 6)
     ]
+
+
+@pytest.mark.parametrize(("arrival", "count"), [(15, 1), (15.1, 0)])
+def test_costs_are_divided_only_among_the_deliveries_in_time(arrival, count):
+    assert evaluate(delivered=[delivery(arrival)]).totals.counts["remote"] == count

@@ -217,7 +217,22 @@ def test_measure_prints_a_brief_table_and_writes_nothing(tmp_path):
     assert len(brief.stdout.splitlines()) <= 15
     assert "radio busy" in full.stdout
     assert "radio busy" not in brief.stdout
+    assert "Leave out --measure" not in brief.stdout
     assert not list(tmp_path.iterdir())
+
+
+def test_measure_shows_its_window_and_the_events_that_came_too_late(tmp_path):
+    in_time = json.loads(here("run", CHAIN, "--measure", "--json", "--set=run.window=[10,12]", cwd=tmp_path).stdout)[
+        "numbers"
+    ]
+    output = here("run", CHAIN, "--measure", "--set=run.window=[10,12]", "--set=run.deadline=1e-5", cwd=tmp_path).stdout
+    assert "events published 10-12 s" in output
+    assert re.search(rf"delivered too late +{in_time['delivered']} ", output)
+    assert "Leave out --measure" in output
+
+
+def test_setting_an_item_of_a_list_is_refused_with_the_way_that_works(tmp_path):
+    assert "a list can only be set as a whole" in here("run", CHAIN, "--set=faults[0].at=6", cwd=tmp_path).stderr
 
 
 @pytest.mark.expensive
