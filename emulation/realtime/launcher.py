@@ -139,7 +139,7 @@ class RealTimeRun:
         self.stopping = False
         # These three serve the real devices that the run has started. See `Plan` for the first two.
         self.device_macs: dict[int, bytes] = {}
-        self.lead = 0.0
+        self.start_delay = 0.0
         self.on_announcement: Callable[[float], None] = lambda began: None  # gets the start on the monotonic clock
         self._now = 0.0
         self._epoch: float | None = None
@@ -188,7 +188,7 @@ class RealTimeRun:
         if self._scenario.netns.neighbors == "permanent":
             plan.neighbors = netlink.permanent_neighbors(plan.hosts)
         plan.device_macs = self.device_macs
-        plan.lead = self.lead
+        plan.start_delay = self.start_delay
         here, there = Channel.pair()
         pid = _start(plan, there)
         there.close()

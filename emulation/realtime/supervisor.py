@@ -131,7 +131,7 @@ class Supervisor:
         hosts.prepare()
         self._from_medium("prepared")
         self._monitors = self._interfaces.begin({host.number: host.monitor for host in hosts.all if host.monitor >= 0})
-        self._began = time.monotonic() + LEAD[0] + LEAD[1] * plan.hosts + plan.lead
+        self._began = time.monotonic() + LEAD[0] + LEAD[1] * plan.hosts + plan.start_delay
         epoch = time.time() + (self._began - time.monotonic())
         self._medium.send({"began": self._began, "epoch": epoch})
         hosts.begin(self._began)

@@ -167,7 +167,7 @@ def record(
         _refuse_commands(resolved)
     if resolved.run.world != "sim":
         require_linux(f"world {resolved.run.world}")
-        from roamcast.emulation.field.loop import with_devices
+        from roamcast.emulation.field.hardware_in_the_loop import with_devices
         from roamcast.emulation.guest.world import choose
 
         world = with_devices(choose(resolved.run.world, virtual_time), resolved)

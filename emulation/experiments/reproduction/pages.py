@@ -58,8 +58,8 @@ def _savings(judgments: Sequence[Judgment]) -> str:
     return (
         "`./roamcast reproduce dynamic-topology --figure 14` repeats a published experiment on reconciliation, on a "
         f"fixed network without a radio. Three better ways to reconcile need {ours} % less overhead than the naive "
-        f"way, where their authors report up to {printed} %. We chose some unpublished parameters after seeing results; "
-        "see [all claims that we checked](docs/results/index.md)."
+        f"way, where their authors report up to {printed} %. We chose some unpublished parameters after seeing "
+        "results; see [all claims that we checked](docs/results/index.md)."
     )
 
 

@@ -31,7 +31,7 @@ from roamcast.diagnostics import Diagnostic
 from roamcast.emulation import rundir, runner, worlds
 from roamcast.emulation.experiments.studies import inputs
 from roamcast.emulation.experiments.studies.engine import INPUT_ROOT, Params, Result
-from roamcast.emulation.field.loop import with_devices
+from roamcast.emulation.field.hardware_in_the_loop import with_devices
 from roamcast.emulation.observe import observe
 from roamcast.emulation.worlds.base import WorldError
 from roamcast.emulation.worlds.sim.involvement import Involvement

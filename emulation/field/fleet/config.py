@@ -84,7 +84,7 @@ class Fleet:
     wheelhouse: Path
     schedules: dict[int, ContactSchedule]  # of a desk replay, by id
     management: bool  # status and commands travel over the mesh
-    in_the_loop: bool = False  # the devices are hosts of an emulated run (field/loop)
+    in_the_loop: bool = False  # the devices are hosts of an emulated run (field/hardware_in_the_loop)
 
     @property
     def desk(self) -> bool:

@@ -178,14 +178,14 @@ class WmediumdCarrier:
             descriptor: Ring(socket.socket(fileno=descriptor), station.BLOCKS) for descriptor in context.endpoints
         }
         # A real device gets its station's frames from a plain socket, because the capture ring would hold them back.
-        self._relayed_radios: dict[int, int] = {}  # the descriptor of such a socket -> its host
+        self._radio_sockets: dict[int, int] = {}  # the descriptor of such a socket -> its host
         for host in plan.ports:
             kernel.setns(context.namespaces[host], kernel.CLONE_NEWNET)
-            self._relayed_radios[port.open_port(addresses.INTERFACE)] = host
+            self._radio_sockets[port.open_port(addresses.INTERFACE)] = host
         for descriptor in (
             *context.endpoints,
             *self._port_hosts,
-            *self._relayed_radios,
+            *self._radio_sockets,
             self._network.channel.fileno(),
         ):
             plan.poll.register(descriptor, select.EPOLLIN)
@@ -215,8 +215,8 @@ class WmediumdCarrier:
             self._monitors.read(descriptor)
         elif descriptor in self._port_hosts:
             self._from_device(self._port_hosts[descriptor], descriptor)
-        elif descriptor in self._relayed_radios:
-            self._to_device(self._relayed_radios[descriptor], descriptor)
+        elif descriptor in self._radio_sockets:
+            self._to_device(self._radio_sockets[descriptor], descriptor)
         else:
             self._from_ring(self._hosts[descriptor], descriptor)
 

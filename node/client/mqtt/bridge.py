@@ -36,7 +36,7 @@ from roamcast.node.client.mqtt.message import (
     timestamp_of,
 )
 from roamcast.node.client.mqtt.notices import Notices
-from roamcast.node.client.mqtt.ordering import ReorderBuffer, group_of
+from roamcast.node.client.mqtt.ordering import ReorderBuffer, first_level
 from roamcast.node.client.mqtt.outbox import MAX_BATCH, POLL_INTERVAL, Outbox
 from roamcast.node.client.mqtt.retained import RECORDS, RetainedValues
 from roamcast.node.client.mqtt.topics import TOPIC, filters_for, is_topic
@@ -362,8 +362,8 @@ class Bridge:
     async def _fill_batch(self, subscriber: AsyncClient) -> None:
         """Wait for an event, and add those that have already arrived."""
         while len(self._batch) < MAX_BATCH:
-            patience = min(max(self._reorder_buffer.deadline - trio.current_time(), 0), TICK)
-            event = await subscriber.receive(0 if self._batch else patience, confirm=False)
+            timeout = min(max(self._reorder_buffer.deadline - trio.current_time(), 0), TICK)
+            event = await subscriber.receive(0 if self._batch else timeout, confirm=False)
             if event is not None:
                 self._batch += self._in_order(event)
             self._batch += self._reorder_buffer.take_overdue(trio.current_time())
@@ -378,11 +378,11 @@ class Bridge:
         now = trio.current_time()
         timestamp = timestamp_of(event)
         topic = event.attributes.get(TOPIC)
-        has_qos_0 = event.attributes.get(BEST_EFFORT) is True and event.retain is None
-        if timestamp is None or not isinstance(topic, str) or not has_qos_0:
+        is_best_effort = event.attributes.get(BEST_EFFORT) is True and event.retain is None
+        if timestamp is None or not isinstance(topic, str) or not is_best_effort:
             return [(event, now)]
         queued_at = self._clocks.local_time(event.id, timestamp / 1e6, now - event.age)
-        key = event.id.rpartition(".")[0], str(event.attributes.get(ORIGIN)), group_of(topic)
+        key = event.id.rpartition(".")[0], str(event.attributes.get(ORIGIN)), first_level(topic)
         event = event._replace(age=now - queued_at, late=self._reorder_buffer.is_overtaken(key, timestamp))
         after = 0
         deadline = queued_at + BEST_EFFORT_LIFETIME - 2 * DELIVERY_TIME

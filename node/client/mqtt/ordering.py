@@ -29,7 +29,7 @@ MAX_GROUPS = 4096
 MAX_TOPIC_BYTES = 512
 
 
-def group_of(topic: str) -> str:
+def first_level(topic: str) -> str:
     """Return the first level of a topic. A leading slash belongs to that level."""
     return topic[:1] + topic[1:].partition("/")[0]
 
@@ -53,7 +53,7 @@ class Predecessors:
 
     def of(self, topic: str, timestamp: int) -> Predecessor | None:
         """Return the message for which this one should wait, if any. `timestamp` is in microseconds."""
-        history = self._groups.get(group_of(topic))
+        history = self._groups.get(first_level(topic))
         oldest = timestamp - BEST_EFFORT_LIFETIME * 1e6
         if history is None or history.timestamp < oldest or len(history.topic.encode()) > MAX_TOPIC_BYTES:
             return None
@@ -65,7 +65,7 @@ class Predecessors:
 
     def add(self, topic: str, timestamp: int, size: int) -> None:
         """Note that a message with a payload of `size` bytes has entered the mesh."""
-        history = self._groups.get(group_of(topic)) or _History(topic, timestamp)
+        history = self._groups.get(first_level(topic)) or _History(topic, timestamp)
         if topic != history.topic:
             history.topic_changed_at = history.timestamp
         if size >= history.largest or history.largest_at < timestamp - BEST_EFFORT_LIFETIME * 1e6:
@@ -73,7 +73,7 @@ class Predecessors:
             history.largest_at = timestamp
         history.topic = topic
         history.timestamp = timestamp
-        self._groups.put(group_of(topic), history)
+        self._groups.put(first_level(topic), history)
 
 
 class _Held(NamedTuple, Generic[T]):

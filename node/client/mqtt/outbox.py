@@ -31,6 +31,7 @@ STORAGE_RETRY_DELAY = 1.0  # Seconds between two attempts while the node cannot 
 MAX_BUSY_WAIT = BEST_EFFORT_LIFETIME / 2
 # A placeholder costs more than a message, so those for outdated messages with QoS 0 are limited to this rate.
 STALE_PLACEHOLDERS = Rate(burst=100, per_second=1.0)
+_ADVICE = "publish less, or use QoS 1 for bursts that may arrive later"
 
 
 class Outbox:
@@ -71,7 +72,7 @@ class Outbox:
     def put(self, message: Message) -> None:
         """Append a message. A full queue drops only best-effort messages, because the broker limits the others."""
         if message.is_best_effort and self.is_full:
-            self._warn("dropping messages with QoS 0, because the node is away or congested; publish less")
+            self._warn(f"dropping messages with QoS 0, because the node is away or congested; {_ADVICE}")
             message = _placeholder(message, "overflow")
             if message.topic in self._overflowed or len(self._overflowed) >= MAX_MESSAGES:
                 return
@@ -143,16 +144,16 @@ class Outbox:
             self._resume()
 
     def _is_stale(self, message: Message) -> bool:
-        """Return whether a message with QoS 0 has waited too long. A busy topic has a full share of a long queue."""
+        """Return whether a message with QoS 0 has waited too long. A busy topic has a fair share of a long queue."""
         if not message.is_best_effort:
             return False
         waited = trio.current_time() - (message.stale_at - BEST_EFFORT_LIFETIME)
-        has_full_share = self._waiting[message.topic] * len(self._waiting) >= self._waiting_total
-        is_busy = has_full_share and self._waiting_total > MAX_BATCH
+        has_fair_share = self._waiting[message.topic] * len(self._waiting) >= self._waiting_total
+        is_busy = has_fair_share and self._waiting_total > MAX_BATCH
         return waited >= (MAX_BUSY_WAIT if is_busy else BEST_EFFORT_LIFETIME)
 
     async def _drop_stale(self, node: AsyncClient, message: Message) -> None:
-        self._warn("dropping outdated messages with QoS 0, because the bridge or its node fell behind; publish less")
+        self._warn(f"dropping expired messages with QoS 0, because the bridge or its node fell behind; {_ADVICE}")
         now = trio.current_time()
         is_due = now >= self._reported_at.get(message.topic, -math.inf) + BEST_EFFORT_LIFETIME
         if is_due and self._stale_placeholders.try_consume(1, now):

@@ -43,13 +43,35 @@ KEYS = ("node.secret=emulated", "node.encryption=true", "node.signatures=true")
 
 
 class CableBed(testbed.Bed):
-    """One device. SSH uses the laptop's `switch`, and a second cable leads from `lab0` to the device's eth1."""
+    """SSH uses the laptop's `switch`, and a second cable leads from `labN` to the eth1 of device N."""
 
-    def __init__(self, folder: Path) -> None:
-        super().__init__(folder, 1)
+    def __init__(self, folder: Path, count: int = 1) -> None:
+        super().__init__(folder, count)
         self.device = self.devices[0]
-        self._ip(self.namespace, f"link add lab0 up type veth peer eth1 netns {self.device.namespace}")
-        self._ip(self.device.namespace, "link set eth1 up")
+        self.separate_cables()
+
+    def separate_cables(self) -> None:
+        """Give each device a direct cable, in place of any earlier one."""
+        for number, device in enumerate(self.devices):
+            self._plug(f"lab{number}", device)
+
+    def join_cables(self) -> None:
+        """Lead the cables of all devices and of the laptop to one more switch."""
+        self._ip(self.namespace, "link add hub up type bridge")
+        for number, device in enumerate(self.devices):
+            self._plug(f"drop{number}", device)
+            self._ip(
+                self.namespace,
+                f"link add lab{number} up type veth peer uplink{number}",
+                f"link set uplink{number} master hub up",
+                f"link set drop{number} master hub",
+            )
+
+    def _plug(self, interface: str, device: testbed.Device) -> None:
+        for namespace, old in ((device.namespace, "eth1"), (self.namespace, interface)):
+            subprocess.run(["ip", "-n", namespace, "link", "delete", old], capture_output=True)
+        self._ip(self.namespace, f"link add name {interface} up type veth peer eth1 netns {device.namespace}")
+        self._ip(device.namespace, "link set eth1 up")
 
 
 def start(bed: testbed.Bed, *arguments: object) -> subprocess.Popen[str]:

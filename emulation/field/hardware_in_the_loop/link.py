@@ -6,7 +6,7 @@ import io
 import os
 import socket
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import ExitStack, redirect_stdout, suppress
 from typing import NamedTuple
 
@@ -22,6 +22,7 @@ from roamcast.node.host.network.wifi_setup import Network, WirelessError
 BROADCAST = b"\xff" * 6
 PROBE_INTERVAL = 0.1  # Seconds between probes.
 PROBE_TIMEOUT = 3.0  # Seconds in which a probe must arrive over a working link.
+ISOLATION_TIME = 0.6  # Seconds in which no probe may arrive from the link of another device.
 MERGE_TIMEOUT = 40.0  # Seconds in which two radios must find each other, although each may have created a cell.
 CHANNEL = 1  # A cell that the run creates uses this channel, which every country allows.
 
@@ -39,21 +40,30 @@ def connect(connection: Connection, interface: str, undo: ExitStack, notify: Cal
     If a local radio does not reach the device, both join an ad hoc network. `undo` gets the step that restores the
     local radio. Raises FleetError.
     """
-    found = _probe(connection, interface, BROADCAST, PROBE_TIMEOUT)
+    found = _probe(connection, [interface], BROADCAST, PROBE_TIMEOUT)
     if found is None and port.is_radio(interface):
         cell = _local_cell(interface, connection.device.id, undo)
         notify(f"{connection.device.host}: joining the ad hoc network {cell.name} on channel {cell.channel}...")
         connection.call(agent.join_cell, cell.name, cell.channel, str(cell.bssid))
-        found = _probe(connection, interface, BROADCAST, MERGE_TIMEOUT)
+        found = _probe(connection, [interface], BROADCAST, MERGE_TIMEOUT)
         if found is None:
             raise FleetError(f"its radio does not hear {interface}; put the two next to each other")
     if found is None and not _is_up(interface):
         raise FleetError(f"{interface} is down or has no link; check the cable, and run: ip link set {interface} up")
     if found is None:
         raise FleetError(f"it receives nothing from {interface}; give the interface whose cable leads to the device")
-    if _probe(connection, interface, found.mac, PROBE_TIMEOUT) is None:
+    if _probe(connection, [interface], found.mac, PROBE_TIMEOUT) is None:
         raise FleetError(f"its {found.name} receives only broadcasts from {interface}; check the link between the two")
     return found
+
+
+def require_own_link(connection: Connection, remote: DeviceInterface, other_interfaces: Sequence[str]) -> None:
+    """Raise FleetError if the device's end of the link also hears the local interfaces that lead to other devices."""
+    if other_interfaces and _probe(connection, other_interfaces, BROADCAST, ISOLATION_TIME) == remote:
+        raise FleetError(
+            f"its {remote.name} shares a link with another device, so the two would hear each other at any distance; "
+            "connect each device directly to an interface of this machine, without a switch"
+        )
 
 
 def _is_up(interface: str) -> bool:
@@ -61,16 +71,19 @@ def _is_up(interface: str) -> bool:
     return state is not None and state.up
 
 
-def _probe(connection: Connection, interface: str, destination: bytes, timeout: float) -> DeviceInterface | None:
-    """Send probes until the device receives one, or for `timeout` seconds."""
+def _probe(
+    connection: Connection, interfaces: Sequence[str], destination: bytes, timeout: float
+) -> DeviceInterface | None:
+    """Send probes through local interfaces until the device receives one, or for `timeout` seconds."""
     token = os.urandom(8).hex()
     done = threading.Event()
 
     def send() -> None:
         with socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM) as sock:
             while not done.wait(PROBE_INTERVAL):
-                with suppress(OSError):  # the link is down
-                    sock.sendto(token.encode(), (interface, agent.PROBE_TYPE, 0, 0, destination))
+                for interface in interfaces:
+                    with suppress(OSError):  # the link is down
+                        sock.sendto(token.encode(), (interface, agent.PROBE_TYPE, 0, 0, destination))
 
     sender = threading.Thread(target=send)
     sender.start()

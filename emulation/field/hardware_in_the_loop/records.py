@@ -13,8 +13,8 @@ from pathlib import Path
 from roamcast.emulation.field import logs
 from roamcast.emulation.field.clocks.alignment import Clock
 from roamcast.emulation.field.clocks.bounds import IncarnationId
+from roamcast.emulation.field.hardware_in_the_loop.monitor import Sample, node_clock
 from roamcast.emulation.field.logs import NodeLog, Record
-from roamcast.emulation.field.loop.monitor import Sample, node_clock
 from roamcast.emulation.field.span import Span
 from roamcast.emulation.records import AppendOnlyFile
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.emulation.field.loop import behind_a_radio
+from tests.emulation.field.hardware_in_the_loop import behind_a_radio
 from tests.support import guest, runs
 from tests.support.command import here
 from tests.support.machines import loop_bed, radio_testbed, testbed

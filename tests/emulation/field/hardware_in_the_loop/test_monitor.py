@@ -2,7 +2,7 @@
 
 import pytest
 
-from roamcast.emulation.field.loop.monitor import Sample, node_clock
+from roamcast.emulation.field.hardware_in_the_loop.monitor import Sample, node_clock
 
 BEGAN = 500.0  # s on the laptop's clock
 

@@ -28,8 +28,8 @@ from roamcast.emulation.field.fleet.config import Device, Fleet
 from roamcast.emulation.field.fleet.device import agent
 from roamcast.emulation.field.fleet.session import Session
 from roamcast.emulation.field.fleet.ssh import Connection
-from roamcast.emulation.field.loop import checks, link, records
-from roamcast.emulation.field.loop.monitor import Monitor, best_samples
+from roamcast.emulation.field.hardware_in_the_loop import checks, link, records
+from roamcast.emulation.field.hardware_in_the_loop.monitor import Monitor, best_samples
 from roamcast.emulation.realtime.launcher import RealTimeRun
 from roamcast.emulation.rundir import RunDirectory
 from roamcast.emulation.worlds.base import Notify, Refusal, Report, World, WorldError
@@ -42,7 +42,7 @@ T = TypeVar("T")
 RUN_ID = "emulated"  # The devices keep the latest run under this name, which `fleet collect` passes over.
 
 
-class LoopWorld:
+class WorldWithDevices:
     """A `World` that adds the scenario's real devices to the runs of a real-time world."""
 
     def __init__(self, world: World) -> None:
@@ -51,7 +51,9 @@ class LoopWorld:
     def check(self, scenario: Scenario) -> None:
         self._world.check(scenario)
 
-    def prepare(self, scenario: Scenario, movement: Movement, progress: Report | None, notify: Notify) -> LoopRun:
+    def prepare(
+        self, scenario: Scenario, movement: Movement, progress: Report | None, notify: Notify
+    ) -> RunWithDevices:
         schedule = churn(scenario.all_faults(), movement)
         for host in sorted({*schedule.late, *(change.host for change in schedule.host_changes())}):
             if scenario.hosts.ssh_of(host) is not None:
@@ -61,10 +63,10 @@ class LoopWorld:
                 )
         run = self._world.prepare(scenario, movement, progress, notify)
         assert isinstance(run, RealTimeRun)  # a guest refuses real devices
-        return LoopRun(run, scenario, movement, notify)
+        return RunWithDevices(run, scenario, movement, notify)
 
 
-class LoopRun:
+class RunWithDevices:
     """A `Run` that prepares the devices before the emulated hosts start, and collects their records afterwards."""
 
     def __init__(self, run: RealTimeRun, scenario: Scenario, movement: Movement, notify: Notify) -> None:
@@ -73,6 +75,7 @@ class LoopRun:
         self._movement = movement
         self._notify = notify
         self._monitors: dict[Device, Monitor] = {}
+        self._connected_interfaces: list[str] = []  # of this machine, each with a device behind it
         self._began = 0.0  # on the monotonic clock
         self._clocks: dict[IncarnationId, Clock] = {}
         self._activities: list[checks.Activity] = []
@@ -101,7 +104,7 @@ class LoopRun:
             undo.enter_context(session)
             undo.push(partial(self._release, session))
             self._start(session, undo)
-            self._run.lead = start_plan.LEAD
+            self._run.start_delay = start_plan.LEAD
             self._run.on_announcement = partial(self._announce, session)
             try:
                 self._run.run(directory)
@@ -147,6 +150,7 @@ class LoopRun:
         for device in fleet.devices:  # one after the other, because a local radio's commands redirect our output
             self._require(session, partial(self._connect, undo), [device])
         self._require(session, _start_node)
+        self._notify("the devices are ready; their deliveries are counted only after the run")
 
     def _require(self, session: Session, step: Callable[[Connection], T], devices: list[Device] | None = None) -> None:
         """Run a step that must succeed on every device. Raises Refusal, or KeyboardInterrupt after Ctrl-C."""
@@ -184,6 +188,8 @@ class LoopRun:
         local = self._scenario.hosts.interface_of(host)
         assert local is not None
         remote = link.connect(connection, local, undo, self._notify)
+        link.require_own_link(connection, remote, self._connected_interfaces)
+        self._connected_interfaces.append(local)
         self._run.device_macs[host] = remote.mac
         # The smallest subnet with all hosts leaves the device's routes to other addresses in 10.0.0.0/8 intact.
         prefix = 32 - (len(self._movement) + 1).bit_length()
@@ -235,8 +241,9 @@ class LoopRun:
     def _check(self, device: Device, activity: checks.Activity) -> None:
         entries: dict[str, Any] = self._run.manifest_entries()
         port = entries["fidelity"].get("ports", {}).get(str(device.id))
-        if len(activity.stops) > 1:
-            fault = f"its node ended at {activity.stops[0]:.1f} s, and started again; see its `journalctl -t roamcast`"
+        if len(activity.last_records) > 1:
+            ended_at = activity.last_records[0]
+            fault = f"its node ended at {ended_at:.1f} s, and started again; see its `journalctl -t roamcast`"
             self._faults.setdefault(device, fault)
         if port is None or port["down_at"] is not None or port["device"] is None:
             return  # the emulation has reported that
@@ -278,7 +285,11 @@ def _fleet(scenario: Scenario, scratch: Path) -> Fleet:
 
 
 def _start_node(connection: Connection) -> None:
+    """Start a device's node. Raises FleetError if the device's firewall blocks the node."""
     connection.call(agent.start_node, RUN_ID, bundle.commands(connection.device, connection.root))
+    for check in connection.call(agent.doctor):
+        if check["name"] == "firewall" and check["level"] == "problem":
+            raise FleetError(f"firewall: {check['found']}; on the device: {check['fix']}")
 
 
 def _stop_and_download(copies: Path, connection: Connection) -> str | None:

@@ -20,6 +20,6 @@ def with_devices(world: World, scenario: Scenario) -> World:
     """Return a world that also starts the scenario's real devices over SSH, or `world` if there are none."""
     if not any(table.ssh for table in scenario.hosts.each.values()):
         return world
-    from roamcast.emulation.field.loop.world import LoopWorld  # needs Linux
+    from roamcast.emulation.field.hardware_in_the_loop.world import WorldWithDevices  # needs Linux
 
-    return LoopWorld(world)
+    return WorldWithDevices(world)

@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import signal
 import statistics
 import subprocess
@@ -190,11 +191,24 @@ def test_a_device_whose_unicasts_get_lost_invalidates_the_run(bed, tmp_path):
 
 
 @pytest.mark.needs("nft")
-def test_a_firewall_is_named(bed, tmp_path):
-    table = "table inet wall { chain input { type filter hook input priority 0; udp dport 4710 drop; }; }"
+@pytest.mark.parametrize(("hook", "direction"), [("input", "incoming"), ("output", "outgoing")])
+def test_a_firewall_is_named_before_the_run(bed, tmp_path, hook, direction):
+    table = f"table inet wall {{ chain {hook} {{ type filter hook {hook} priority 0; udp dport 4710 drop; }}; }}"
     with changed(bed, f"nft 'add {table}'", "nft delete table inet wall"):
-        reason = fault(start_chain(bed, tmp_path / "run"), tmp_path / "run")
-    assert reason.endswith("through its firewall")
+        line = refusal(start_chain(bed, tmp_path / "run"))
+    assert line.startswith(f"roamcast: {DEVICE}: firewall: this host drops {direction} datagrams")
+    assert leftovers(bed.device) == ""
+
+
+def test_two_devices_on_one_switch_are_refused_but_run_on_cables_of_their_own(bed, tmp_path):
+    with loop_bed.CableBed(tmp_path, 2) as pair:
+        shutil.copytree(bed.folder / "wheelhouse", tmp_path / "wheelhouse")
+        second = ("hosts.2.interface=lab1", "hosts.2.ssh=roam-1.local")
+        pair.join_cables()
+        assert "shares a link with another device" in refusal(start_chain(pair, tmp_path / "run", *second))
+        pair.separate_cables()
+        finish(start_chain(pair, tmp_path / "run", *second), 0)
+        assert_all_events_arrived(tmp_path / "run")
 
 
 def test_a_link_that_fails_while_ssh_works_invalidates_the_run(bed, tmp_path):

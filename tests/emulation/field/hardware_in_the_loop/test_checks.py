@@ -1,6 +1,6 @@
 """A lasting fallback to broadcasts is told apart from the brief ones of a moving network."""
 
-from roamcast.emulation.field.loop.checks import Traffic, fallback_start
+from roamcast.emulation.field.hardware_in_the_loop.checks import Traffic, fallback_start
 
 
 def seconds(copies: list[int], acknowledgements: int = 2) -> list[Traffic]:
