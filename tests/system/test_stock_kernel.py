@@ -12,6 +12,7 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
+import pandas as pd
 import pytest
 
 from roamcast.analysis.io.run import read
@@ -29,8 +30,6 @@ pytestmark = [
     pytest.mark.skipif(platform.machine() != "x86_64", reason="the root is built for this machine's processor"),
 ]
 WORLDS = ["hwsim", "mininet"]
-# Hosts that meet need up to 3 s to become neighbors. With a deadline that short, the phase of their beacons would
-# decide about all events that wait for the contact.
 EIGHT_HOSTS = """
 run = { duration = 32, warm_up = 7, deadline = 5 }
 hosts.count = 8
@@ -101,18 +100,33 @@ def mininet() -> None:
     require_mininet()
 
 
+def delivered_shares(run: Path) -> dict[str, float]:
+    """Return the shares of an analysed run's pairs that do not depend on the phases of the beacons.
+
+    Those phases decide whether an event that waits for a contact meets its deadline. In the simulator alone, they move
+    the delivery ratio of EIGHT_HOSTS by ten points.
+    """
+    pairs = pd.read_parquet(run / "tables/outcomes").query("not local")
+    return {
+        "in time, if connected at the publication": pairs.query("connected")["in_time"].mean(),
+        "by the end of the run": pairs["delivered"].notna().mean(),
+    }
+
+
 def test_eight_moving_hosts_agree_with_sim_and_sudo_leaves_no_file_of_root(world, machine, tmp_path):
     machine.run("cat >eight.toml", EIGHT_HOSTS)
     machine.run(f"sudo ./roamcast run eight.toml --world {world} --no-analysis --out runs/wifi")
     assert machine.run("find . -user root") == ""
     machine.run("./roamcast run eight.toml --no-analysis --out runs/sim")
-    wifi, sim = (analyse_run(read(machine.fetch(f"runs/{name}", tmp_path))) for name in ("wifi", "sim"))
+    folders = [machine.fetch(f"runs/{name}", tmp_path) for name in ("wifi", "sim")]
+    wifi, sim = (analyse_run(read(folder)) for folder in folders)
     machine.run("rm -r runs")
     print({key: (wifi.numbers[key], sim.numbers[key]) for key in ("expected", "ratio", "bound")})
     assert not wifi.run.manifest["fidelity"].get("virtual_time")
     assert wifi.run.manifest["fidelity"]["valid"]
     assert 0.5 < sim.numbers["bound"] < 0.99  # the network splits at times
-    assert wifi.numbers["ratio"] == pytest.approx(sim.numbers["ratio"], abs=0.03)
+    wifi_shares, sim_shares = map(delivered_shares, folders)
+    assert wifi_shares == pytest.approx(sim_shares, abs=0.03)
 
 
 def test_ctrl_c_leaves_no_radio_or_process_and_the_own_connection_stays_up(world, machine, tmp_path):
