@@ -176,7 +176,7 @@ def main() -> None:
     parser = argparse.ArgumentParser()
     parser.add_argument("--write", action="store_true")
     parser.add_argument("--keep", type=Path, metavar="FOLDER", help="keep the results here, and reuse them")
-    parser.add_argument("--draws", type=int, nargs=2, default=(801, 830), metavar=("FIRST", "LAST"))
+    parser.add_argument("--draws", type=int, nargs=2, default=(901, 920), metavar=("FIRST", "LAST"))
     args = parser.parse_args()
     first, last = args.draws
     stamp = measured.stamp(load=False)
