@@ -18,7 +18,7 @@ import zipfile
 from collections.abc import Callable, Iterable
 from concurrent.futures.process import BrokenProcessPool, ProcessPoolExecutor
 from contextlib import chdir
-from functools import cache, lru_cache
+from functools import cache, lru_cache, partial
 from pathlib import Path
 from typing import Any, NamedTuple, TypeVar
 
@@ -133,17 +133,19 @@ def call_on_worker(pickled: bytes, argument: object, archive: _Archive | None) -
     if archive is None:
         return pickle.loads(pickled)(argument, "")
     root = os.path.realpath(SparkFiles.get(archive.name))
+    # Unpickling may load a broken plug-in. Outside the call, that would end the pool's process.
+    call = partial(_call_in_archive, pickled, pickle.dumps(argument), archive, root)
     if not archive.plugin_files:
-        return _call_in_archive(pickled, argument, archive, root)
+        return call()
     try:
-        return _plugin_process(archive, root).submit(_call_in_archive, pickled, argument, archive, root).result()
+        return _plugin_process(archive, root).submit(call).result()
     except BrokenProcessPool:
         os._exit(1)  # so that Spark treats the crash like that of any task
 
 
-def _call_in_archive(pickled: bytes, argument: object, archive: _Archive, root: str) -> Any:
+def _call_in_archive(function: bytes, argument: bytes, archive: _Archive, root: str) -> Any:
     with chdir(root + archive.working_folder):
-        return pickle.loads(pickled)(argument, root)
+        return pickle.loads(function)(pickle.loads(argument), root)
 
 
 @lru_cache(maxsize=1)

@@ -24,5 +24,5 @@ def explain(reasons: Sequence[str], has_real_devices: bool = False) -> str:
         return f"{exceeded[0]}; free some disk space, and repeat the run"
     remedy = "on an idle machine, or with fewer hosts"
     if not has_real_devices:
-        remedy = f"with --virtual-time, {remedy}"
+        remedy = f"with `roamcast run --virtual-time`, {remedy}"
     return f"the machine fell behind ({exceeded[0]}); repeat the run {remedy}"

@@ -80,7 +80,7 @@ def test_quiet_hides_progress_and_verbose_shows_the_stages(name, folder):
     # warnings stay, and nothing else
     assert results["-q"].stderr.splitlines() == warnings
     assert warnings or name not in ("run", "sweep")
-    hints = ("Draw it: ", "Add --full", "roamcast analyse ")  # what to type next
+    hints = ("Draw it: ", "Add --full", "For a paper: ", "roamcast analyse ")  # what to type next
     timed = re.compile(r" in \d+\.\d s|-[qv]\b")
     assert [timed.sub("", line) for line in results["-q"].stdout.splitlines()] == [
         timed.sub("", line) for line in results[""].stdout.splitlines() if not line.startswith(hints)

@@ -73,7 +73,7 @@ def test_a_figure_of_runs_notes_what_it_does_not_show(run, cli):
     with (run / "nodes" / "0.jsonl").open("a") as log:
         log.write("\n")
     text = cli(0, "plot run run --over time --out .")
-    assert "late [invalid-run]" in text
+    assert "late; remove that cause, and repeat the run [invalid-run]" in text
     assert "[changed-files]" in text
     assert "1 seeds each" in text
 

@@ -33,7 +33,7 @@ PARTS = {"strategy": {"coin": {"part": Gossip, "doc": "gossip"}}}
 """,
     # The doomed worker never finishes its run, and the other one waits until that run has begun.
     "plugins/rules/chance.py": """
-import os, pathlib, time
+import os, pathlib, threading
 
 def probability():
     if name := os.environ.get("WORKER"):
@@ -41,7 +41,7 @@ def probability():
         if name == "doomed":
             begun.write_text(str(os.getpid()))
         while name == "doomed" or not begun.exists():
-            time.sleep(0.1)
+            threading.Event().wait(0.1)
     return 0.7
 """,
     "plugins/models.py": """

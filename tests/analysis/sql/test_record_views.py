@@ -101,7 +101,7 @@ def slow_run(tmp_path_factory, spark):
 
 @pytest.mark.expensive
 def test_other_views_follow_a_replaced_view(slow_run, tmp_path):
-    shorter = "SELECT run_id, window_start, window_end, grace, 2 AS deadline FROM measurement"
+    shorter = "SELECT run_id, window_start, window_end, grace, 2 AS deadline, run_end FROM measurement"
     (tmp_path / "measurement.sql").write_text(shorter)
     query = "SELECT expected, ratio FROM delivery_ratio"
     result = here("sql", slow_run, query, "--view", "measurement.sql", "--format", "csv", cwd=tmp_path)

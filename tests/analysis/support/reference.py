@@ -18,7 +18,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.analysis.io.warehouse import RunTables
+from roamcast.analysis.io.warehouse import RunTables, Warehouse
 
 ARCHIVE = Path(__file__).parents[1] / "data" / "reference_runs.tar.xz"
 NAMES = ("churn", "field", "flood", "order", "corrupted", "roaming")
@@ -37,6 +37,6 @@ def assert_reproduced(run: Path, tables: RunTables) -> None:
     outcomes = tables.read("outcomes").sort_by([(key, "ascending") for key in ("event", "node", "client")])
     for column, values in expected["outcomes"].items():
         assert outcomes[column].to_pylist() == values, column
-    [row] = tables.read("runs").to_pylist()
+    [row] = [row for row in Warehouse(tables.root).read("runs").to_pylist() if row["run_id"] == tables.run_id]
     metrics = {key: math.nan if row[key] is None else row[key] for key in expected["metrics"]}
     assert metrics == pytest.approx(expected["metrics"], rel=1e-9, nan_ok=True)

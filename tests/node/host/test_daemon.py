@@ -173,7 +173,7 @@ def test_an_interface_that_goes_down_and_comes_back(three):
     with Client(a.socket) as one, Client(b.socket) as two:
         one.subscribe('kind = "back"')
         assert received(two, one, {"kind": "back"})[1].hops == 1
-    assert "radio: cannot send to 10.77.0." in b.end()
+    assert "radio is down; the node continues and waits for it" in b.end()
     assert re.findall(r"neighbor 2 is (up|down)", a.end())[:3] == ["up", "down", "up"]
 
 

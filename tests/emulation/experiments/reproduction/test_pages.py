@@ -126,7 +126,7 @@ def test_the_readme_names_only_the_three_savings(tmp_path, docs, outcome):
         outcome.findings.judgments.append(Judgment(claim, [Condition("", np.full(3, ours), about(printed, "%"))]))
     pages.write(docs, [outcome])
     [sentence] = block_lines(readme)
-    assert "49, 73 and 80 % less overhead than the naive one" in sentence
+    assert "49, 73 and 80 % less overhead than the naive way" in sentence
     assert "their authors report up to 50, 76 and 78 %" in sentence
 
 
