@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 
 import pandas as pd
 import pytest
@@ -106,6 +107,6 @@ def test_recovered_events_count_as_timely_or_late_deliveries(tmp_path):
     assert pairs.loc["0.1.4", "reason"] == "radio"
     assert "once" in pairs.loc["0.1.4", "detail"]
     assert list(pairs.loc[["0.1.2", "0.1.3"], "recovered"]) == [True, True]
-    assert "2 events were recovered" in render(result)
+    assert re.search(r"Events recovered by gossip\D*2<", render(result))
     assert "<tr><td>h" in render(result).partition("events given")[2].partition("</table>")[0]
     assert "recovered or backfilled" in Summary.of_run(result).table()

@@ -21,7 +21,7 @@ import sys
 from roamcast.analysis.spark import capture_commands
 from roamcast.analysis.spark.session import get_session
 
-print(*commands.frames(sys.argv[2:], lambda _: get_session(cores=1, input_bytes=int(sys.argv[1]))), sep="\\n")
+print(*capture_commands.frames(sys.argv[2:], lambda _: get_session(cores=1, input_bytes=int(sys.argv[1]))), sep="\\n")
 """
 
 
