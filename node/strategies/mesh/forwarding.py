@@ -32,8 +32,11 @@ RECENT_EVENTS: Final = 4096
 MAX_SUBSCRIPTION_BYTES: Final = 8192
 
 
-def is_late(event: Event, now: float, started_at: float) -> bool:
-    """Return whether an event is older than LATE_AFTER, or than the node that has received it. Times are in seconds."""
+def is_late(event: Event, now: float, started_at: float, local: NodeId) -> bool:
+    """Return whether a new event is older than LATE_AFTER, or than the node `local`. Times are in seconds."""
+    # An age omits the wait in queues, but only an earlier incarnation can have published an own event that is new here.
+    if event.message.source == local:
+        return True
     return event.published_at < now - LATE_AFTER or event.published_at <= started_at
 
 
@@ -146,7 +149,7 @@ class MeshForwarding(Strategy):
 
     # ---- receiving
     def _deliver_received(self, event: Event, header: Any) -> None:
-        late = is_late(event, self._env.now(), self.__started_at)
+        late = is_late(event, self._env.now(), self.__started_at, self._local)
         self._deliver_locally(event.message, event.published_at if late else None)
 
     def __received(self, sender: NodeId, envelope: wire.StrategyEvent) -> None:

@@ -109,7 +109,7 @@ class Mpl(MeshForwarding):
         self._transmitter.overheard(tag, sender)
 
     def _deliver_received(self, event: Event, header: Header) -> None:
-        late = header.is_repair or is_late(event, self._env.now(), self._started_at)
+        late = header.is_repair or is_late(event, self._env.now(), self._started_at, self._local)
         self._deliver(event.message, event.published_at if late else None)
 
     def _broadcast(self, events: list[Event], is_repair: bool) -> None:

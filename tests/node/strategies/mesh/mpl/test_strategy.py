@@ -252,6 +252,18 @@ def test_a_repair_that_understates_its_age_is_not_delivered_again_after_a_restar
     network.assert_all_delivered_once()
 
 
+def test_an_own_event_that_a_queue_has_held_across_a_restart_is_not_delivered_again():
+    network = cell(2)
+    network.publish(1, interval=0.1)
+    [stored] = network.brokers[0].store
+    network.crash(1)
+    network.boot(1)
+    network.run(0.3)
+    network.brokers[0].endpoint.broadcast(wire.StrategyEvent(message_codec.encode(Header(False)), 10, stored.event))
+    network.run(1)
+    network.assert_all_delivered_once()
+
+
 def test_a_repair_with_a_forged_payload_is_rejected():
     network = Network(2, **SIGNED)
     network.publish(0, interval=1.0)
