@@ -70,3 +70,16 @@ def test_the_first_stop_travels_only_three_hops(new, searches):
         {1} if new == 3 else set()
     )
     assert last_record(world, "handed_over")["to"] == new
+
+
+def test_each_of_more_handoffs_than_a_broker_has_buffers_brings_the_missed_events(monkeypatch):
+    monkeypatch.setattr("roamcast.node.roaming.handoff.MIN_BUFFERS", 1)
+    world = world_with_device(strategy="shortest_path", delay=0.002, max_devices=1)
+    events = []
+    for new in [2, 0] * 3:
+        world.hear(DEVICE, [])
+        events += published(world, 20)
+        world.run(2)  # or the publisher would send such recent events to the new broker itself
+        world.hear(DEVICE, [new])
+        world.run(8)
+        assert sorted(world.got(DEVICE)) == events

@@ -125,3 +125,22 @@ def test_neighbors_are_contacted_in_random_order():
     host.wait(0.2)
     order = [node for _, node, _ in host.sent]
     assert order != sorted(order)
+
+
+def test_a_carrier_offers_as_many_events_after_many_times_its_store():
+    host = CarrierHost(cache_bytes=65536)
+    offers = []
+    for first in range(0, 80, 20):
+        for number in range(first, first + 20):
+            host.carrier.receive(PEER, wire.Carried(0, 0, event(number, bytes(8000))))
+        offered = []
+        cursor = 0
+        while True:
+            replicas, cursor = host.carrier.next_batch(Peer(3, 1), cursor)
+            if not replicas:
+                break
+            offered += [replica.entry.event.sequence - first for replica in replicas]
+        offers.append(offered)
+    assert 0 < len(offers[0]) < 20
+    assert offers == [offers[0]] * 4
+    assert len(host.carrier._replicas) == len(offers[0])

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -125,3 +126,17 @@ def test_as_many_withdrawn_patterns_are_counted_after_many_times_their_bytes(mon
         published.withdraw(pattern)
     counted = published.count(1, {f"a{number}": 1 for number in range(10, 30)}, [])
     assert {key for key, _ in counted} == {pattern.hash for pattern in patterns[-3:]}
+
+
+@pytest.mark.parametrize("removes_patterns", [False, True])
+def test_a_table_holds_as_many_counters_after_many_times_its_capacity(monkeypatch, removes_patterns):
+    monkeypatch.setattr("roamcast.node.recovery.gossip.counters.MAX_COUNTERS", 8)
+    table = CounterTable(Clock())
+    for epoch in range(4):
+        counters = [(A, publisher, epoch) for publisher in range(12)]
+        for counter in counters:
+            table.update(counter, 1)
+        assert [counter for counter in counters if table.get(counter)] == counters[-8:]
+        assert list(table.of_pattern(A)) == counters[-8:]
+        if removes_patterns:
+            table.remove_pattern(A)

@@ -599,3 +599,16 @@ def test_memory_levels_off_under_forged_tables_and_routed_events():
     world.run(20)
     world.publish(0, wait=1.0)
     assert world.delivered[1] == [0]
+
+
+def test_as_many_events_are_held_after_many_times_the_limit(monkeypatch):
+    monkeypatch.setattr(strategy, "MAX_HELD", 4)
+    world = cut_off()
+    for first in range(0, 30, 10):
+        for _ in range(10):
+            world.publish(0, size=LARGE, wait=0.0)
+        world.link(0, 1)
+        world.run(15)
+        assert sorted(number for number in world.delivered[1] if number >= first) == list(range(first + 6, first + 10))
+        world.unlink(0, 1)
+        world.run(10)
