@@ -5,9 +5,9 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
-from roamcast.emulation.experiments.reproduction import simulators
-from roamcast.emulation.experiments.reproduction.runner import pending_runs
-from roamcast.emulation.experiments.studies import engine, store
+from roamcast.experiments.reproduction import simulators
+from roamcast.experiments.reproduction.runner import pending_runs
+from roamcast.experiments.studies import engine, store
 
 Metrics = dict[str, float]
 

@@ -24,7 +24,7 @@ def is_study(path: Path) -> bool:
 
 def load(path: Path, keep: str = "tables", overrides: Mapping[str, object] = {}) -> Study:
     """Load and validate a study, and print its inputs and its warnings. Raises RoamcastError."""
-    from roamcast.emulation.experiments.studies.study import check, side_effects
+    from roamcast.experiments.studies.study import check, side_effects
     from roamcast.topologies.scenario import study
 
     loaded = study.load(path, overrides)

@@ -36,7 +36,7 @@ IO_MODULES = {
 }
 RECONCILER_VARIANTS = (
     "node/reconcile/*.py",
-    "emulation/experiments/reproduction/**/*.py",
+    "experiments/reproduction/**/*.py",
     "tests/node/reconcile/*.py",
     "tests/node/support/reconcile/faulty_reconcilers.py",
 )

@@ -17,8 +17,8 @@ from typing import NamedTuple
 from benchmarks import measured
 from benchmarks.runs import Metrics, measure_all
 from roamcast import topologies
-from roamcast.emulation.experiments.studies.backends import tables_of
 from roamcast.emulation.workload import validation
+from roamcast.experiments.studies.backends import tables_of
 from tests.support.inputs.drawn_scenarios import Keys, draw
 
 PAGE = measured.ROOT / "docs/results/which-protocol.md"

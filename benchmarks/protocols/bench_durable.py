@@ -15,7 +15,7 @@ from pathlib import Path
 
 from benchmarks import measured
 from roamcast import Client, topologies
-from roamcast.emulation.experiments.studies.backends import measure_scenario
+from roamcast.experiments.studies.backends import measure_scenario
 from tests.node.support.host.loopback_node import Node
 
 PAGE = measured.ROOT / "docs" / "concepts" / "guarantees.md"

@@ -14,7 +14,7 @@ from pathlib import Path
 from benchmarks import measured
 from roamcast.analysis.comparison.confidence import estimate
 from roamcast.analysis.report.text import format_estimate
-from roamcast.emulation.experiments.studies.backends import run_and_analyse
+from roamcast.experiments.studies.backends import run_and_analyse
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs/results/self-stabilizing.md"

@@ -20,7 +20,7 @@ from typing import Any, NamedTuple
 from benchmarks import measured
 from roamcast import mobility, topologies
 from roamcast.cli.arguments import assignments
-from roamcast.emulation.experiments.studies.backends import measure_scenario
+from roamcast.experiments.studies.backends import measure_scenario
 
 PAGE = measured.ROOT / "docs/results/ns2.md"
 SCRIPT = Path(__file__).with_name("aodv.tcl")

@@ -15,7 +15,7 @@ from statistics import mean
 
 from benchmarks import measured
 from roamcast import topologies
-from roamcast.emulation.experiments.studies.backends import measure_scenario
+from roamcast.experiments.studies.backends import measure_scenario
 from roamcast.node import wire
 from tests.node.support.radio_world import RadioWorld
 

@@ -15,8 +15,8 @@ import roamcast
 from benchmarks import measured
 from benchmarks.measured import ROOT
 from roamcast.analysis.report import figures
-from roamcast.emulation.experiments.studies import store
-from roamcast.emulation.experiments.studies.study import SweepResults
+from roamcast.experiments.studies import store
+from roamcast.experiments.studies.study import SweepResults
 
 PAGE = ROOT / "docs/results/worlds.md"
 FIGURE = "figures/studies/worlds.svg"

@@ -15,7 +15,7 @@ from roamcast.cli.errors import FAILED, UserError
 from roamcast.cli.progress import for_runs
 
 if TYPE_CHECKING:
-    from roamcast.emulation.experiments.reproduction.runner import Outcome
+    from roamcast.experiments.reproduction.runner import Outcome
 
 HELP = "repeat a paper's evaluation, or one run of the papers' simulator"
 OVERLAY_HELP = "run the papers' simulator once: a given tree, links replaced on a schedule"
@@ -107,7 +107,7 @@ def run(args: Arguments) -> int:
 
 
 def _run_all(args: Arguments) -> list[Outcome]:
-    from roamcast.emulation.experiments.reproduction import pages
+    from roamcast.experiments.reproduction import pages
 
     if args.pages and not (args.pages / "index.md").is_file():
         raise UserError(f"--pages: {args.pages} has no index.md; give the folder docs/results of a checkout")
@@ -120,8 +120,8 @@ def _run_all(args: Arguments) -> list[Outcome]:
 
 def _run_evaluation(name: str, figures: list[str], out: Path, args: Arguments) -> Outcome:
     from roamcast.cli.compiler import automatic
-    from roamcast.emulation.experiments.reproduction import papers
-    from roamcast.emulation.experiments.reproduction.runner import reproduce
+    from roamcast.experiments.reproduction import papers
+    from roamcast.experiments.reproduction.runner import reproduce
 
     evaluation = papers.load(name).select(figures)
     start = time.monotonic()
@@ -133,7 +133,7 @@ def _run_evaluation(name: str, figures: list[str], out: Path, args: Arguments) -
 
 
 def _print_outcome(outcome: Outcome, seconds: float) -> None:
-    from roamcast.emulation.experiments.studies.store import Miss
+    from roamcast.experiments.studies.store import Miss
 
     reasons = {
         Miss.CORRUPT: "of them because their result was damaged",
@@ -169,7 +169,7 @@ def _add_overlay_arguments(parser: argparse.ArgumentParser) -> None:
 def _describe_defaults() -> str:
     """Return the keys and their defaults, or "" if help is requested before the dependencies are installed."""
     try:
-        from roamcast.emulation.experiments.reproduction.overlay import Parameters
+        from roamcast.experiments.reproduction.overlay import Parameters
     except ModuleNotFoundError:
         return ""
     defaults = ", ".join(f"{key}={str(value).lower()}" for key, value in Parameters().as_dict().items())
@@ -177,8 +177,8 @@ def _describe_defaults() -> str:
 
 
 def _run_overlay(args: Arguments) -> int:
-    from roamcast.emulation.experiments.reproduction import overlay
-    from roamcast.emulation.experiments.reproduction.overlay.network import Storm
+    from roamcast.experiments.reproduction import overlay
+    from roamcast.experiments.reproduction.overlay.network import Storm
 
     try:
         parameters = overlay.Parameters.of(_parse_assignments(args.parameters))
@@ -209,7 +209,7 @@ def _parse_assignments(parameters: list[str]) -> dict[str, object]:
 
 
 def _format_result(result: dict[str, Any]) -> str:
-    from roamcast.emulation.experiments.reproduction.papers import reconfiguration_cost as cost
+    from roamcast.experiments.reproduction.papers import reconfiguration_cost as cost
 
     parameters = result["parameters"]
     changes = result["reconfigurations"]

@@ -209,7 +209,7 @@ def _measure(args: Arguments) -> int:
     from roamcast.analysis.report.setup_labels import setup_labels
     from roamcast.analysis.report.text import Summary, window_label
     from roamcast.diagnostics import Diagnostic
-    from roamcast.emulation.experiments.studies.backends import measure_scenario, warnings
+    from roamcast.experiments.studies.backends import measure_scenario, warnings
 
     scenario = _load(args, args.seed)
     result = measure_scenario(scenario, warnings(scenario))

@@ -99,8 +99,8 @@ def _watch_fleet(path: Path) -> Iterator[LiveMap]:
     """Yield the live map of a fleet, while its devices are polled over SSH and the mesh."""
     from roamcast.analysis.live.fleet import DeviceReport, FleetView
     from roamcast.analysis.live.snapshot import LiveMap
-    from roamcast.emulation.field.fleet import config
-    from roamcast.emulation.field.fleet.status import Monitor, is_stale
+    from roamcast.field.fleet import config
+    from roamcast.field.fleet.status import Monitor, is_stale
 
     fleet = config.load(path)
     monitor = Monitor(fleet)

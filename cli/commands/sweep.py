@@ -15,7 +15,7 @@ from roamcast.cli.errors import FAILED
 from roamcast.cli.progress import for_runs
 
 if TYPE_CHECKING:
-    from roamcast.emulation.experiments.studies.study import SweepResults
+    from roamcast.experiments.studies.study import SweepResults
     from roamcast.topologies.scenario.study import Study
 
 HELP = "run a study: every setting with every seed, into one table and one report"
@@ -98,7 +98,7 @@ def run(args: Arguments) -> int:
 
 def _print_outcome(study: Study, results: SweepResults) -> int:
     from roamcast.analysis.definitions.registry import SAFETY
-    from roamcast.emulation.experiments.studies.study import ineffective_keys
+    from roamcast.experiments.studies.study import ineffective_keys
 
     outcome = results.outcome
     out = results.folder

@@ -1,3 +1,1 @@
-"""Real devices: the collection of their logs into a run directory, their control (fleet/), and their part
-in an emulated run (loop/).
-"""
+"""The emulation that real devices use in a field test. The code that runs such tests is in `roamcast.field`."""

@@ -25,9 +25,9 @@ if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
     from roamcast.analysis import Results
-    from roamcast.emulation.experiments.studies.engine import Progress
-    from roamcast.emulation.experiments.studies.study import SweepResults
     from roamcast.emulation.worlds.base import Notify, Report
+    from roamcast.experiments.studies.engine import Progress
+    from roamcast.experiments.studies.study import SweepResults
 
 FilePath = str | os.PathLike[str]
 MAX_KEPT_SEEDS = 1000  # for `run`, where each seed has a run directory
@@ -167,8 +167,8 @@ def record(
         _refuse_commands(resolved)
     if resolved.run.world != "sim":
         require_linux(f"world {resolved.run.world}")
-        from roamcast.emulation.field.hardware_in_the_loop import with_devices
         from roamcast.emulation.guest.world import choose
+        from roamcast.field.hardware_in_the_loop import with_devices
 
         world = with_devices(choose(resolved.run.world, virtual_time), resolved)
     return runner.run(resolved, None if out is None else Path(out).expanduser(), progress, notify, world)
@@ -211,7 +211,7 @@ def sweep(
         RoamcastError: A world lacks a prerequisite. Nothing was started.
         AnalysisError: Spark failed, or `out` cannot be used. Runs that fail are listed in `Results.failed` instead.
     """
-    from roamcast.emulation.experiments.studies import study as sweeps
+    from roamcast.experiments.studies import study as sweeps
 
     versions.require()
     if not isinstance(study, studies.Study):

@@ -105,7 +105,7 @@ from roamcast import topologies
 from roamcast.analysis.io.comments import table_comments
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.emulation import runner
-from roamcast.emulation.experiments.studies.backends import measure_scenario
+from roamcast.experiments.studies.backends import measure_scenario
 scenario = topologies.load("earlier/run/scenario.toml")
 found = {
     "later": analyse_run(runner.run(scenario, Path("later"))).numbers["repair_joins"],
@@ -339,7 +339,7 @@ SWEEP_KEY = """
 import pathlib
 from roamcast import topologies
 from roamcast.emulation import runner
-from roamcast.emulation.experiments.studies import study
+from roamcast.experiments.studies import study
 from roamcast.node.schema import plugins
 scenario = topologies.load("near.toml", {"run.duration": 2, "run.deadline": 1, "run.grace": 0, "hosts.count": 2})
 for number in "12":

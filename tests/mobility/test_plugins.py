@@ -18,7 +18,7 @@ from roamcast.analysis.io.provenance import provenance
 from roamcast.analysis.io.run import read
 from roamcast.analysis.io.warehouse import input_fingerprint
 from roamcast.emulation import runner
-from roamcast.emulation.experiments.studies import study
+from roamcast.experiments.studies import study
 from roamcast.mobility import plugins
 from roamcast.node.schema import plugins as plugin_loader
 from tests.support.inputs.scenarios import codes

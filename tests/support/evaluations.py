@@ -6,13 +6,13 @@ from dataclasses import replace
 from functools import partial
 from operator import itemgetter
 
-from roamcast.emulation.experiments.reproduction import simulators
-from roamcast.emulation.experiments.reproduction.evaluation import Chart, Claim, Curve, Evaluation, Table
-from roamcast.emulation.experiments.reproduction.papers import dynamic_topology
-from roamcast.emulation.experiments.reproduction.points import mean
-from roamcast.emulation.experiments.reproduction.runs import Runs
-from roamcast.emulation.experiments.reproduction.verdicts import Condition, about, above, below
-from roamcast.emulation.experiments.studies import engine
+from roamcast.experiments.reproduction import simulators
+from roamcast.experiments.reproduction.evaluation import Chart, Claim, Curve, Evaluation, Table
+from roamcast.experiments.reproduction.papers import dynamic_topology
+from roamcast.experiments.reproduction.points import mean
+from roamcast.experiments.reproduction.runs import Runs
+from roamcast.experiments.reproduction.verdicts import Condition, about, above, below
+from roamcast.experiments.studies import engine
 
 SMALL = {"dispatchers": 12, "available": 12, "patterns": 2, "subscribers": 0.5, "seeds": 2}
 

@@ -27,6 +27,8 @@ OTHERS = (
     "node",
     "mobility",
     "emulation",
+    "experiments",
+    "field",
     "topologies",
 )
 

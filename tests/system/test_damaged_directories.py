@@ -13,7 +13,7 @@ from roamcast.analysis.io import study_table
 from roamcast.analysis.live import server
 from roamcast.cli.main import main
 from roamcast.emulation import runner
-from roamcast.emulation.experiments.studies import store
+from roamcast.experiments.studies import store
 
 CHAIN = Path(__file__).resolve().parents[2] / "topologies" / "chain-5.toml"
 

@@ -16,8 +16,8 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.emulation.field.clocks.alignment import DATAGRAMS, MACHINE, REFERENCE
-from roamcast.emulation.field.collect import collect
+from roamcast.field.clocks.alignment import DATAGRAMS, MACHINE, REFERENCE
+from roamcast.field.collect import collect
 from roamcast.node.client import Client
 from roamcast.node.config import NodeConfig
 from roamcast.node.host.recording.logs import rotated_files

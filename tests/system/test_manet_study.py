@@ -8,8 +8,8 @@ from roamcast.analysis.pipeline.streaming import MetricsCollector
 from roamcast.analysis.report import html
 from roamcast.analysis.report.text import Summary
 from roamcast.emulation import runner
-from roamcast.emulation.experiments.studies.backends import measure_scenario
 from roamcast.emulation.observe import observe
+from roamcast.experiments.studies.backends import measure_scenario
 from tests.analysis.support.captures import decode_bytes
 from tests.support import runs
 from tests.support.command import ROOT, here

@@ -48,8 +48,8 @@ def test_files_in_a_sweep_folder_are_not_imported(tmp_path):
     folder.mkdir()
     poisoned(folder, marker := tmp_path / "ran")
     code = (
-        "from pathlib import Path; from roamcast.emulation.experiments.studies import engine, store\n"
-        "from roamcast.emulation.experiments.reproduction import simulators\n"
+        "from pathlib import Path; from roamcast.experiments.studies import engine, store\n"
+        "from roamcast.experiments.reproduction import simulators\n"
         "engine.run_all(simulators.execute, [{'dispatchers': 12, 'available': 12, 'seed': 1}], "
         "lambda given, result: store.write(Path('a.json'), result))"
     )

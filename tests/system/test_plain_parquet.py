@@ -18,7 +18,7 @@ from roamcast import topologies
 from roamcast.analysis.io.schema import RUN_TABLES, TABLES
 from roamcast.analysis.sql.views import CAPTURE_VIEWS, NAMES
 from roamcast.emulation import runner
-from roamcast.emulation.experiments.studies import study
+from roamcast.experiments.studies import study
 from roamcast.topologies.scenario import study as studies
 from tests.support.command import ENVIRONMENT
 from tests.support.command import roamcast as command

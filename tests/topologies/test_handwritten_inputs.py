@@ -9,7 +9,7 @@ import pytest
 
 from roamcast import topologies
 from roamcast.emulation import runner
-from roamcast.emulation.experiments.studies.backends import measure_scenario
+from roamcast.experiments.studies.backends import measure_scenario
 from roamcast.mobility.models import MODELS
 from tests.support.command import here
 from tests.support.inputs.scenarios import SCENARIOS, codes

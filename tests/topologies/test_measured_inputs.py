@@ -6,7 +6,7 @@ import pytest
 
 from roamcast import topologies
 from roamcast.emulation import overview, runner
-from roamcast.emulation.experiments.studies.backends import measure_scenario
+from roamcast.experiments.studies.backends import measure_scenario
 from roamcast.topologies.scenario.errors import ScenarioError
 from roamcast.topologies.scenario.summary import unmeasured_flow_events
 from tests.support.command import here

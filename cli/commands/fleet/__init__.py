@@ -18,10 +18,10 @@ from roamcast.cli.console import hint, info, print_error, warn
 from roamcast.cli.errors import FAILED
 
 if TYPE_CHECKING:
-    from roamcast.emulation.field.fleet.config import Device, Fleet
-    from roamcast.emulation.field.fleet.session import Session
-    from roamcast.emulation.field.fleet.status import DeviceStatus
-    from roamcast.emulation.field.fleet.wheelhouse import Platform
+    from roamcast.field.fleet.config import Device, Fleet
+    from roamcast.field.fleet.session import Session
+    from roamcast.field.fleet.status import DeviceStatus
+    from roamcast.field.fleet.wheelhouse import Platform
 
 HELP = "deploy, start, watch, stop and collect a test on real devices, over SSH"
 VERBS = {
@@ -72,8 +72,8 @@ def run(args: Arguments) -> int:
     path = collect.fleet_file(args) if args.verb == "collect" else args.fleet
     if path is None and args.verb == "collect":
         return collect.from_copies(args)
-    from roamcast.emulation.field.fleet import config, ssh, wheelhouse
-    from roamcast.emulation.field.fleet.session import Session
+    from roamcast.field.fleet import config, ssh, wheelhouse
+    from roamcast.field.fleet.session import Session
 
     if args.verb == "wheels":
         _wheels(args, config.load(path).wheelhouse if path else Path(wheelhouse.FOLDER))
@@ -92,7 +92,7 @@ def run(args: Arguments) -> int:
 
 
 def _wheels(args: Arguments, folder: Path) -> None:
-    from roamcast.emulation.field.fleet.wheelhouse import Platform, wheels
+    from roamcast.field.fleet.wheelhouse import Platform, wheels
 
     for python in args.python or PYTHONS:
         platform = Platform(DEBIAN_ARCHITECTURES.get(args.arch, args.arch), python)
@@ -102,7 +102,7 @@ def _wheels(args: Arguments, folder: Path) -> None:
 
 def _download_wheels(folder: Path, platform: Platform) -> None:
     from roamcast.cli.bootstrap import SetupError, pip
-    from roamcast.emulation.field.fleet import FleetError, wheelhouse
+    from roamcast.field.fleet import FleetError, wheelhouse
 
     requirements = wheelhouse.requirements(platform)
     info(f"downloading the wheels for {platform} ({', '.join(requirements)})...")
@@ -115,7 +115,7 @@ def _download_wheels(folder: Path, platform: Platform) -> None:
 
 
 def _deploy(args: Arguments, session: Session) -> None:
-    from roamcast.emulation.field.fleet import bundle, operations
+    from roamcast.field.fleet import bundle, operations
 
     fleet = session.fleet
     if bundle.prepare_keys(fleet, create=True):
@@ -128,7 +128,7 @@ def _deploy(args: Arguments, session: Session) -> None:
 
 def _start(args: Arguments, session: Session) -> None:
     from roamcast.emulation import runner
-    from roamcast.emulation.field.fleet import bundle, operations
+    from roamcast.field.fleet import bundle, operations
 
     bundle.prepare_keys(session.fleet, create=False)
     for diagnostic in runner.warnings(session.fleet.scenario):
@@ -145,13 +145,13 @@ def _start(args: Arguments, session: Session) -> None:
 
 
 def _stop(args: Arguments, session: Session) -> None:
-    from roamcast.emulation.field.fleet import operations
+    from roamcast.field.fleet import operations
 
     _print_outcomes(operations.stop(session))
 
 
 def _status(args: Arguments, session: Session) -> None:
-    from roamcast.emulation.field.fleet import status
+    from roamcast.field.fleet import status
 
     statuses = status.query_all(session)
     if args.json:

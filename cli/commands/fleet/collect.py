@@ -14,8 +14,8 @@ from roamcast.cli.console import hint, info
 from roamcast.cli.errors import INVALID, UserError
 
 if TYPE_CHECKING:
-    from roamcast.emulation.field.collect import CollectResult
-    from roamcast.emulation.field.fleet.session import Session
+    from roamcast.field.collect import CollectResult
+    from roamcast.field.fleet.session import Session
 
 
 class Arguments(argparse.Namespace):
@@ -113,8 +113,8 @@ def fleet_file(args: Arguments) -> Path | None:
 
 def from_devices(args: Arguments, session: Session) -> int:
     """Download a run from the devices of a fleet, and return the exit code."""
-    from roamcast.emulation.field.fleet import download
     from roamcast.emulation.records import DiskFull
+    from roamcast.field.fleet import download
 
     info("collecting...")
     if not (runs := download.list_runs(session)):
@@ -143,8 +143,8 @@ def from_devices(args: Arguments, session: Session) -> int:
 def from_copies(args: Arguments) -> int:
     """Merge records that the user has copied from the nodes, and return the exit code."""
     from roamcast.cli import scenarios
-    from roamcast.emulation.field.collect import collect
     from roamcast.emulation.records import DiskFull
+    from roamcast.field.collect import collect
     from roamcast.node.host.settings import read
     from roamcast.node.schema.secret import PLACEHOLDER
 

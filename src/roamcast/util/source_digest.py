@@ -7,7 +7,8 @@ from functools import cache
 
 from roamcast import compiled
 
-RESULT_PACKAGES = ("node", "mobility", "topologies", "emulation", "analysis")  # their code determines a run's results
+# The code of these packages determines a run's results.
+RESULT_PACKAGES = ("node", "mobility", "topologies", "emulation", "field", "experiments", "analysis")
 
 
 @cache

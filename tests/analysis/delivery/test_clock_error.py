@@ -11,7 +11,7 @@ import pytest
 from roamcast.analysis.io.run import MeasurementConfig
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report.html import render
-from roamcast.emulation.field.collect import collect
+from roamcast.field.collect import collect
 from roamcast.node.config import NodeConfig
 from tests.support.inputs.field_logs import HASH, WALK, WANTED, record, write
 

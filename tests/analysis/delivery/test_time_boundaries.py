@@ -7,7 +7,7 @@ import pytest
 from roamcast import topologies
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.emulation import runner
-from roamcast.emulation.experiments.studies.backends import measure_scenario
+from roamcast.experiments.studies.backends import measure_scenario
 
 
 def scenario(**subscription: float) -> topologies.Scenario:

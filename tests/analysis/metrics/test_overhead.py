@@ -13,7 +13,7 @@ from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report.html import render
 from roamcast.analysis.report.text import Summary
 from roamcast.emulation import runner
-from roamcast.emulation.experiments.studies.backends import measure_scenario
+from roamcast.experiments.studies.backends import measure_scenario
 from tests.analysis.support.captures import decode_bytes
 from tests.analysis.support.injections import ROW, burst, scenario
 from tests.analysis.support.rundirs import Log

@@ -6,7 +6,7 @@ import pytest
 
 from roamcast import analysis, topologies
 from roamcast.analysis.pipeline.driver import analyse_run
-from roamcast.emulation.experiments.studies.backends import measure_scenario
+from roamcast.experiments.studies.backends import measure_scenario
 from tests.support.inputs.scenarios import SCENARIOS
 from tests.support.runs import run
 

@@ -7,7 +7,7 @@ from roamcast import topologies
 from roamcast.analysis.definitions.registry import METRICS
 from roamcast.analysis.io.records import table_schema
 from roamcast.analysis.metrics.window import WindowSums
-from roamcast.emulation.experiments.studies.backends import measure_scenario
+from roamcast.experiments.studies.backends import measure_scenario
 
 
 def test_a_traffic_record_counts_with_the_share_of_its_time_in_the_window():

@@ -11,7 +11,7 @@ from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.quality.checks import check_order
 from roamcast.analysis.quality.run_files import check_clocks
 from roamcast.emulation import runner
-from roamcast.emulation.experiments.studies.backends import measure_scenario
+from roamcast.experiments.studies.backends import measure_scenario
 from tests.analysis.support.rundirs import Log
 
 

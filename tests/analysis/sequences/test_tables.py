@@ -14,8 +14,8 @@ from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.sequences.diagram import AFTERMATH
 from roamcast.emulation import runner
 from roamcast.emulation.capture import pcap
-from roamcast.emulation.experiments.studies import backends
 from roamcast.emulation.worlds.sim.world import EPOCH
+from roamcast.experiments.studies import backends
 from tests.analysis.support.simulated import BREAK, handoff, link_break
 from tests.support.command import ROOT
 

@@ -42,7 +42,7 @@ def test_listens_on_loopback_for_a_master_on_loopback():
 def test_a_killed_jvm_ends_a_sweep_with_a_clear_error():
     program = f"""{IMPORT}
 import os
-from roamcast.emulation.experiments.studies.engine import run_all
+from roamcast.experiments.studies.engine import run_all
 
 pid = get_session().sparkContext._gateway.proc.pid
 run_all(lambda params: os.kill(pid, 9), [dict()] * 3, print)

@@ -8,8 +8,8 @@ from dataclasses import replace
 import pytest
 
 from roamcast.cli.commands.reproduce import PAPERS
-from roamcast.emulation.experiments.reproduction import measured, pages, papers
-from roamcast.emulation.experiments.studies import store
+from roamcast.experiments.reproduction import measured, pages, papers
+from roamcast.experiments.studies import store
 from tests.support.command import here
 from tests.support.evaluations import ARITHMETIC, run_arithmetic, run_in_process, tiny
 
@@ -58,7 +58,7 @@ def test_single_run_options_are_used_or_refused(tmp_path, given, said):
 def test_a_message_storm_gives_a_one_line_error(tmp_path, monkeypatch, capsys):
     from roamcast.cli.main import main
 
-    monkeypatch.setattr("roamcast.emulation.experiments.reproduction.overlay.network.MAX_ACTIONS", 200)
+    monkeypatch.setattr("roamcast.experiments.reproduction.overlay.network.MAX_ACTIONS", 200)
     assert main(["reproduce", "overlay", "dispatchers=20", "available=20"]) == 2
     assert "more than 200 actions" in (said := capsys.readouterr().err)
     assert "use a shorter duration" in said

@@ -5,8 +5,8 @@ import tomllib
 import pytest
 
 from roamcast import topologies
-from roamcast.emulation.experiments.studies.backends import measure_scenario
 from roamcast.emulation.radio.medium import propagation_of
+from roamcast.experiments.studies.backends import measure_scenario
 from tests.support.command import here
 from tests.support.inputs.scenarios import SCENARIOS
 

@@ -6,8 +6,8 @@ from collections import Counter
 import pytest
 
 from roamcast import topologies
-from roamcast.emulation.experiments.studies.backends import measure_scenario
 from roamcast.emulation.workload import flows, plan
+from roamcast.experiments.studies.backends import measure_scenario
 from roamcast.topologies.scenario.errors import ScenarioError
 from roamcast.topologies.scenario.schema.workload import Flows
 from tests.support.inputs.scenarios import chain, codes, flow

@@ -5,7 +5,7 @@ import pytest
 
 from roamcast import topologies
 from roamcast.emulation import runner
-from roamcast.emulation.experiments.studies.backends import measure_scenario
+from roamcast.experiments.studies.backends import measure_scenario
 from roamcast.mobility import TraceError
 from roamcast.mobility.geo import Origin
 from roamcast.mobility.obstacles import site

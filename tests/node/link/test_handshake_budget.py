@@ -6,7 +6,7 @@ from itertools import combinations
 
 import pytest
 
-from roamcast.emulation.experiments.studies import backends
+from roamcast.experiments.studies import backends
 from roamcast.node import wire
 from tests.node.support.radio_world import RadioWorld
 

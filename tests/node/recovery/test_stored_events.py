@@ -9,7 +9,7 @@ import pytest
 from roamcast import topologies
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report.html import render
-from roamcast.emulation.experiments.studies.backends import measure_scenario
+from roamcast.experiments.studies.backends import measure_scenario
 from roamcast.node import schema
 from tests.support.inputs.scenarios import SCENARIOS, codes
 from tests.support.runs import LIBRARY, of_kind, run

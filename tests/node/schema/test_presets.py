@@ -9,7 +9,7 @@ import pytest
 import tomli_w
 
 from roamcast import topologies
-from roamcast.emulation.experiments.studies.study import check
+from roamcast.experiments.studies.study import check
 from roamcast.node.config import NodeConfig
 from roamcast.node.host import settings
 from roamcast.node.schema import config

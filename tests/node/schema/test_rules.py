@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from roamcast.emulation.experiments.studies.study import side_effects
+from roamcast.experiments.studies.study import side_effects
 from roamcast.node.config import NodeConfig
 from roamcast.node.host import startup
 from roamcast.node.schema import config

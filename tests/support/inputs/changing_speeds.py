@@ -10,8 +10,8 @@ from typing import Any, NamedTuple
 
 from roamcast import topologies
 from roamcast.analysis.pipeline.streaming import MetricsCollector
-from roamcast.emulation.experiments.studies.backends import tables_of
 from roamcast.emulation.observe import observe
+from roamcast.experiments.studies.backends import tables_of
 
 WALKING = (0.5, 2.0)  # m/s
 DRIVING = (10.0, 30.0)

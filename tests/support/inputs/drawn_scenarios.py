@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 
 import tomli_w
 
-from roamcast.emulation.experiments.studies.backends import tables_of
+from roamcast.experiments.studies.backends import tables_of
 
 Keys = dict[str, Any]  # a scenario or a part of it, by dotted keys
 

@@ -6,8 +6,8 @@ import json
 from collections.abc import Iterator
 from pathlib import Path
 
-from roamcast.emulation.field import logs
-from roamcast.emulation.field.collect import collect
+from roamcast.field import logs
+from roamcast.field.collect import collect
 from roamcast.node import schema
 from roamcast.node.schema import checksum
 

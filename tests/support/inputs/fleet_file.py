@@ -1,6 +1,6 @@
 """The field tutorial's fleet file, with an optional edit."""
 
-from roamcast.emulation.field.fleet import config
+from roamcast.field.fleet import config
 from tests.support import pages
 from tests.support.machines import testbed
 

@@ -19,7 +19,7 @@ from pathlib import Path
 
 from roamcast.cli.bootstrap import pip
 from roamcast.cli.commands.fleet import DEBIAN_ARCHITECTURES
-from roamcast.emulation.field.fleet import wheelhouse
+from roamcast.field.fleet import wheelhouse
 from tests.support.machines import debian_root
 from tests.support.machines.mounts import ROOT
 

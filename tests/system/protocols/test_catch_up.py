@@ -9,8 +9,8 @@ import pytest
 from roamcast import Client, topologies
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.emulation import runner
-from roamcast.emulation.experiments.studies.backends import measure_scenario
 from roamcast.emulation.observe import observe
+from roamcast.experiments.studies.backends import measure_scenario
 from roamcast.node.host.recording.journal_replay import replay
 from tests.analysis.support.rundirs import Log
 from tests.node.support.host.loopback_node import nodes

@@ -4,7 +4,7 @@ import pytest
 
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report import html
-from roamcast.emulation.experiments.studies.backends import measure_scenario
+from roamcast.experiments.studies.backends import measure_scenario
 from tests.support import runs
 from tests.support.inputs.scenarios import SCENARIOS, chain
 

@@ -15,7 +15,7 @@ from roamcast.analysis.io.provenance import provenance
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report import html
 from roamcast.emulation import runner
-from roamcast.emulation.experiments.studies import backends
+from roamcast.experiments.studies import backends
 from roamcast.mobility import Trajectory
 from tests.support import netns, runs
 

@@ -7,7 +7,7 @@ import pytest
 
 from roamcast import topologies
 from roamcast.emulation import runner
-from roamcast.emulation.experiments.studies.backends import measure_scenario
+from roamcast.experiments.studies.backends import measure_scenario
 from roamcast.topologies.scenario.summary import derived_values
 from tests.support import runs
 from tests.support.inputs.scenarios import SCENARIOS

@@ -13,9 +13,9 @@ from roamcast.analysis.io import run as analysis_run
 from roamcast.analysis.io.provenance import provenance
 from roamcast.analysis.report.map import background
 from roamcast.emulation import runner
-from roamcast.emulation.experiments.studies import study
-from roamcast.emulation.experiments.studies.backends import measure_scenario
 from roamcast.emulation.realtime import probe
+from roamcast.experiments.studies import study
+from roamcast.experiments.studies.backends import measure_scenario
 from roamcast.mobility import Movement, Trajectory
 from roamcast.mobility.geo import Origin
 from roamcast.topologies.scenario.schema.obstacles import Obstacles

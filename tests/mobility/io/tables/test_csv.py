@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from roamcast import mobility
-from roamcast.emulation.experiments.studies import study
+from roamcast.experiments.studies import study
 from roamcast.mobility import TraceError
 from roamcast.mobility.io.values import iso
 from tests.support.inputs.traces import (

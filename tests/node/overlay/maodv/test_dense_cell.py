@@ -6,7 +6,7 @@ import statistics
 
 import pytest
 
-from roamcast.emulation.experiments.studies.backends import measure_scenario
+from roamcast.experiments.studies.backends import measure_scenario
 from roamcast.node import wire
 from roamcast.node.overlay.maodv.repair import BACKOFF_SLOT, BUSY_BACKOFF, DENSE_CELL, DENSE_CELL_REPLIES, MAX_BACKOFF
 from tests.node.support.intruder import Intruder

@@ -9,7 +9,7 @@ from itertools import combinations, pairwise
 import numpy as np
 import pytest
 
-from roamcast.emulation.experiments.reproduction.thesis.world import World
+from roamcast.experiments.reproduction.thesis.world import World
 from roamcast.node import wire
 from roamcast.node.broker.core import OPTIMIZERS
 from roamcast.node.config import NodeConfig

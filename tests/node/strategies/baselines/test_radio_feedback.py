@@ -5,8 +5,8 @@ import json
 import pytest
 
 from roamcast import topologies
-from roamcast.emulation.experiments.studies.backends import measure_scenario
 from roamcast.emulation.observe import observe
+from roamcast.experiments.studies.backends import measure_scenario
 from roamcast.node.host.recording.journal_replay import replay
 from tests.support import runs
 from tests.support.inputs.scenarios import SCENARIOS

@@ -8,9 +8,9 @@ from itertools import pairwise
 import pytest
 
 from roamcast import topologies
-from roamcast.emulation.experiments.reproduction.thesis import layered
-from roamcast.emulation.experiments.reproduction.thesis.colored_overlay import CLIENT, CURRENT, NEW, Overlay
-from roamcast.emulation.experiments.reproduction.thesis.layered import (
+from roamcast.experiments.reproduction.thesis import layered
+from roamcast.experiments.reproduction.thesis.colored_overlay import CLIENT, CURRENT, NEW, Overlay
+from roamcast.experiments.reproduction.thesis.layered import (
     FILTERS,
     LONGEST,
     SHORTEST,

@@ -7,8 +7,8 @@ from functools import partial
 
 import pytest
 
-from roamcast.emulation.experiments.reproduction.thesis import layered
-from roamcast.emulation.experiments.reproduction.thesis.layered import (
+from roamcast.experiments.reproduction.thesis import layered
+from roamcast.experiments.reproduction.thesis.layered import (
     KINDS,
     LONGEST,
     SHORTEST,

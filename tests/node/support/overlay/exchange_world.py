@@ -10,7 +10,7 @@ import random
 from collections import Counter, deque
 from functools import cached_property, partial
 
-from roamcast.emulation.experiments.reproduction.overlay.scripted_tree import Script, Scripted
+from roamcast.experiments.reproduction.overlay.scripted_tree import Script, Scripted
 from roamcast.node.broker.core import RoutingCore
 from roamcast.node.config import NodeConfig
 from roamcast.node.routing.local_clients import LocalClients

@@ -14,8 +14,8 @@ from collections import Counter, deque
 from functools import cache, partial
 from itertools import count
 
-from roamcast.emulation.experiments.reproduction.overlay.endpoint import NoSourceRouting, OverlayEndpoint
-from roamcast.emulation.experiments.reproduction.overlay.scripted_tree import StaticTree
+from roamcast.experiments.reproduction.overlay.endpoint import NoSourceRouting, OverlayEndpoint
+from roamcast.experiments.reproduction.overlay.scripted_tree import StaticTree
 from roamcast.node import wire
 from roamcast.node.broker.core import RoutingCore
 from roamcast.node.config import NodeConfig

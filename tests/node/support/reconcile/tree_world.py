@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections import deque
 from functools import cached_property, partial
 
-from roamcast.emulation.experiments.reproduction.overlay.scripted_tree import Script, Scripted
+from roamcast.experiments.reproduction.overlay.scripted_tree import Script, Scripted
 from roamcast.node.broker.core import RECONCILERS, RoutingCore
 from roamcast.node.config import NodeConfig
 from roamcast.node.reconcile.strawman import Strawman

@@ -7,7 +7,7 @@ import random
 import pytest
 
 from roamcast import topologies
-from roamcast.emulation.experiments.studies.backends import measure_scenario
+from roamcast.experiments.studies.backends import measure_scenario
 from roamcast.mobility import Movement, Trajectory
 from roamcast.topologies.scenario.inputs.churn import churn
 from roamcast.topologies.scenario.schema.faults import HostFault

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from roamcast import topologies
-from roamcast.emulation.experiments.studies import study
+from roamcast.experiments.studies import study
 from tests.support.command import here
 from tests.support.medium.air import Air
 

@@ -1,0 +1,12 @@
+"""The simulator of the papers' evaluations: dispatchers on a given tree, with links replaced on a schedule.
+
+cugola-frey-murphy-picco-dynamic-topology, section V. FIFO links pass message objects, without a radio or datagrams.
+Routing, reconciliation and forwarding are the node's own code.
+"""
+
+from __future__ import annotations
+
+from roamcast.experiments.reproduction.overlay.parameters import OverlayError, Parameters
+from roamcast.experiments.reproduction.overlay.simulation import run
+
+__all__ = ["OverlayError", "Parameters", "run"]

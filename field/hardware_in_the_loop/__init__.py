@@ -1,0 +1,25 @@
+"""Hardware in the loop: real devices that are hosts of an emulated run, and that the run controls as a fleet.
+
+world     the run's steps on the devices
+link      finds the device's end of the link, and joins radios to one cell
+monitor   keeps the lease on a device, and compares the clocks
+records   brings a device's records into the run's time
+checks    the reasons why a device makes a run invalid
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from roamcast.emulation.worlds.base import World
+    from roamcast.topologies import Scenario
+
+
+def with_devices(world: World, scenario: Scenario) -> World:
+    """Return a world that also starts the scenario's real devices over SSH, or `world` if there are none."""
+    if not any(table.ssh for table in scenario.hosts.each.values()):
+        return world
+    from roamcast.field.hardware_in_the_loop.world import WorldWithDevices  # needs Linux
+
+    return WorldWithDevices(world)

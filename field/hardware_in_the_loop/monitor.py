@@ -1,0 +1,75 @@
+"""Compares a device's clock with this machine's throughout a run. These requests also keep the device's lease."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable
+from itertools import groupby
+from typing import NamedTuple
+
+from roamcast.field.clocks.alignment import MINUTE, Clock
+from roamcast.field.fleet import FleetError
+from roamcast.field.fleet.ssh import Connection
+
+INTERVAL = 3.0  # Seconds between comparisons, which must be well below `agent.LEASE_TIMEOUT`.
+METHOD = "ssh"  # The manifest gives this as the way in which a device's clock was aligned.
+
+
+class Sample(NamedTuple):
+    """One comparison of the two monotonic clocks, in seconds."""
+
+    at: float  # on this machine's clock
+    offset: float  # the device's clock minus this machine's
+    error: float
+
+
+class Monitor:
+    """Polls one device in a thread until `close`. `on_loss` is called in that thread if the connection fails."""
+
+    def __init__(self, connection: Connection, on_loss: Callable[[], None]) -> None:
+        self._connection = connection
+        self._on_loss = on_loss
+        self._closed = threading.Event()
+        self.samples = [self._sample()]
+        self.is_lost = False
+        threading.Thread(target=self._poll, daemon=True).start()
+
+    def close(self) -> None:
+        self._closed.set()
+
+    def _sample(self) -> Sample:
+        offset, error = self._connection.clock_offset(time.monotonic)
+        return Sample(time.monotonic(), offset, error)
+
+    def _poll(self) -> None:
+        try:
+            while not self._closed.wait(INTERVAL):
+                self.samples.append(self._sample())
+        except FleetError:
+            self.is_lost = True
+            if not self._closed.is_set():
+                self._on_loss()
+
+
+def best_samples(samples: list[Sample]) -> list[Sample]:
+    """Return the most accurate sample of each minute, so that the offset follows the clocks' drift."""
+    minutes = groupby(samples, key=lambda sample: (sample.at - samples[0].at) // MINUTE)
+    return [min(minute, key=lambda sample: sample.error) for _, minute in minutes]
+
+
+def node_clock(samples: list[Sample], node_start: float, began: float) -> Clock:
+    """Return the map from a node's local time to run time.
+
+    `node_start` is the node's time 0 on the device's monotonic clock, and `began` the run's on this machine's.
+    """
+    best = best_samples(samples)
+    at = tuple(sample.at + sample.offset - node_start for sample in best)
+    offsets = tuple(node_start - sample.offset - began for sample in best)
+    clock = Clock(at, offsets, METHOD, max(sample.error for sample in best))
+    # Before the first and after the last of these, only the other samples can show the drift.
+    for sample in samples:
+        deviation = abs(clock.offset(sample.at + sample.offset - node_start) - (node_start - sample.offset - began))
+        if deviation - sample.error > clock.error:
+            clock = clock._replace(error=deviation + sample.error)
+    return clock

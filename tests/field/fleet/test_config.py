@@ -1,0 +1,106 @@
+"""The fleet file, and the files that it produces for a device."""
+
+import tomllib
+
+import pytest
+
+from roamcast import topologies
+from roamcast.field.collect import collect
+from roamcast.field.fleet import bundle, config
+from roamcast.field.fleet.device import agent
+from roamcast.node.host import settings
+from roamcast.topologies import ScenarioError
+from tests.support.inputs.field_logs import node_records, record, with_records, write
+from tests.support.inputs.fleet_file import load
+
+
+def test_a_device_gets_the_preset_and_the_keys_that_override_it(tmp_path):
+    load(tmp_path)
+    path = tmp_path / "fleet.toml"
+    scenario = tmp_path / tomllib.loads(path.read_text())["scenario"]
+    scenario.write_text(scenario.read_text() + '\n[node]\npreset = "published"\ndigest = true\n')
+    fleet = config.load(path)
+    bundle.prepare_keys(fleet, create=True)
+    text = bundle.files(fleet, fleet.devices[0])[agent.NODE_FILE].decode()
+    file = settings.parse(agent.NODE_FILE, tomllib.loads(text))
+    assert (file.config.preset, file.config.digest, file.config.multicast) == ("published", True, False)
+    assert "multicast" not in file.given
+
+
+@pytest.mark.parametrize(
+    ("settings", "is_durable"),
+    [
+        ("", True),
+        ("workload.catch_up = false", False),
+        ('node.preset = "published"', False),
+        ('node.preset = "published"\nworkload.catch_up = true', True),
+    ],
+)
+def test_the_workload_is_durable_by_default_and_each_run_has_its_own_database(tmp_path, settings, is_durable):
+    path = load(tmp_path).path
+    (tmp_path / "walk.toml").write_text(f"run.duration = 60\n{settings}\n")
+    fleet = config.load(path)
+    bundle.prepare_keys(fleet, create=True)
+    files = bundle.files(fleet, fleet.devices[0])
+    assert tomllib.loads(files[agent.SCENARIO].decode())["workload"]["catch_up"] == is_durable
+    assert tomllib.loads(files[agent.NODE_FILE].decode())["state"].startswith(f"{agent.CURRENT_RUN}/")
+
+
+def test_a_device_gets_the_node_settings_of_its_host(tmp_path):
+    fleet = load(tmp_path, "[run]", "hosts.3.node.selfish = true\n[run]")
+    bundle.prepare_keys(fleet, create=True)
+    tables = [tomllib.loads(bundle.setup(fleet, device).settings.decode())["node"] for device in fleet.devices[2:4]]
+    assert [table.get("selfish") for table in tables] == [None, True]
+
+
+def test_a_device_overrides_shared_keys_and_encrypts_by_default(tmp_path):
+    fleet = load(tmp_path, "id = 3,", 'id = 3, user = "ann", gpsd = "phone", radio.addresses = ["10.0.0.3/24"],')
+    assert bundle.prepare_keys(fleet, create=True)
+    assert not bundle.prepare_keys(fleet, create=True)
+    text = bundle.files(fleet, fleet.devices[3])[agent.NODE_FILE].decode()
+    file = settings.parse(agent.NODE_FILE, tomllib.loads(text))
+    assert (file.keys["node"], file.keys["gpsd"], file.config.encryption, file.config.secret) == (3, "phone", True, "")
+    assert (file.network.name, file.network.addresses) == ("walk", ("10.0.0.3/24",))
+    assert [device.ssh_options for device in fleet.devices[2:4]] == [("-l", "pi"), ("-l", "ann")]
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "message"),
+    [
+        ("user =", "usr =", 'did you mean "user"'),
+        ("id = 3,", "", r"devices\[3\].id"),
+        ("user =", 'mqtt = ["#/a"]\nuser =', "mqtt: found '#/a'"),
+        ("channel = 1", "", "radio.channel: not found"),
+        ("user =", "disk = 0\nuser =", "disk: found 0"),
+        ("[run]", "hosts.count = 7\n[run]", "roam-7.local: found the id 7"),
+        ("user =", "desk = true\nuser =", "walk.toml: mobility"),
+        ("'kind =", "'kind ~~", "walk.toml: workload.subscribe"),
+        ('"walk.toml"', '"none.toml"', "none.toml: no such file"),
+    ],
+)
+def test_errors(tmp_path, old, new, message):
+    with pytest.raises(ScenarioError, match=message):
+        load(tmp_path, old, new)
+
+
+def test_a_fleet_file_in_place_of_a_scenario(tmp_path):
+    with pytest.raises(ScenarioError, match="a fleet file; use `roamcast fleet`"):
+        topologies.load(load(tmp_path).path)
+
+
+def test_a_repeated_host_is_left_out(tmp_path):
+    fleet = load(tmp_path, "roam-7", "roam-6")
+    assert len(fleet.devices) == 6
+    assert len(fleet.conflicts) == 1
+    assert "the same host" in fleet.conflicts[0]
+
+
+def test_flooding_keeps_its_beacons(tmp_path):
+    assert load(tmp_path, "[run]", 'node = {strategy = "flood", tree = "none"}\n[run]').scenario.node.force_beacons
+
+
+def test_the_tutorials_replay_broadcasts_like_a_pi(tmp_path):
+    zero, one = (with_records(node_records(n, 1 - n), record(1, n, "contact_up", peer=1 - n)) for n in range(2))
+    collect([write(tmp_path / "logs", n0=zero, n1=one)], tmp_path / "walk", scenario=load(tmp_path).scenario)
+    radio = tomllib.loads((tmp_path / "walk/scenario.toml").read_text())["radio"]
+    assert (radio["standard"], radio["base_rate"]) == ("802.11g", 1e6)

@@ -1,0 +1,56 @@
+"""The workload that a device plays, and its continuation after a reboot."""
+
+import inspect
+import json
+import time
+
+import pytest
+
+from roamcast import Client, topologies
+from roamcast.emulation.workload.plan import all_events
+from roamcast.field.fleet import workload
+from roamcast.field.fleet.device import agent, player
+from tests.support.runs import LIBRARY
+
+
+def test_a_device_publishes_the_events_of_its_simulated_host(tmp_path):
+    scenario = topologies.load(LIBRARY / "park-12.toml", {"node.advertisements": "on", "workload.payload": 9})
+    (tmp_path / "calls").write_bytes(workload.encode(scenario, 3))
+    calls = list(player.read_calls(tmp_path / "calls"))
+    assert [(t, given["attributes"], given["payload"]) for t, method, given in calls if method == "publish"] == [
+        (event.time, event.attributes, 9) for _, host, event in all_events(scenario) if host == 3
+    ]
+    assert {method for _, method, _ in calls} == {"publish", "subscribe", "advertise", "unadvertise"}
+    for _, method, given in calls:
+        inspect.signature(getattr(Client, method)).bind(None, **given)
+
+
+def test_resuming_restores_subscriptions_and_skips_missed_events():
+    a, b = {"filter": "a = 1"}, {"filter": "b = 1"}
+    calls = [(0, "subscribe", a), (1, "subscribe", b), (2, "publish", {}), (3, "unsubscribe", a), (5, "publish", {})]
+    assert [call[0] for call in player.resume(iter(calls), 4)] == [1, 3, 5]
+    assert [call[0] for call in player.resume(iter(calls), 9)] == [1, 3]
+
+
+@pytest.mark.parametrize(
+    ("rebooted", "wall", "expected"),
+    [(False, 900, 500), (True, 400, 400), (True, -3000, 300), (True, 100, 300), (True, 1e7, 300)],
+    ids=["clock stepped", "real-time clock", "clock reset", "clock saved earlier", "clock set by GPS"],
+)
+def test_the_scenario_clock(tmp_path, rebooted, wall, expected):
+    path = tmp_path / "progress.json"
+    boot = "earlier" if rebooted else agent.boot_id()
+    run = {"start": time.time() - wall, "monotonic": time.monotonic() - 500, "boot": boot, "duration": 1800}
+    path.write_text(json.dumps({"time": 300, "boot": "earlier", "monotonic": 0}))
+    clock = player.ScenarioClock(run, path)
+    assert clock.now() == pytest.approx(expected, abs=20)
+    clock.save()
+    restarted = player.ScenarioClock(run | {"start": time.time() - 1000}, path)
+    assert restarted.now() == pytest.approx(expected, abs=20)
+
+
+@pytest.mark.parametrize("catch_up", [False, True])
+def test_a_device_keeps_a_checkpoint_if_the_scenario_says_so(tmp_path, monkeypatch, catch_up):
+    monkeypatch.setattr(agent, "SCENARIO", tmp_path / "scenario.toml")
+    agent.SCENARIO.write_text(topologies.load(LIBRARY / "park-12.toml", {"workload.catch_up": catch_up}).to_toml())
+    assert (player.checkpoint_file() is not None) == catch_up

@@ -1,0 +1,92 @@
+"""Observed contacts, from the node's recorder to the links of a walk."""
+
+from __future__ import annotations
+
+import pytest
+
+from roamcast import topologies
+from roamcast.field.collect import collect
+from roamcast.field.contacts import observe
+from roamcast.field.history import History
+from roamcast.node.config import NodeConfig
+from roamcast.node.schema.record_values import MAX_UNSYNCED_TIME
+from tests.support.inputs import walks
+from tests.support.inputs.field_logs import record
+
+
+def history(node: int, *records: tuple[float, str, dict]) -> History:
+    result = History(node, 0.0, 100.0)
+    for t, kind, fields in records:
+        result.add(record(t, node, kind, **fields))
+    return result
+
+
+def heard(node: int, other: int, first: float, last: float) -> History:
+    down = {"peer": other, "seconds": 2.25}
+    return history(node, (first, "contact_up", {"peer": other}), (last + 2.25, "contact_down", down))
+
+
+def test_contacts_too_brief_for_the_neighbor_table_are_found_within_a_beacon_interval(tmp_path):
+    spans = [(2.0, 8.0), (14.0, 14.7), (20.0, 25.0)]
+    (tmp_path / "a.contacts").write_text("".join(f"0 1 {up} {down}\n" for up, down in spans))
+    scenario = walks.scenario(tmp_path, text='[run]\nduration = 25\n[mobility]\ntrace = "a.contacts"')
+    path = collect([walks.write_logs(scenario, tmp_path / "logs")], tmp_path / "walk").path
+    links = topologies.load(path / "scenario.toml").movement().links
+    assert list(zip(links.up, links.down)) == [pytest.approx(span, abs=0.5) for span in spans]
+
+
+def changes(contacts, *link):
+    """Return the time and the new delivery ratio of each row of a link."""
+    rows = contacts.table.rows.tolist()
+    return [(pytest.approx(t, abs=0.2), ratio) for t, *ends, ratio, _ in rows if tuple(ends) == link]
+
+
+def test_each_direction_has_its_own_contacts():
+    contacts = observe([heard(0, 1, 10, 60), heard(1, 0, 10.4, 30)], NodeConfig(), 100.0)
+    assert changes(contacts, 1, 0) == [(10, 1), (60, 0)]
+    assert changes(contacts, 0, 1) == [(10, 1), (30, 0)]
+
+
+def test_counted_beacons_give_the_delivery_ratio_of_the_time_before_and_the_records_of_the_bound():
+    counts = [(t, "beacons_heard", {"peer": 1, "received": n, "sent": 20}) for t, n in [(20, 18), (30, 18), (40, 8)]]
+    contacts = observe([history(0, (10, "contact_up", {"peer": 1}), *counts), history(1)], NodeConfig(), 100.0)
+    assert changes(contacts, 1, 0) == [(10, 0.9), (30, 0.4)]
+    assert [(round(row["t"]), row["kind"]) for row in contacts.world_records()] == [
+        (10, "radio_up"),
+        (30, "radio_weak"),
+    ]
+
+
+def test_logs_of_emulated_nodes_give_contacts_from_their_neighbor_tables():
+    older = history(0, (11, "neighbor_up", {"neighbor": 1}), (31.5, "neighbor_down", {"neighbor": 1}))
+    contacts = observe([older], NodeConfig(), 100.0)
+    assert changes(contacts, 0, 1) == changes(contacts, 1, 0) == [(10, 1), (30, 0)]
+
+
+def test_the_links_of_roaming_clients_are_unknown():
+    assert observe([heard(0, 1, 10, 60), history(2, (5, "device_attached", {}))], NodeConfig(), 100.0) is None
+
+
+@pytest.mark.parametrize(
+    "heard_by_peer, restart, link",
+    [
+        ((10, 53), None, [(50, 1), (53, 0)]),
+        ((52, 55), None, [(52, 1), (55, 0)]),
+        ((10, 90), None, [(50, 1), (50 + MAX_UNSYNCED_TIME, 0)]),
+        ((10, 90), 54, [(50, 1), (54, 0)]),
+        ((10, 40), None, []),
+        ((80, 90), None, []),
+    ],
+)
+def test_a_node_whose_last_records_a_power_cut_took_is_assumed_to_hear_those_who_heard_it(heard_by_peer, restart, link):
+    incarnations = [History(0, 0.0, 50.0)]
+    if restart:
+        incarnations.append(History(0, restart, 100.0))
+    contacts = observe([*incarnations, heard(1, 0, *heard_by_peer)], NodeConfig(), 100.0)
+    assert changes(contacts, 1, 0) == link
+
+
+def test_a_node_that_stopped_in_order_has_lost_no_records():
+    stopped = History(0, 0.0, 50.0)
+    stopped.add(record(50, 0, "node_stopped"))
+    assert changes(observe([stopped, heard(1, 0, 10, 53)], NodeConfig(), 100.0), 1, 0) == []

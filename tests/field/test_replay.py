@@ -1,0 +1,126 @@
+"""A collected walk in the analysis and back in the simulator."""
+
+from __future__ import annotations
+
+import pytest
+
+from roamcast import topologies
+from roamcast.analysis import load
+from roamcast.analysis.pipeline.driver import analyse_run
+from roamcast.emulation import runner
+from roamcast.emulation.workload.plan import all_events
+from roamcast.field.collect import collect
+from roamcast.node.config import NodeConfig
+from tests.support.guest import require_mininet, roamcast
+from tests.support.inputs import walks
+from tests.support.inputs.field_logs import HASH, WANTED, node_records, record, with_records, write
+
+POWER_CUT = [{"at": 30.0, "host": 2, "action": "crash"}, {"at": 45.0, "host": 2, "action": "start"}]
+
+
+def simulate(scenario, out):
+    return analyse_run(runner.run(scenario, out)).numbers
+
+
+def test_the_scenario_has_the_contacts_outages_and_workload_of_nodes_with_any_ids(tmp_path):
+    other = {"client": "b", "hash": HASH}
+    first = with_records(
+        node_records(3, 17),
+        record(1, 3, "contact_up", peer=17),
+        record(5, 3, "subscribed", filter='kind = "walk"', constraints=WANTED, **other),
+        record(9, 3, "unsubscribed", **other),
+    )
+    second = with_records(node_records(17, 3, until=40)[:-1], record(1, 17, "contact_up", peer=3))
+    logs = write(tmp_path / "logs", n3=first, n17=second)
+    assert collect([logs], tmp_path / "walk", NodeConfig(root=17), names={3: "ann"}).replayable
+
+    scenario = topologies.load(tmp_path / "walk" / "scenario.toml")
+    assert (scenario.run.world, scenario.names, scenario.node.root) == ("sim", ["ann", "17"], 1)
+    rows = [(round(t), *link) for t, *link, _ in scenario.link_table().rows.tolist()]
+    # Node 3 never records the end of its contact, so node 17 may have heard it in the 7 s after its last record.
+    assert rows == [(1, 0, 1, 1), (1, 1, 0, 1), (47, 0, 1, 0)]
+    assert [(fault.host, fault.action, round(fault.at)) for fault in scenario.faults] == [(1, "crash", 40)]
+    assert [(table.hosts, round(table.until)) for table in scenario.workload.subscribe] == [((0,), 75), ((1,), 40)]
+    assert [round(row.time) for row in scenario.logged_publications() if row.host == 1] == list(range(1, 41))
+
+
+def test_a_recorded_subscription_without_events_gets_no_warning(tmp_path):
+    text = walks.PARK + "[[workload.subscribe]]\nfilter = 'unused = 1'"
+    walk = walks.scenario(tmp_path, {"run.duration": 40, "hosts.count": 2, "radio.range": 600}, text)
+    path = collect([walks.write_logs(walk, tmp_path / "logs")], tmp_path / "walk").path
+    assert "unmatched-filter" in {warning.code for warning in runner.warnings(walk)}
+    assert not [w for w in runner.warnings(topologies.load(path / "scenario.toml")) if "subscribe" in w.key]
+
+
+def test_a_host_keeps_its_own_node_settings(tmp_path):
+    walk = walks.scenario(
+        tmp_path, {"run.duration": 12, "hosts.count": 2, "radio.range": 600, "hosts.1.node.selfish": True}
+    )
+    path = collect([walks.write_logs(walk, tmp_path / "logs")], tmp_path / "walk", scenario=walk).path
+    assert topologies.load(path / "scenario.toml").node_overrides == {1: {"selfish": True}}
+
+
+def test_publications_keep_their_attributes_sizes_and_options(tmp_path):
+    text = walks.PARK + 'lifetime = 60\nretain = "door"'
+    walk = walks.scenario(tmp_path, {"run.duration": 12, "hosts.count": 2, "radio.range": 600}, text)
+    path = collect([walks.write_logs(walk, tmp_path / "logs")], tmp_path / "walk").path
+    planned, replayed = (
+        {(host, round(e.time, 6)): (e.attributes, len(e.payload), e.options) for _, host, e in all_events(scenario)}
+        for scenario in (walk, topologies.load(path / "scenario.toml"))
+    )
+    assert len(planned) == 12
+    assert replayed == planned
+
+
+@pytest.mark.expensive
+def test_a_walk_and_its_replays_agree_with_the_ground_truth(tmp_path):
+    settings = {"faults": POWER_CUT, "node.secret": "emulated"}
+    scenario = walks.scenario(tmp_path, settings)
+    path = collect([walks.write_logs(scenario, tmp_path / "logs")], tmp_path / "walk", scenario=scenario).path
+    truth = simulate(scenario, tmp_path / "truth")
+    walk = analyse_run(path, report=True).numbers
+    assert truth["bound"] < 0.9
+    assert walk["bound"] == pytest.approx(truth["bound"], abs=0.02)
+    assert walk["lost_partitioned"] == pytest.approx(truth["lost_partitioned"], rel=0.1)
+    assert "bound from observed contacts" in (report := (path / "report.html").read_text())
+    assert "Recovered events" in report
+    assert "Gossip rounds" not in report
+
+    replay = topologies.load(path / "scenario.toml")
+    assert {row.payload for row in replay.logged_publications()} == {40}
+    replayed = simulate(replay, tmp_path / "replay")
+    assert replayed["expected"] == walk["expected"]
+    assert replayed["ratio"] == pytest.approx(walk["ratio"], abs=0.03)
+    comparison = load([path, tmp_path / "replay"]).compare()
+    assert list(comparison.comparisons[0].settings) == ["run.world"]
+    assert "observed" in str(comparison)  # the heading of the bound
+    assert "physical" not in str(comparison)
+
+    flood = {"node.strategy": "flood", "node.tree": "none"}
+    predicted = simulate(topologies.load(path / "scenario.toml", flood), tmp_path / "predicted")
+    actual = simulate(walks.scenario(tmp_path, settings | flood), tmp_path / "actual")
+    assert predicted["ratio"] == pytest.approx(actual["ratio"], abs=0.03)
+
+
+@pytest.mark.expensive
+def test_a_relay_whose_log_is_missing_stays_in_the_bound_and_the_replay(tmp_path):
+    text = "[run]\nduration = 30\n[mobility]\npositions = [[0, 0], [200, 0], [100, 0]]\n[workload]\nkinds = 2"
+    logs = walks.write_logs(walks.scenario(tmp_path, text=text), tmp_path / "logs")
+    (logs / "2.jsonl").unlink()
+    path = collect([logs], tmp_path / "walk", NodeConfig()).path
+    assert analyse_run(path, report=True).numbers["bound"] == 1
+    assert simulate(topologies.load(path / "scenario.toml"), tmp_path / "replay")["ratio"] == 1
+
+
+@pytest.mark.wifi
+def test_a_walk_on_fading_radios_replays_in_mininet(tmp_path):
+    require_mininet()
+    scenario = walks.scenario(tmp_path, {"hosts.count": 8, "radio": {"model": "log_distance", "range": 150}})
+    path = collect([walks.write_logs(scenario, tmp_path / "logs")], tmp_path / "walk", scenario=scenario).path
+    options = "--world=mininet", "--virtual-time", "--no-analysis", "--out=replay"
+    done = roamcast(tmp_path, "run", path / "scenario.toml", *options)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert "the weaker one, and delivery ratios are rounded" in done.stdout
+    walk, replay = analyse_run(path).numbers, analyse_run(tmp_path / "replay").numbers
+    assert replay["expected"] == walk["expected"]
+    assert replay["ratio"] == pytest.approx(walk["ratio"], abs=0.05)  # the weaker direction costs a little
