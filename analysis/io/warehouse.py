@@ -31,6 +31,7 @@ from roamcast.analysis.io.comments import store_comments, table_comments
 from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path, remove_tree, write_atomic
 from roamcast.analysis.io.schema import TABLES, arrow_schema
 from roamcast.analysis.io.study_table import RUN_DIRECTORIES, STUDY_FILE
+from roamcast.migrations import tables as migrations
 from roamcast.node import schema as node_schema
 from roamcast.node.schema import plugins
 from roamcast.util.metric_plugins import METRIC_PLUGINS
@@ -40,7 +41,7 @@ if TYPE_CHECKING:
 
     from roamcast.analysis.io.run import Run
 
-SCHEMA_VERSION = 21  # increment when a table or a counting rule changes, so that stored runs are analysed again
+SCHEMA_VERSION = migrations.TABLES.version
 BATCH_ROWS = 50_000
 COMMITS = "_commits"
 ALL_RUNS_FILE = "all.parquet"
