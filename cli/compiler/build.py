@@ -20,11 +20,14 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from roamcast import compiled
+from roamcast.cli.compiler import rules
 from roamcast.cli.compiler.dependencies import import_closure
 from roamcast.cli.console import info
 
 MODULE_LIST = "cli/compiler/modules.toml"
 SETUP_SCRIPT = "cli/compiler/mypyc_setup.py"
+MYPY_PLUGIN = "cli/compiler/float_sums.py"
+NODE_USERS = ("cli", "emulation", "experiments", "field", "node")  # the packages that may extend a compiled class
 
 
 class BuildError(Exception):
@@ -57,6 +60,7 @@ def build() -> None:
             shutil.rmtree(leftover, ignore_errors=True)
         scratch = _beside_build(f"partial-{os.getpid()}")  # a killed build's compiler may still be writing
         try:
+            check_rules()
             result = _compile(scratch)
             _verify(result)
             if compiled.BUILD.exists():
@@ -70,6 +74,15 @@ def build() -> None:
             raise
         finally:
             shutil.rmtree(scratch, ignore_errors=True)
+
+
+def check_rules() -> None:
+    """Raise BuildError, with a line for each place, if the sources break a rule for compiled modules."""
+    others = [file for package in NODE_USERS for file in (compiled.SOURCES / package).rglob("[!.]*.py")]
+    with _reporting_syntax():
+        violations = rules.violations(compiled.SOURCES, compiled_files(), others)
+    if violations:
+        raise BuildError("\n".join(violations))
 
 
 def log_file() -> Path:
@@ -103,11 +116,17 @@ def compiled_files() -> list[Path]:
 
 def source_files() -> list[Path]:
     """Return all files that a build depends on. Raises BuildError if one has a syntax error."""
-    try:
+    with _reporting_syntax():
         imported = import_closure(compiled.SOURCES, compiled_files())
+    return [compiled.SOURCES / MODULE_LIST, compiled.SOURCES / SETUP_SCRIPT, compiled.SOURCES / MYPY_PLUGIN, *imported]
+
+
+@contextmanager
+def _reporting_syntax() -> Iterator[None]:
+    try:
+        yield
     except SyntaxError as error:
         raise BuildError(f"{error.filename}:{error.lineno}: {error.msg}") from None
-    return [compiled.SOURCES / MODULE_LIST, compiled.SOURCES / SETUP_SCRIPT, *imported]
 
 
 def _beside_build(suffix: str) -> Path:
@@ -140,6 +159,7 @@ def _compile(scratch: Path) -> Path:
         copies.append(Path(shutil.copy(source, copy)))
     for folder in (package, *package.rglob("*/")):
         (folder / "__init__.py").touch()
+    (scratch / "mypy.ini").write_text(f"[mypy]\nplugins = roamcast/{MYPY_PLUGIN}\n")
     result = scratch / "result"
     modules = [f"roamcast/{file.relative_to(compiled.SOURCES)}" for file in compiled_files()]
     _python(package / SETUP_SCRIPT, result, *modules, cwd=scratch)

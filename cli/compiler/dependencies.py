@@ -31,10 +31,11 @@ def _imported_files(root: Path, path: Path) -> Iterator[Path]:
     for statement in ast.walk(ast.parse(path.read_bytes(), path)):
         if isinstance(statement, ast.ImportFrom) and (statement.module or "").startswith("roamcast."):
             for alias in statement.names:  # a submodule, or else a name in the module
-                if file := _file_of(root, f"{statement.module}.{alias.name}") or _file_of(root, f"{statement.module}"):
+                if file := file_of(root, f"{statement.module}.{alias.name}") or file_of(root, f"{statement.module}"):
                     yield file
 
 
-def _file_of(root: Path, module: str) -> Path | None:
+def file_of(root: Path, module: str) -> Path | None:
+    """Return the file of a module of Roamcast, if there is such a module."""
     base = root.joinpath(*module.split(".")[1:])
     return next((file for file in (base.with_suffix(".py"), base / "__init__.py") if file.is_file()), None)

@@ -7,7 +7,7 @@ from mypyc.build import mypycify
 from setuptools import setup  # type: ignore[import-untyped]
 
 # Third-party types are ignored, so that the result does not depend on the installed extras.
-MYPY_OPTIONS = ["--no-site-packages", "--ignore-missing-imports", "--follow-imports=silent", "--config-file="]
+MYPY_OPTIONS = ["--no-site-packages", "--ignore-missing-imports", "--follow-imports=silent", "--config-file=mypy.ini"]
 C_FLAGS = [
     "-ffp-contract=off",  # a fused multiply-add rounds differently from Python
     "-fno-plt",  # shortens each call into the interpreter

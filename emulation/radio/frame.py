@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import ClassVar
 
 from roamcast.node.mypyc import mypyc_attr
 
@@ -25,7 +26,7 @@ class Frame:
         "sender",
         "tries",
     )
-    defers = False  # whether it backs off even on an idle channel
+    defers: ClassVar[bool] = False  # whether it backs off even on an idle channel
 
     def __init__(self, sender: int, destination: int | None, payload: bytes) -> None:
         self.sender = sender

@@ -8,6 +8,7 @@ from collections.abc import Callable
 from functools import partial
 from itertools import islice
 from time import monotonic
+from traceback import format_exception
 from typing import TYPE_CHECKING, Any, Protocol, cast
 
 from roamcast.node import wire
@@ -17,6 +18,7 @@ from roamcast.node.filters.language import Attributes, check_attributes
 from roamcast.node.filters.location.attributes import destination_attributes, parse_point, restrict, split_location
 from roamcast.node.filters.location.geometry import Position
 from roamcast.node.filters.nested import flatten, unflatten
+from roamcast.node.host import print_status
 from roamcast.node.host.control import protocol
 from roamcast.node.host.control.protocol import MAX_LINE_BYTES, PROTOCOL, encode
 from roamcast.node.host.reactor import READ, TIME_SLICE, WRITE, CallbackGroup
@@ -45,7 +47,7 @@ BATCH_BYTES = 65536  # read or written at a time
 MAX_ERROR_LENGTH = 1000  # characters; an error quotes the request, which escapes can make five times as long
 UNSUBSCRIBE_BATCH = 16
 SETTLE_POLL = 0.02  # s
-LINGER = 1.0  # s for which a program may still read after it has sent an overlong line
+LINGER = 1.0  # s for which a program may still read why its connection ends
 
 
 class Server(Protocol):
@@ -165,9 +167,7 @@ class Connection:
         self._partial = lines.pop()
         self._requests.extend(lines)
         if len(self._partial) > MAX_LINE_BYTES:
-            self._refuse(f"found a line of more than {MAX_LINE_BYTES} bytes; send shorter lines (the connection ends)")
-            self._at_eof = self._closing = True
-            self._callbacks.call_at(monotonic() + LINGER, self._end)
+            self._hang_up(f"found a line of more than {MAX_LINE_BYTES} bytes; send shorter lines")
 
     def _handle(self, raw: bytes) -> None:
         self._reply_pending = True
@@ -186,8 +186,27 @@ class Connection:
                 self._reply(self._execute(request))
         except StorageUnavailableError as error:
             self._reply({"ok": False, "error": str(error), "retry": True})
-        except (protocol.ProtocolError, RequestError, FilterError) as error:
-            self._refuse(_abridged(str(error)))
+        except (protocol.ProtocolError, RequestError, FilterError) as refusal:
+            self._refuse(_abridged(str(refusal)))
+        except Exception as fault:
+            self._fail(fault)
+
+    def _fail(self, fault: Exception) -> None:
+        """End this connection after a bug in the node or a plug-in, which must not stop the other programs.
+
+        The request is refused first, or the program would repeat it on each new connection.
+        """
+        if self._control.limiter.should_log(("request_failed", type(fault))):
+            trace = "".join(format_exception(fault)).rstrip()
+            print_status(f"a request of client {self._name} failed unexpectedly, so its connection ends\n{trace}")
+        self._requests.clear()
+        self._hang_up(f"the node failed on this request ({_abridged(repr(fault))}); its log has the details")
+
+    def _hang_up(self, error: str) -> None:
+        """Refuse the current request, and end the connection once the program has had time to read why."""
+        self._refuse(f"{error} (the connection ends)")
+        self._at_eof = self._closing = True
+        self._callbacks.call_at(monotonic() + LINGER, self._end)
 
     def _reply(self, fields: dict[str, Any]) -> None:
         self._is_first_request = False

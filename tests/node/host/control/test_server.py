@@ -249,3 +249,34 @@ async def test_a_program_that_has_caught_up_loses_as_few_events_of_the_next_burs
                     await client.status()
             nursery.cancel_scope.cancel()
     assert losses == [10] * 4
+
+
+@trio_test()
+async def test_an_unexpected_error_in_a_request_ends_only_that_connection(tmp_path, capsys):
+    path = tmp_path / "node.sock"
+    broker = World(1, devices=0).sim.brokers[0]
+    broker.attach("buggy", lambda event: 1 / 0)
+    broker.subscribe("buggy", "number exists")
+
+    async def replies() -> list[dict]:
+        with trio.socket.socket(socket.AF_UNIX) as program:
+            await program.connect(str(path))
+            stream = trio.SocketStream(program)
+            await stream.send_all(protocol.encode({"do": "subscribe", "filter": "unused exists"}) + publications(2))
+            return [json.loads(line) for line in b"".join([data async for data in stream]).splitlines()[1:]]
+
+    with closing(ControlServer(path, broker, lambda: None)) as control, trio.fail_after(60):
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(control.serve)
+            async with AsyncClient(path, reconnect=False) as bystander:
+                await bystander.subscribe(WANTED)
+                for _ in range(2):
+                    subscribed, failed = await replies()
+                    assert (subscribed["ok"], failed["ok"]) == (True, False)
+                    assert "ZeroDivisionError" in failed["error"]
+                    assert len(control.connections) == 1
+                    assert not broker.routing.table.match({"unused": 1})[1]
+                    published = await bystander.publish({"kind": "a"}, synced=False)
+                    assert (await bystander.receive()).id == published
+            nursery.cancel_scope.cancel()
+    assert capsys.readouterr().err.count("Traceback") == 1
