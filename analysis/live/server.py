@@ -25,6 +25,8 @@ from roamcast.analysis.report.page import render_page
 
 HOST = "127.0.0.1"
 _REPORT = "report.html"
+# A report's file cannot know where it is served, so the server adds the link to the start page.
+_LINK_BACK = '<header><a id="back" href="/">← all runs</a>'.encode()
 _HEADERS = {
     "Content-Type": "text/html; charset=utf-8",
     # A report is self-contained, so it may neither load nor send anything.
@@ -67,7 +69,7 @@ class StudyEntry(NamedTuple):
 
 
 class ReportServer(ThreadingTCPServer):
-    """Serves a folder of runs, a run in progress or a live map on loopback. Raises AnalysisError.
+    """Serves a run, a study, a folder of these, or a live map on loopback. Raises AnalysisError.
 
     Port 0 selects a free port. HTTPServer is not the base class, because it makes a DNS query when it starts.
     """
@@ -123,16 +125,16 @@ class _Handler(BaseHTTPRequestHandler):
         run, _, page = path[1:].rpartition("/")
         if page in (_LIVE_PAGE, _LIVE_DATA) and run in find_runs(folder):
             self._serve_live(_live_map(folder / run, (folder / run / "scenario.toml").stat().st_mtime_ns), page)
-        elif path == "/" and _is_finished_study(folder, folder):
+        elif path in ("/", f"/{_REPORT}") and _has_own_report(folder):
             self._send((folder / _REPORT).read_bytes())
         elif path == "/":
             studies = [StudyEntry.read(folder, name) for name in find_studies(folder)]
-            html = render_page("runs.html", folder=str(folder), runs=list_runs(folder), studies=studies)
+            html = render_page("runs.html", folder=folder.resolve(), runs=list_runs(folder), studies=studies)
             self._send(html.encode(errors="replace"))
         elif page == _REPORT and run in [*find_runs(folder), *find_studies(folder)]:
             if not _is_servable(folder / path[1:], folder):
                 raise AnalysisError("There is no such report; the list of runs is at /")
-            self._send((folder / path[1:]).read_bytes())
+            self._send((folder / path[1:]).read_bytes().replace(b"<header>", _LINK_BACK, 1))
         else:
             self.send_error(HTTPStatus.NOT_FOUND, explain="There is no such report; the list of runs is at /")
 
@@ -151,14 +153,16 @@ class _Handler(BaseHTTPRequestHandler):
 
 
 def _open(folder: Path) -> Path | LiveMap:
-    """Return a folder of runs, or the live map of a single run in progress."""
+    """Return the folder, or the live map if it is a single run in progress."""
     if not folder.is_dir():
         raise AnalysisError(f"{folder}: no such folder; give the one that contains your runs")
     if not (folder / "scenario.toml").is_file():
         return folder
-    if not is_running(read(folder)):
-        raise AnalysisError(f"{folder}: is a single run; give its parent folder, {folder.absolute().parent}")
-    return follow_run(folder)
+    if is_running(read(folder)):
+        return follow_run(folder)
+    if not _has_own_report(folder):
+        raise AnalysisError(f"{folder}: has no report yet; make it with `roamcast analyse {shlex.quote(str(folder))}`")
+    return folder
 
 
 @lru_cache(maxsize=8)
@@ -186,13 +190,18 @@ def find_studies(folder: Path) -> list[str]:
 
 def describe_content(folder: Path) -> str:
     """Return the kind of a folder's content, as in "3 runs in"."""
-    if _is_finished_study(folder, folder):
+    if _has_own_report(folder):
         return "the report of"
     runs = len(find_runs(folder))
     studies = len(find_studies(folder))
     if not studies:
         return f"{runs} runs in"
     return f"{studies} {'study' if studies == 1 else 'studies'} and {runs} recorded runs in"
+
+
+def _has_own_report(folder: Path) -> bool:
+    """Return whether the folder is itself a run or a study, and has its report."""
+    return ((folder / "scenario.toml").is_file() or is_study(folder)) and _is_servable(folder / _REPORT, folder)
 
 
 def _is_finished_study(path: Path, folder: Path) -> bool:

@@ -40,7 +40,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         type=Path,
         nargs="?",
         metavar="PATH",
-        help="a study, a folder of runs or studies, a run in progress, or a fleet file (default: runs and studies)",
+        help="a run, also in progress, a study, a folder of these, or a fleet file (default: runs and studies)",
     )
     content.add_argument(
         "--notebook",

@@ -40,7 +40,15 @@ def folder(tmp_path):
 
 
 @pytest.fixture
-def get(folder):
+def served(folder, request):
+    """The folder of runs, or the subfolder that the test's parameter names."""
+    (folder / "study").mkdir()
+    (folder / "study/study").write_text("speeds")
+    return folder / getattr(request, "param", "")
+
+
+@pytest.fixture
+def get(served):
     """Return a function that sends a request, and returns the status and the body."""
 
     def request(path: str, method: str = "GET", host: str = "localhost:1234") -> tuple[int, str]:
@@ -50,7 +58,7 @@ def get(folder):
             assert response.status != 200 or "default-src 'none'" in response.headers["Content-Security-Policy"]
             return response.status, response.read().decode()
 
-    with server.ReportServer(folder, 0) as httpd:
+    with server.ReportServer(served, 0) as httpd:
         threading.Thread(target=httpd.serve_forever, args=(0.02,)).start()
         yield request
         httpd.shutdown()
@@ -66,6 +74,19 @@ def test_the_list_links_to_reports(get, folder):
     assert "damaged/scenario.toml" in page
     assert "<b>" not in page
     assert get("/good/report.html", "HEAD") == (200, "")
+
+
+@pytest.mark.parametrize("served", ["good", "study"], indirect=True)
+def test_a_run_or_a_study_is_served_by_itself(get, served):
+    (served / "report.html").write_text("<header>own</header>")
+    assert get("/") == get("/report.html") == (200, "<header>own</header>")
+    assert get("/scenario.toml")[0] == 404
+
+
+def test_a_listed_report_links_back_to_the_list(get, folder):
+    (folder / "good/report.html").write_text("<header>park</header>")
+    [link] = re.findall('<a id="back" href="(.*?)"', get("/good/report.html")[1])
+    assert "<title>Runs in runs · Roamcast</title>" in get(link)[1]
 
 
 @pytest.mark.parametrize("name", ["away", "linked", "../outside", "%2e%2e/outside", "fresh", "good%00", "%ff"])
@@ -110,10 +131,8 @@ def test_errors(tmp_path, folder, capsys):
         capsys.readouterr().err
         == f"roamcast: {tmp_path / 'none'}: no such folder; give the one that contains your runs\n"
     )
-    assert main(["serve", str(folder / "good")]) == 2
-    assert (
-        capsys.readouterr().err == f"roamcast: {folder / 'good'}: is a single run; give its parent folder, {folder}\n"
-    )
+    assert main(["serve", str(folder / "fresh")]) == 2
+    assert f"has no report yet; make it with `roamcast analyse {folder / 'fresh'}`" in capsys.readouterr().err
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]
         assert main(["serve", str(folder), "--port", str(port)]) == 2
