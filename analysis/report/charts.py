@@ -24,6 +24,7 @@ from matplotlib.figure import Figure
 from matplotlib.ticker import MaxNLocator, PercentFormatter
 
 from roamcast.analysis.comparison.confidence import Repetition, estimate
+from roamcast.analysis.definitions.registry import UNITS, Metric
 from roamcast.analysis.report import points
 from roamcast.analysis.report.line_styles import BLACK, LineStyle, distinguish
 from roamcast.analysis.report.text import format_seconds
@@ -243,7 +244,8 @@ def delivery_of_runs(
         _percent_axis(axes)
         _legend(axes)
         data = pd.DataFrame(ratios).sort_index().reset_index(names="published_from_s")
-        return _export(axes, "Delivery ratio by time of publication, for each run", data)
+        description = "Delivery ratio by time of publication, for each run"
+        return _export(axes, description, _with_unit(data, "ratio", UNITS["share"]))
 
 
 def losses_of_runs(runs: Mapping[str, pd.Series]) -> Chart:
@@ -258,7 +260,8 @@ def losses_of_runs(runs: Mapping[str, pd.Series]) -> Chart:
         axes.plot(counts.mean(axis=1).to_numpy(), rows, "|", color=INK, markersize=18, mew=2.5, label="mean")
         axes.set_xlim(left=0)
         _legend(axes)
-        return _export(axes, "Pairs not delivered in time, by reason, for each run", counts.reset_index(names="reason"))
+        data = _with_unit(counts.reset_index(names="reason"), "lost", "pairs")
+        return _export(axes, "Pairs not delivered in time, by reason, for each run", data)
 
 
 def metric_against_key(chart: points.Chart) -> Chart:
@@ -271,14 +274,16 @@ def metric_against_key(chart: points.Chart) -> Chart:
         figures.draw_metric([axes], [chart], styles, figures.Appearance())
         if any(styles):
             _legend(axes)
-        data = chart.points.rename(columns={"x": chart.x})
+        data = _with_unit(chart.points.rename(columns={"x": chart.x}), chart.metric.key, UNITS[chart.metric.form])
         return _export(axes, f"{chart.metric.name} against {chart.xlabel}, for {', '.join(styles) or 'all runs'}", data)
 
 
 def metric_of_runs(
-    name: str, form: str, groups: Mapping[str, Mapping[Repetition, float]], styles: Mapping[str, LineStyle]
+    metric: Metric, groups: Mapping[str, Mapping[Repetition, float]], styles: Mapping[str, LineStyle]
 ) -> Chart:
     """Draw a dot for each repetition, and each group's mean with its 95 % interval, from the values by group."""
+    name = metric.name
+    form = metric.form
     rows = [(group, seed, value) for group, runs in groups.items() for seed, value in runs.items()]
     data = pd.DataFrame(rows, columns=["setting", "repetition", "value"])
     time_unit = (1000, " (ms)") if data["value"].max() < 1 else (1, " (s)")
@@ -292,7 +297,13 @@ def metric_of_runs(
             axes.plot(mean.mean * factor, y + 0.14, "D", color=color)
         axes.set_xmargin(0.1)
         axes.set_xlim(left=max(0, axes.get_xlim()[0]))
-        return _export(axes, f"{name} of each run, and the mean with its 95 % interval", data)
+        description = f"{name} of each run, and the mean with its 95 % interval"
+        return _export(axes, description, _with_unit(data, metric.key, UNITS[form]))
+
+
+def _with_unit(data: pd.DataFrame, metric: str, unit: str) -> pd.DataFrame:
+    """Add the columns that say what the numbers are, because a downloaded file has no heading."""
+    return data.assign(metric=metric, unit=unit)
 
 
 @contextmanager

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import quote
@@ -12,9 +12,10 @@ import pandas as pd
 
 from roamcast.analysis.comparison.groups import RunGroup
 from roamcast.analysis.definitions.reasons import REASONS
-from roamcast.analysis.definitions.registry import BY_KEY, SAFETY, Metric, with_counters
+from roamcast.analysis.definitions.registry import SAFETY, Metric, require_metric, with_counters
 from roamcast.analysis.errors import file_errors
 from roamcast.analysis.io.catalog import RunSummary
+from roamcast.analysis.io.warehouse import REPORT_FILE
 from roamcast.analysis.metrics import aggregate
 from roamcast.analysis.report import charts, line_styles, means
 from roamcast.analysis.report.page import format_cell, render_page
@@ -22,8 +23,11 @@ from roamcast.analysis.report.studies.comparison_table import Cell
 from roamcast.analysis.report.text import Summary, format_estimate
 from roamcast.diagnostics import Diagnostic
 
-LISTED = ("ratio", "bound", "ratio_to_bound", "latency_median", "latency_p95", "hops_mean", "bytes_per_delivery")
-PLOTTED = ("ratio", "latency_median", "bytes_per_delivery", "outage_median")
+LISTED = (
+    *("ratio", "ratio_all", "bound", "ratio_to_bound"),
+    *("latency_median", "latency_p95", "hops_mean", "bytes_per_delivery"),
+)
+PLOTTED = ("ratio", "ratio_all", "latency_median", "bytes_per_delivery", "outage_median")
 Row = Sequence[str | Cell]
 
 
@@ -50,6 +54,7 @@ class Page(NamedTuple):
     figures: list[Figure]
     table: Table
     losses: Table | None = None
+    findings: Sequence[str] = ()
 
 
 def write_runs(summary: Summary, runs: Sequence[RunSummary], failed: Sequence[str], path: Path) -> None:
@@ -68,9 +73,8 @@ def write_runs(summary: Summary, runs: Sequence[RunSummary], failed: Sequence[st
     groups = [RunGroup("", runs)]
     styles = line_styles.of_runs(runs)
     figures = []
-    for metric in map(BY_KEY.__getitem__, PLOTTED):
-        if groups[0].values(metric.key):
-            figures.append(Figure(metric.name.capitalize(), metric.key, metric_by_group(metric, groups, styles)))
+    for metric in shown_metrics(PLOTTED, groups):
+        figures.append(Figure(metric.name.capitalize(), metric.key, metric_by_group(metric, groups, styles)))
     figures += delivery_over_time(groups, styles)
     figures += _losses(runs)
     title, _, subtitle = summary.title.partition(": ")
@@ -81,7 +85,7 @@ def write_page(
     page: Page, groups: Sequence[RunGroup], diagnostics: Sequence[Diagnostic], failed: Sequence[str], path: Path
 ) -> None:
     """Write a page with the warnings and a list of the groups' runs. Raises AnalysisError."""
-    metrics = [BY_KEY[key] for key in LISTED if any(group.values(key) for group in groups)]
+    metrics = shown_metrics(LISTED, groups)
     runs = [
         {
             "name": run.path.name if run.path else run.run_id,
@@ -100,7 +104,7 @@ def write_page(
     text = render_page(
         "combined.html",
         page=page,
-        stem=path.stem,
+        stem=path.resolve().parent.name if path.name == REPORT_FILE else path.stem,
         runs=runs,
         metrics=metrics,
         failed=failed,
@@ -114,10 +118,20 @@ def write_page(
     means.write_text(path, text)
 
 
+def shown_metrics(keys: Iterable[str], groups: Sequence[RunGroup]) -> list[Metric]:
+    """Return the metrics for which a run has a value. `ratio_all` would only repeat `ratio` if no host was down."""
+    known = [key for key in dict.fromkeys(keys) if any(group.values(key) for group in groups)]
+    return [require_metric(key) for key in known if key != "ratio_all" or _has_down_hosts(groups)]
+
+
+def _has_down_hosts(groups: Sequence[RunGroup]) -> bool:
+    return any(run.metrics.get("node_down", 0) > 0 for group in groups for run in group.runs)
+
+
 def metric_by_group(metric: Metric, groups: Sequence[RunGroup], styles: line_styles.RunStyles) -> charts.Chart:
     """Draw a metric with a row for each group."""
     values = {group.label: group.values(metric.key) for group in groups}
-    return charts.metric_of_runs(metric.name, metric.form, values, _group_styles(groups, styles))
+    return charts.metric_of_runs(metric, values, _group_styles(groups, styles))
 
 
 def delivery_over_time(groups: Sequence[RunGroup], styles: line_styles.RunStyles) -> Iterator[Figure]:
@@ -131,7 +145,8 @@ def delivery_over_time(groups: Sequence[RunGroup], styles: line_styles.RunStyles
                 bins.setdefault(group.label, {})[name] = counts
     if bins:
         chart = charts.delivery_of_runs(bins, aggregate.bin_width(window), _group_styles(groups, styles))
-        yield Figure("Delivery over time", "delivery", chart)
+        caption = "The lines leave out subscribers whose host was down." if _has_down_hosts(groups) else ""
+        yield Figure("Delivery over time", "delivery", chart, caption)
 
 
 def _losses(runs: Sequence[RunSummary]) -> Iterator[Figure]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from itertools import islice
 from pathlib import Path
 
 from roamcast.analysis.comparison.compare import Comparison
@@ -15,11 +16,12 @@ from roamcast.analysis.definitions.registry import Metric, require_metric
 from roamcast.analysis.report import charts, line_styles
 from roamcast.analysis.report.page import format_cell
 from roamcast.analysis.report.points import MAX_LINES, Chart, is_ordered
-from roamcast.analysis.report.studies import axes, combined, comparison_table, key_labels
+from roamcast.analysis.report.studies import axes, best_settings, combined, comparison_table, key_labels
 from roamcast.analysis.report.studies.combined import Figure, Row, Table
 from roamcast.diagnostics import Diagnostic
 
-HEADLINE_METRICS = ("ratio", "ratio_to_bound", "latency_mean", "airtime_per_delivery")
+HEADLINE_METRICS = ("ratio", "ratio_all", "ratio_to_bound", "latency_mean", "airtime_per_delivery")
+RANKED_METRICS = ("ratio", "ratio_all", "latency_mean", "airtime_per_delivery")
 # The chart of delivery over time has a line for each run, and is legible with up to this many settings.
 MAX_SETTINGS_OVER_TIME = 3
 # More lines than one figure can hold are divided into figures of this many.
@@ -53,8 +55,17 @@ def write(
         figures=figures,
         table=tests,
         losses=_loss_table(named),
+        findings=_findings(comparisons, named),
     )
     combined.write_page(page, named, diagnostics, failed, path)
+
+
+def _findings(comparisons: Sequence[Comparison], named: Sequence[RunGroup]) -> list[str]:
+    """Return a sentence on the best settings for each headline metric. `named` has the groups of all blocks."""
+    remaining = iter(named)
+    blocks = [list(islice(remaining, len(block))) for block in comparison_table.blocks(comparisons)]
+    metrics = combined.shown_metrics(RANKED_METRICS, named)
+    return [best_settings.describe(metric, blocks) for metric in metrics]
 
 
 def _with_printed_labels(groups: Sequence[RunGroup], runs: Runs) -> list[RunGroup]:
@@ -65,10 +76,8 @@ def _with_printed_labels(groups: Sequence[RunGroup], runs: Runs) -> list[RunGrou
 def _figures(groups: Sequence[RunGroup], runs: Runs, styles: line_styles.RunStyles) -> Iterator[Figure]:
     """Yield each metric against the numeric key with the most values, or else with a row for each setting."""
     differs_in_keys = len(partition(runs, factors(runs))) == len(groups)  # unlike one setting before and after a change
-    for key in dict.fromkeys([*HEADLINE_METRICS, *following_keys(runs)]):
-        if not any(group.values(key) for group in groups):
-            continue
-        metric = require_metric(key)
+    for metric in combined.shown_metrics([*HEADLINE_METRICS, *following_keys(runs)], groups):
+        key = metric.key
         chart = axes.chart_runs(runs, key, None, (), None, styles) if differs_in_keys else None
         if chart is not None and is_ordered(chart.points["x"]):
             for part, suffix in _parts(chart):

@@ -84,6 +84,7 @@ def test_the_charts_match_the_tables(seeds):
     assert drawn(page, "all-ratio")["value"].to_list() == pytest.approx(
         [rows["in_time"].mean() for rows in pairs.values()]
     )
+    assert drawn(page, "all-latency_median")[["metric", "unit"]].values.tolist() == [["latency_median", "s"]] * 2
     losses = drawn(page, "all-losses").set_index("reason")
     for name, rows in pairs.items():
         assert {reason: n for reason, n in losses[name].items() if n} == rows["reason"].value_counts().to_dict()

@@ -26,7 +26,7 @@ def study(uptimes, protocols):
 
 
 def figures(page):
-    found = re.findall(r'<figure data-name="report-([\w-]+)">.*?"application/json">(.*?)</script>', page, re.S)
+    found = re.findall(r'<figure data-name="\w+-([\w-]+)">.*?"application/json">(.*?)</script>', page, re.S)
     return {name: pd.read_csv(io.StringIO(json.loads(text))) for name, text in found}
 
 
@@ -36,11 +36,21 @@ def test_the_report_opens_with_the_metrics_of_its_keys_against_the_swept_key(tmp
     drawn = figures(page)
     assert {"ratio", "normalized_cost", "availability"} <= set(drawn)
     assert list(drawn["ratio"]["churn.uptime"]) == [20, 60, math.inf] * 2
+    assert set(zip(drawn["ratio"]["metric"], drawn["ratio"]["unit"], strict=True)) == {("ratio", "0 to 1")}
+    assert f'<figure data-name="{tmp_path.name}-ratio">' in page
     assert ">no churn</text>" in page
     texts = ("<figure", 'class="numbers"', "the process died", "mind the gap", 'class="losses"', 'id="runs"')
     positions = [page.index(text) for text in texts]
     assert positions == sorted(positions)
     assert "<td>5.0\u00a0%</td>" in page
+
+
+def test_the_report_names_the_best_setting_at_each_point(tmp_path):
+    study([20.0, math.inf], ["timed", "path"]).write_report(tmp_path / "report.html")
+    ratio, *_ = re.findall(
+        "<li>(.*?)</li>", re.search('id="findings">(.*?)</ul>', (tmp_path / "report.html").read_text())[1]
+    )
+    assert re.findall(r"(timed|path)[^;]*\((.*?)\)", ratio) == [("timed", "65.0 %"), ("timed", "90.0 %")]
 
 
 def test_twelve_lines_are_divided_between_two_figures(tmp_path):

@@ -1,0 +1,29 @@
+"""The sentences on a study's best settings."""
+
+from __future__ import annotations
+
+import pytest
+
+from roamcast.analysis.comparison.groups import RunGroup
+from roamcast.analysis.definitions.registry import require_metric
+from roamcast.analysis.report.studies import best_settings
+from tests.analysis.support.summaries import samples
+
+LOW = [0.50, 0.52, 0.51]
+HIGH = [0.90, 0.91, 0.95]
+NOISY = [0.99, 0.80, 0.91]
+
+
+@pytest.mark.parametrize(
+    ("key", "values", "sentence"),
+    [
+        ("ratio", [LOW, HIGH], "Highest packet delivery ratio: b (92.0 %)."),
+        ("latency_mean", [HIGH, LOW], "Lowest mean end-to-end delay: b (510 ms)."),
+        ("ratio", [NOISY, LOW, HIGH], "Highest packet delivery ratio: c (92.0 %), but the runs cannot tell it from a."),
+        ("ratio", [[0.5], [0.9]], "Highest packet delivery ratio: b (90.0 %), but the runs cannot tell it from a."),
+        ("ratio", [LOW, LOW], "Highest packet delivery ratio: all are equal (51.0 %)."),
+    ],
+)
+def test_the_best_setting_is_named_with_those_that_may_be_as_good(key, values, sentence):
+    groups = [RunGroup(label, samples([{key: x} for x in own], {})) for label, own in zip("abc", values)]
+    assert best_settings.describe(require_metric(key), [groups]) == sentence
