@@ -11,7 +11,7 @@ from typing import Any
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from roamcast.analysis.captures.decode import COMMENTS, SCHEMA
+from roamcast.analysis.captures.decode import COMMENTS, SCHEMA, Column
 from roamcast.analysis.captures.files import CaptureSet
 from roamcast.analysis.io.filesystem import remove_tree, write_atomic
 from roamcast.analysis.io.run import Run
@@ -19,6 +19,18 @@ from roamcast.analysis.io.warehouse import RunTables, Warehouse, input_fingerpri
 
 TABLE = "frames"
 MARKER = "_captures.json"  # Parquet readers skip names that start with an underscore
+# The view `frames` adds these. They are not stored, because they depend on the run and on its other captures.
+VIEW_COLUMNS = (
+    Column("t", pa.float64(), "s", "the time in the run, as in the other tables"),
+    Column("host", pa.int64(), "", "the capturing host; null for a sniffer"),
+    Column(
+        "recipient",
+        pa.int64(),
+        "",
+        "the host that has the address in `destination`, or else in `target`; null for a broadcast, and for a host "
+        "that sent no Roamcast datagram",
+    ),
+)
 
 
 def own_tables(captures: CaptureSet) -> RunTables:

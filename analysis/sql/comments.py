@@ -11,7 +11,7 @@ import re
 from pyspark.sql import DataFrame
 from pyspark.sql.types import StructField, StructType
 
-from roamcast.analysis.io.comments import RUN_ID_COMMENT, metric_comment, table_comments
+from roamcast.analysis.io.comments import RUN_ID_COMMENT, format_comment, metric_comment, table_comments
 from roamcast.analysis.sql import VIEWS
 
 _COLUMN_LINE = re.compile(r"^-- (\w+(?:, \w+)*): (.+)$", re.MULTILINE)
@@ -54,6 +54,7 @@ def _declared_comments(name: str, columns: list[str]) -> dict[str, str]:
         return comments
     if name == "frames":
         from roamcast.analysis.captures.decode import COMMENTS  # slow to import
+        from roamcast.analysis.captures.store import VIEW_COLUMNS
 
-        return COMMENTS
+        return COMMENTS | {column.name: format_comment(column.meaning, column.unit) for column in VIEW_COLUMNS}
     return _BUILT_IN_PYTHON.get(name) or table_comments(name, columns)

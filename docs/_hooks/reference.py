@@ -22,6 +22,7 @@ from pydantic import BaseModel
 
 from roamcast import diagnostics, mobility
 from roamcast.analysis.captures import decode as frames
+from roamcast.analysis.captures.store import VIEW_COLUMNS
 from roamcast.analysis.definitions import registry
 from roamcast.analysis.io import schema as columns
 from roamcast.analysis.sql import VIEWS
@@ -364,6 +365,7 @@ def _tables() -> Iterator[str]:
     for name, table in columns.TABLES.items():
         yield from (f"## {name}", _sentence(table.description), _columns(table.columns))
     yield from ("## frames", "One row per packet, written by `roamcast capture ingest`.", _columns(frames.COLUMNS))
+    yield from ("In SQL and in the Python API, `frames` also has these columns.", _columns(VIEW_COLUMNS))
     yield from ("## Views", "`roamcast sql` and the Python API offer these besides the tables.")
     for name, definition in VIEWS.items():
         description, _, query = definition.partition("\n")

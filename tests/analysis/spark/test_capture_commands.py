@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import shutil
 from pathlib import Path
@@ -16,8 +17,10 @@ from roamcast.analysis.captures.pcap import FILE_HEADER
 from roamcast.analysis.io.warehouse import Warehouse
 from roamcast.analysis.spark import capture_commands, capture_tables
 from roamcast.emulation import runner
+from roamcast.emulation.addresses import ipv4
 from tests.analysis.support import captures as build
 from tests.analysis.support.rundirs import Log
+from tests.analysis.support.simulated import link_break
 from tests.support.command import here
 
 CHAIN = Path(topologies.__file__).with_name("chain-5.toml")
@@ -144,6 +147,24 @@ def test_the_airtime_view_equals_the_full_analysis(spark, folder, output):
     for run in RUNS:
         actual = view[view.run_id == ids[run]].drop(columns="run_id").set_index("type")
         pd.testing.assert_frame_equal(actual, output(run, "airtime").set_index("type"), check_like=True)
+
+
+@pytest.mark.expensive
+def test_the_frames_view_has_the_time_of_each_run_and_the_hosts(spark, tmp_path):
+    starts = {"early": 1_000, "late": 1_800_000_000}  # s since 1970
+    for name, start in starts.items():
+        link_break(tmp_path / name)
+        manifest = tmp_path / name / "run/manifest.json"
+        manifest.write_text(json.dumps(json.loads(manifest.read_text()) | {"epoch": start}))
+    view = capture_tables.view(spark, "frames", {name: tmp_path / name / "run" for name in starts})
+    frames = view.select("run_id", "time", "t", "capture", "host", "destination", "broadcast", "recipient").toPandas()
+    assert list(frames["t"]) == pytest.approx(list(frames["time"] / 1e9 - frames["run_id"].map(starts)), abs=1e-5)
+    assert list(frames["host"]) == list(frames["capture"].astype(int))
+    assert frames["recipient"].isna().equals(frames["broadcast"])
+    unicasts = frames[~frames["broadcast"]]
+    assert unicasts["recipient"].nunique() > 2
+    assert [str(ipv4(int(host))) for host in unicasts["recipient"]] == list(unicasts["destination"])
+    assert "Aggregate" not in view.where("t > 1").select("sender")._jdf.queryExecution().optimizedPlan().toString()
 
 
 @pytest.mark.expensive
