@@ -4,26 +4,25 @@ from __future__ import annotations
 
 import argparse
 import json
-import math
 import os
-import shlex
 import sys
-from collections.abc import Iterator
-from contextlib import nullcontext
-from typing import TYPE_CHECKING, TextIO
+import time
+from codecs import BOM_UTF8
+from contextlib import nullcontext, suppress
+from typing import TYPE_CHECKING
 
-from roamcast.cli.console import warn
-from roamcast.cli.errors import UserError
-from roamcast.cli.hosts import add_node_options, control_of, describe_client_error
+from roamcast.cli.attributes import Attributes, parse_attributes, parse_line, warn_about_numeric_text
+from roamcast.cli.console import info, warn
+from roamcast.cli.errors import USAGE_ERROR, UserError
+from roamcast.cli.hosts import add_node_options, control_of, describe_client_error, run_has_ended
 from roamcast.cli.location import LocationArguments, add_location_options, apply_location
 
 if TYPE_CHECKING:
     from roamcast.node.client import Client
 
-MAX_QUOTED = 60  # characters of input in an error message
+RETRY_DELAY = 0.5  # s
+PIPE_BYTES = 1 << 20  # the most that Linux grants by default
 HELP = "publish events through a node"
-
-Attributes = dict[str, object]
 
 
 class Arguments(LocationArguments):
@@ -31,6 +30,7 @@ class Arguments(LocationArguments):
     synced: bool
     advertise: list[str]
     lines: bool
+    reconnect: bool = True
     as_json: bool
     retain: bool
     retain_key: str | None
@@ -78,8 +78,14 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "-l",
         dest="lines",
         action="store_true",
-        help="publish one event per line of standard input, written as attributes or as a JSON object; attributes on "
-        "the command line are added to each event",
+        help="publish one event per line of standard input, written as attributes, as a JSON object, or as a number "
+        "for the attribute `value`; attributes on the command line are added to each event",
+    )
+    parser.add_argument(
+        "--no-reconnect",
+        dest="reconnect",
+        action="store_false",
+        help="with -l, exit if the node is away, instead of waiting",
     )
     parser.add_argument(
         "--json", dest="as_json", action="store_true", help='print {"event": ID, "recorded": true} instead of the id'
@@ -92,7 +98,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.epilog = (
         "Exit codes: 0 published; 2 not published (a bad attribute, an event that is not advertised, or a problem with "
-        "the node). With -l, the first bad line is reported and the exit code is 2."
+        "the node). With -l, each bad line is reported and skipped, and the exit code at the end is 2."
     )
 
 
@@ -102,22 +108,79 @@ def run(args: Arguments) -> int:
     common = parse_attributes(args.attributes)
     if not common and not args.lines:
         raise UserError("found no attribute; give one, such as kind=temp, or -l to read lines")
-    _warn_about_numeric_text(args.attributes)
+    warn_about_numeric_text(args.attributes)
     payload = _read_payload(args)
+    control = control_of(args)
+    waits = args.lines and args.reconnect  # a sensor may start before its node, and outlasts that node's updates
+    if waits:
+        _enlarge_pipe()
     try:
-        with Client(control_of(args)) as client:
+        with Client(control, timeout=None) if waits else Client(control, reconnect=args.reconnect) as client:
             apply_location(client, args)
             _advertise(client, args.advertise)
-            warned = False
-            events = read_events(common, sys.stdin) if args.lines else [common]
-            for attributes in events:
-                _publish(client, attributes, payload, args)
-                if client.congested and not warned:
-                    warn("the node is congested and may drop events; publish more slowly")
-                    warned = True
+            if args.lines:
+                return _publish_lines(client, common, payload, args)
+            _publish(client, common, payload, args)
+            return 0
     except ClientError as error:
         raise UserError(describe_client_error(args, error)) from None
-    return 0
+
+
+def _enlarge_pipe() -> None:
+    """Let the lines wait in the pipe while the node is away. A sensor whose write blocks would miss readings."""
+    import fcntl
+
+    with suppress(OSError, AttributeError):  # not a pipe, or not Linux
+        fcntl.fcntl(sys.stdin, fcntl.F_SETPIPE_SZ, PIPE_BYTES)
+
+
+def _publish_lines(client: Client, common: Attributes, payload: bytes, args: Arguments) -> int:
+    """Publish each good line of standard input, and return the exit code. Raises ClientError."""
+    from roamcast.node.client.errors import RefusedError
+
+    skipped = 0
+    for number, line in enumerate(sys.stdin.buffer, 1):
+        if not line.removeprefix(BOM_UTF8).strip():
+            continue
+        try:
+            _publish_patiently(client, parse_line(line, common), payload, args)
+        except (UserError, RefusedError) as error:
+            skipped += 1
+            info(f"line {number}: {error} (skipped, {skipped:,} in all)")
+    return USAGE_ERROR if skipped else 0
+
+
+def _publish_patiently(client: Client, attributes: Attributes, payload: bytes, args: Arguments) -> None:
+    """Publish an event as soon as the node can take it. Raises ClientError."""
+    from roamcast.node.client.errors import NotStoredError, OutcomeUnknownError
+
+    while True:
+        _wait_for_node(client, args)
+        try:
+            _publish(client, attributes, payload, args)
+            return
+        except OutcomeUnknownError as error:
+            if not args.reconnect:
+                raise
+            info(f"{error}; repeating it, so it may arrive twice")
+        except NotStoredError as error:
+            warn(f"holding lines back: {error}")
+            time.sleep(RETRY_DELAY)
+
+
+def _wait_for_node(client: Client, args: Arguments) -> None:
+    """Return once the client is connected. Raises ClientError if the node cannot return."""
+    from roamcast.node.client import ClientError
+
+    client.receive(0)  # nothing is subscribed, so this only notices the end of the connection
+    if client.connected:
+        return
+    info("the node went away; waiting for it to return")
+    while not client.connected:
+        if run_has_ended(args):
+            raise ClientError(f"{args.live}: the node went away, because the run has ended")
+        client.receive(RETRY_DELAY)
+    info("reconnected to the node")
 
 
 def _read_payload(args: Arguments) -> bytes:
@@ -161,118 +224,5 @@ def _publish(client: Client, attributes: Attributes, payload: bytes, args: Argum
     print(json.dumps({"event": event, "recorded": recorded}) if args.as_json else event, flush=args.lines)
     if not recorded:
         warn("the event is published, but the node could not record it (is its disk full?)")
-
-
-def read_events(common: Attributes, lines: TextIO) -> Iterator[Attributes]:
-    """Yield one event per nonblank line, with the `common` attributes added. Raises UserError with the line number."""
-    from roamcast.node.filters import FilterError, check_attributes
-    from roamcast.node.filters.nested import flatten
-    from roamcast.node.host.control.protocol import ProtocolError, decode_attributes
-
-    try:
-        for number, line in enumerate(lines, 1):
-            line = line.removeprefix("\ufeff")  # a byte order mark is not part of the first name
-            if not line.strip():
-                continue
-            try:
-                is_json = line.lstrip().startswith(("{", "["))
-                attributes = _parse_json(line) if is_json else _parse_words(line)
-                if duplicates := common.keys() & attributes.keys():
-                    raise UserError(f"{min(duplicates)}: given twice; an event has one value per name")
-                check_attributes(flatten(decode_attributes(common | attributes)))
-            except (UserError, FilterError, ProtocolError) as error:
-                raise UserError(f"line {number}: {error}; the lines before it are published") from None
-            yield common | attributes
-    except UnicodeDecodeError:
-        raise UserError("standard input: found a line that is not UTF-8; give text") from None
-
-
-def _parse_words(line: str) -> Attributes:
-    try:
-        attributes = parse_attributes(words := shlex.split(line))
-    except ValueError as error:
-        raise UserError(f"{_shorten(line.strip())}: {str(error).lower()}; close the quotes") from None
-    _warn_about_numeric_text(words)
-    return attributes
-
-
-def _warn_about_numeric_text(words: list[str]) -> None:
-    for name, _, value in (word.partition("=") for word in words):
-        if not name.endswith(":") and _is_number_or_bool(value):
-            warn(f"{name} is text, which no filter on a number or boolean matches; write {name}:=VALUE for those")
-
-
-def _parse_json(line: str) -> Attributes:
-    from roamcast.node.schema.strict_parsing import DuplicateKeyError, unique_keys
-
-    try:
-        attributes = json.loads(
-            line, parse_float=lambda number: _parse_float(line.strip(), number), object_pairs_hook=unique_keys
-        )
-    except DuplicateKeyError:
-        raise UserError(f"{_shorten(line.strip())}: a name appears twice; an event has one value per name") from None
-    except (ValueError, RecursionError):
-        raise UserError(f'{_shorten(line.strip())}: not a JSON object; write {{"kind": "temp", "value": 31}}') from None
-    if not isinstance(attributes, dict) or not attributes:
-        raise UserError(f"{_shorten(line.strip())}: no attributes; an event needs at least one")
-    return attributes
-
-
-def _is_number_or_bool(text: str) -> bool:
-    try:
-        return isinstance(json.loads(text, parse_constant=str), int | float)
-    except (ValueError, RecursionError):
-        return False
-
-
-def _parse_float(word: str, number: str) -> float:
-    """Parse a float, refusing digits that a double would lose."""
-    from roamcast.node.schema.strict_parsing import loses_precision
-
-    if loses_precision(number):
-        raise UserError(
-            f"{_shorten(word)}: a number cannot hold all these digits and would be {float(number)!r}; "
-            "write that, or text"
-        )
-    return float(number)
-
-
-def _shorten(text: str) -> str:
-    return text if len(text) <= MAX_QUOTED else text[: MAX_QUOTED - 3] + "..."
-
-
-def parse_attributes(words: list[str]) -> Attributes:
-    """Parse words of the forms `name=text`, `name:=JSON` and `{JSON object}`. Raises UserError."""
-    attributes: Attributes = {}
-    for word in words:
-        new = _parse_json(word) if word.lstrip().startswith("{") else _parse_assignment(word)
-        if duplicates := attributes.keys() & new.keys():
-            raise UserError(f"{min(duplicates)}: given twice; an event has one value per name")
-        attributes |= new
-    return attributes
-
-
-def _parse_assignment(word: str) -> Attributes:
-    name, equals, text = word.partition("=")
-    typed = name.endswith(":")
-    name = name.removesuffix(":")
-    if not equals or not name:
-        example = _shorten(word.strip("=:") if not name else word) or "name"
-        raise UserError(f"{_shorten(word)}: not an attribute; write {example}=TEXT or {example}:=NUMBER")
-    return {name: _parse_value(word, name, text) if typed else text}
-
-
-def _parse_value(word: str, name: str, text: str) -> object:
-    """Parse the `text` after := in `word`."""
-    from roamcast.node.schema.strict_parsing import unique_keys
-
-    as_text = f"{_shorten(name)}={_shorten(text)}"
-    try:
-        value = json.loads(text, parse_float=lambda number: _parse_float(word, number), object_pairs_hook=unique_keys)
-    except (ValueError, RecursionError):
-        raise UserError(
-            f"{_shorten(word)}: := takes a number, true, false or other JSON; for text write {as_text}"
-        ) from None
-    if isinstance(value, float) and not math.isfinite(value):
-        raise UserError(f"{_shorten(word)}: a number must be finite; give another, or text as {as_text}")
-    return value
+    if client.congested:
+        warn("the node is congested and may drop events; publish more slowly")

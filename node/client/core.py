@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from roamcast.node.client.checkpoint import Checkpoint
-from roamcast.node.client.errors import CheckpointError, ClientError, NotStoredError, OutcomeUnknownError
+from roamcast.node.client.errors import CheckpointError, ClientError, NotStoredError, OutcomeUnknownError, RefusedError
 from roamcast.node.client.inbox import Inbox, OnGap
 from roamcast.node.client.received import Received
 from roamcast.node.host.control import protocol
@@ -52,8 +52,8 @@ def unlocked(
     return call
 
 
-def check_attribute_names(attributes: object) -> None:
-    """Raise ClientError unless `attributes` is a mapping whose keys are text."""
+def as_attributes(attributes: object) -> dict[str, object]:
+    """Return attributes with Python's types in place of NumPy's. Raises ClientError unless they map text to values."""
     if isinstance(attributes, str):
         raise ClientError(
             f'attributes: found text; expected a dict, as in publish({{"topic": {attributes[:60]!r}}}, payload)'
@@ -62,6 +62,21 @@ def check_attribute_names(attributes: object) -> None:
         raise ClientError(f'attributes: found {type(attributes).__name__}; expected a dict, such as {{"value": 31}}')
     for name in (name for name in attributes if not isinstance(name, str)):
         raise ClientError(f"attribute name: found {name!r}; expected text")
+    try:
+        return {name: _without_numpy(value) for name, value in attributes.items()}
+    except RecursionError:
+        raise ClientError("attributes: found too many levels; send such a value as the payload") from None
+
+
+def _without_numpy(value: Any) -> object:
+    if isinstance(value, dict):
+        return {key: _without_numpy(item) for key, item in value.items()}
+    kind = getattr(getattr(value, "dtype", None), "kind", None)
+    if isinstance(value, list | tuple) or (kind and value.ndim):
+        return [_without_numpy(item) for item in value]
+    if kind == "f":
+        return float(str(value))  # a float32 of 21.1 stays 21.1, which `item` would turn into 21.100000381
+    return value.item() if kind in ("b", "i", "u", "U") else value
 
 
 def as_payload(value: object) -> bytes:
@@ -95,8 +110,8 @@ def publication(
     attributes: Mapping[str, object], payload: bytes, synced: bool = True, **options: object
 ) -> dict[str, object]:
     """Return a publish request, without the options that are None or False. Raises ClientError."""
-    check_attribute_names(attributes)
-    request: dict[str, object] = {"do": "publish", "attributes": protocol.encode_attributes(attributes)}
+    encoded = protocol.encode_attributes(as_attributes(attributes))
+    request: dict[str, object] = {"do": "publish", "attributes": encoded}
     if len(payload := as_payload(payload)) > protocol.MAX_PAYLOAD:
         raise ClientError(f"payload: found {len(payload)} bytes; expected at most {protocol.MAX_PAYLOAD}, so split it")
     if payload:
@@ -113,18 +128,18 @@ class Request:
         self.fields = fields
         self.restores = restores  # repeats a request of an earlier connection
         self.reply: dict[str, Any] | None = None
-        self.error_class: type[ClientError] = ClientError
+        self.error_class: type[ClientError] = RefusedError
         self.on_reply: Callable[[], None] | None = None
         self.shares_sync = False  # a publication that is sent unsynced, and is answered after a later `sync`
         try:
             self.line = protocol.encode(fields)
         except (TypeError, ValueError, RecursionError) as error:
-            raise ClientError(
+            raise RefusedError(
                 f"found an attribute of another type ({error}); give JSON values, or bytes at the top level, and a "
                 "date as time.time() or isoformat()"
             ) from None
         if len(self.line) > protocol.MAX_LINE_BYTES:
-            raise ClientError(f"found a request of {len(self.line)} bytes; expected at most {protocol.MAX_LINE_BYTES}")
+            raise RefusedError(f"found a request of {len(self.line)} bytes; expected at most {protocol.MAX_LINE_BYTES}")
 
     def finish(self, reply: dict[str, Any]) -> None:
         self.reply = reply

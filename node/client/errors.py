@@ -7,6 +7,10 @@ class ClientError(RoamcastError):
     """The node is unreachable, has disconnected, or refused a request; the message says which and why."""
 
 
+class RefusedError(ClientError):
+    """The request itself is at fault, so repeating it cannot help. The connection goes on."""
+
+
 class OutcomeUnknownError(ClientError):
     """The node went away before it answered a publication."""
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.cli.commands.pub import parse_attributes
+from roamcast.cli.attributes import parse_attributes
 from roamcast.node import filters
 from roamcast.node.filters import language, parser
 from roamcast.node.wire import MAX_EVENT

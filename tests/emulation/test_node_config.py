@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from roamcast import topologies
-from roamcast.cli.commands.pub import parse_attributes
+from roamcast.cli.attributes import parse_attributes
 from roamcast.cli.errors import UserError
 from roamcast.node import schema
 from roamcast.node.broker.broker import Broker

@@ -1,63 +1,56 @@
-"""`roamcast pub`: attributes from arguments and from lines."""
+"""`roamcast pub -l` at a real node: a sensor's pipe outlasts bad lines and the node's absence."""
 
 from __future__ import annotations
 
-import io
+import subprocess
 
-import pytest
+from roamcast.node.client import Client
+from tests.node.support.host.field_hosts import PATIENCE
+from tests.node.support.host.loopback_node import node, nodes
+from tests.support.command import here, start
 
-from roamcast.cli import console
-from roamcast.cli.commands.pub import parse_attributes, read_events
-from roamcast.cli.errors import UserError
-
-
-def test_strings_numbers_and_booleans():
-    said = ["kind=temp", "value:=-31.5", "open:=false", "note=two words", "empty=", "code=007", "count:=3"]
-    attributes = parse_attributes(said)
-    assert attributes == {
-        "kind": "temp",
-        "value": -31.5,
-        "open": False,
-        "note": "two words",
-        "empty": "",
-        "code": "007",
-        "count": 3,
-    }
+__all__ = ["node", "nodes"]  # fixtures
 
 
-@pytest.mark.parametrize(
-    ("words", "message"),
-    [
-        (["a:=NaN"], "a:=NaN: a number must be finite"),
-        (["a:=1e999"], "a:=1e999: a number must be finite"),
-        (["a:=" + "[" * 100_000], "takes a number, true, false or other JSON"),
-        (["a:=" + "9" * 5000], "takes a number, true, false or other JSON"),
-        (["a:=none"], "a:=none: := takes a number, true, false or other JSON; for text write a=none"),
-        (["=x"], "=x: not an attribute; write x=TEXT or x:=NUMBER"),
-        (["a"], "a: not an attribute; write a=TEXT or a:=NUMBER"),
-        (["a=1", "a:=1"], "a: given twice"),
-    ],
-)
-def test_a_malformed_attribute_gives_a_short_error(words, message):
-    with pytest.raises(UserError) as caught:
-        parse_attributes(words)
-    assert message in str(caught.value)
-    assert len(str(caught.value)) < 300
+def test_bad_lines_are_reported_and_skipped(node, tmp_path):
+    node.start()
+    node.ready()
+    lines = ["1.5}", "21.5", '{"value": NaN}', "", "22", f"note={'x' * 1500}", f"note={'x' * 2_000_000}", "value:=23"]
+    with Client(node.socket) as reader:
+        reader.subscribe("*")
+        done = here("pub", "-l", "--control", node.socket, cwd=tmp_path, stdin="\n".join(lines))
+        assert [reader.receive(PATIENCE).attributes["value"] for _ in range(3)] == [21.5, 22, 23]
+    assert done.returncode == 2
+    reports = done.stderr.splitlines()
+    assert [report.split(": ")[1] for report in reports] == ["line 1", "line 3", "line 6", "line 7"]
+    assert reports[-1].endswith("(skipped, 4 in all)")
 
 
-def test_lines_may_have_a_byte_order_mark_crlf_quotes_or_json():
-    lines = io.StringIO("\ufeffv=a\r\n\nw='b c'\r\n" + '{"v": 3}')
-    assert list(read_events({"k": 1}, lines)) == [{"k": 1, "v": "a"}, {"k": 1, "w": "b c"}, {"k": 1, "v": 3}]
+def test_lines_wait_for_a_node_that_starts_late_or_restarts(node, tmp_path):
+    with start("pub", "-l", "--no-sync", "--control", node.socket, cwd=tmp_path, stdin=subprocess.PIPE) as pub:
+        print(1, file=pub.stdin, flush=True)
+        assert "waiting for a node" in pub.stderr.readline()
+        node.start()
+        first = pub.stdout.readline().strip()
+        node.end()
+        padded = f"{2:<1000}\n"
+        pub.stdin.write(padded * 200)  # more than an ordinary pipe holds
+        pub.stdin.flush()
+        assert "the node went away" in pub.stderr.readline()
+        node.start()
+        later, _ = pub.communicate(timeout=PATIENCE)
+    assert pub.returncode == 0
+    assert len(later.split()) == 200
+    assert [record["event"] for record in node.kinds("published")] == [first, *later.split()]
 
 
-@pytest.mark.parametrize("line", ['[{"a":"x=1"}]', "a='open", "k=again"])
-def test_a_bad_line_is_refused_with_its_number(line):
-    with pytest.raises(UserError, match="line 2"):
-        list(read_events({"k": 1}, io.StringIO(f"a=b\n{line}\n")))
-
-
-def test_a_number_given_as_text_gets_one_warning_per_name(capsys):
-    with console.verbosity():
-        list(read_events({}, io.StringIO('value=31\nvalue=32 code=007\n{"zip": "7"}\n')))
-    [warning] = capsys.readouterr().err.splitlines()
-    assert warning.startswith("warning: value is text")
+def test_without_reconnecting_the_pipe_ends_with_its_node(node, tmp_path):
+    node.start()
+    node.ready()
+    with start("pub", "-l", "--no-reconnect", "--control", node.socket, cwd=tmp_path, stdin=subprocess.PIPE) as pub:
+        print(1, file=pub.stdin, flush=True)
+        pub.stdout.readline()
+        node.end()
+        _, errors = pub.communicate("2\n3\n", timeout=PATIENCE)
+    assert pub.returncode == 2
+    assert errors.endswith("the node went away\n")

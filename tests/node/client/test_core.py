@@ -3,6 +3,7 @@
 import json
 import threading
 
+import numpy as np
 import pytest
 
 from roamcast.node.client.checkpoint import Checkpoint
@@ -324,3 +325,14 @@ def test_each_gap_is_logged_unless_the_program_takes_it(caplog):
             feed(session, {"publisher": 1, "cursor": "cursor", "gap": gap._asdict()})
             assert session.next_event() is None
     assert (caplog.messages, gaps) == ([str(gap)] * 2, [gap] * 2)
+
+
+def test_numpy_values_become_plain_ones():
+    reading = {
+        "temp": np.float32(21.1),
+        "count": np.int64(3),
+        "open": np.bool_(True),
+        "imu": {"gyro": np.array([[0.1, 0.2]], np.float32), "axes": (np.uint8(2), np.str_("z"))},
+    }
+    plain = {"temp": 21.1, "count": 3, "open": True, "imu": {"gyro": [[0.1, 0.2]], "axes": [2, "z"]}}
+    assert repr(publication(reading, b"")["attributes"]) == repr(plain)
