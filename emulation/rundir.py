@@ -24,6 +24,7 @@ from importlib import metadata
 from pathlib import Path
 
 from roamcast import compiled
+from roamcast.emulation.capture import control
 from roamcast.emulation.capture.pcap import Captures, datagrams
 from roamcast.emulation.record_writer import RecordWriter
 from roamcast.emulation.records import (
@@ -42,7 +43,10 @@ MANIFEST_BYTES = 1 << 14  # reserved at the start, so that the outcome can be wr
 MAX_LISTED_CAPTURES = 20
 MAX_NAME_BYTES = 128  # bytes: file systems take 255
 # The inputs of the analysis. The manifest holds their fingerprints.
-FINGERPRINTED = ("scenario.toml", "trace.*.gz", "footprints", "world.jsonl", "nodes/*.jsonl", "captures/*.pcap")
+FINGERPRINTED = (
+    *("scenario.toml", "trace.*.gz", "footprints", "world.jsonl"),
+    *("nodes/*.jsonl", "captures/*.pcap", f"{control.FOLDER}/*.pcap"),
+)
 PACKAGES = ("numpy", "scipy", "cbor2", "trio", "pydantic")
 
 RUNNING = "running"
@@ -76,9 +80,13 @@ class RunDirectory:
         *,
         world: str,
         now: Callable[[], float],
+        input_root: str = "",
         **extra: object,
     ) -> None:
-        """Create the directory. `extra` goes into the manifest. Raises RunDirError."""
+        """Create the directory. `extra` goes into the manifest. Raises RunDirError.
+
+        A cluster's worker has its copies of the input files below `input_root`. The manifest names the originals.
+        """
         try:
             str(path.absolute()).encode()
         except UnicodeEncodeError:
@@ -87,6 +95,7 @@ class RunDirectory:
             ) from None
         self.path = path
         self._now = now
+        self._input_root = input_root
         self._files: list[RecordWriter | AppendOnlyFile | Captures] = []
         sudo.declare_output(path)
         try:
@@ -137,6 +146,14 @@ class RunDirectory:
         captures = Captures(self.path / "captures", hosts, epoch, datagrams(port), max_bytes=max_bytes)
         self._files.append(captures)
         return captures
+
+    def control_captures(self, hosts: int, port: int, epoch: float) -> control.ControlCaptures:
+        """Create pcap files as `captures` does, but only for the control messages."""
+        folder = self.path / control.FOLDER
+        folder.mkdir()
+        captures = Captures(folder, hosts, epoch, datagrams(port))
+        self._files.append(captures)
+        return control.ControlCaptures(captures)
 
     def journal(self, node: int) -> AppendOnlyFile:
         """Create the journal of a node's inputs, which spans its restarts."""
@@ -224,7 +241,8 @@ class RunDirectory:
 
     def _write_manifest(self, final: bool = False, **extra: object) -> None:
         """Overwrite the manifest in place, in space reserved with blanks, so that this works on a full disk."""
-        text = json.dumps(self.manifest | extra, indent=1).encode() + b"\n"
+        escaped_root = json.dumps(self._input_root)[1:-1]
+        text = json.dumps(self.manifest | extra, indent=1).replace(escaped_root, "").encode() + b"\n"
         path = self.path / "manifest.json"
         try:
             descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, 0o666)

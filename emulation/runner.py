@@ -70,12 +70,13 @@ def run(
     progress: Report | None = None,
     notify: Notify = lambda message: None,
     world: World | None = None,
+    input_root: str = "",
 ) -> Path:
     """Run a scenario and return its run directory, whose manifest holds the outcome.
 
     `progress` is called for each second of the run, and `notify` with messages for the user. `world` overrides the
     scenario's, for example with a guest. Raises WorkloadError, TraceError, RunDirError or WorldError if the run cannot
-    start. A run that fails later keeps its records.
+    start. A run that fails later keeps its records. See RunDirectory for `input_root`.
     """
     check(scenario)
     world = world or worlds.named(scenario.run.world)
@@ -91,6 +92,7 @@ def run(
         scenario.to_toml(trace, log, FOOTPRINTS, TOPOLOGY, SESSIONS),
         world=scenario.run.world,
         now=run.now,
+        input_root=input_root,
         warnings=[asdict(warning) for warning in warnings(scenario)],
         **_input_manifest(scenario),
         **_movement_manifest(scenario, movement),

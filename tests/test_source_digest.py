@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from roamcast import compiled
-from roamcast.util.source_digest import source_digest
+from roamcast.util.source_digest import DEVICE_PACKAGES, source_digest
 
 
 def test_scenarios_are_not_part_of_the_source_digest(tmp_path, monkeypatch):
@@ -16,3 +16,16 @@ def test_scenarios_are_not_part_of_the_source_digest(tmp_path, monkeypatch):
     assert digest() == before
     (package / "new.py").write_text("x = 1")
     assert digest() != before
+
+
+def test_a_digest_covers_only_its_folders_and_files(tmp_path, monkeypatch):
+    (tmp_path / "field").mkdir()
+    monkeypatch.setattr(compiled, "SOURCES", tmp_path)
+    digest = source_digest.__wrapped__
+    choices = [(), (DEVICE_PACKAGES,), (("field/ssh.py",),), (("field/other.py",),)]
+    (tmp_path / "field/other.py").write_text("x = 0")
+    found = []
+    for text in ("x = 1", "x = 2"):
+        (tmp_path / "field/ssh.py").write_text(text)
+        found.append([digest(*packages) for packages in choices])
+    assert [before != after for before, after in zip(*found, strict=True)] == [False, True, True, False]

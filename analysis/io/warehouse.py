@@ -262,7 +262,8 @@ def begin_analysis(run: Run, tables: RunTables) -> str:
 
 def input_fingerprint(run: Run) -> str:
     """Return a digest of everything that an analysis depends on. Large files count by size and modification time."""
-    paths = [*run.logs, *run.path.glob("trace.*"), *(run.path / "captures").glob("*")]
+    captures = [*(run.path / "captures").glob("*"), *(run.path / "control").glob("*")]
+    paths = [*run.logs, *run.path.glob("trace.*"), *captures]
     files = sorted((path.name, (status := path.stat()).st_size, status.st_mtime_ns) for path in paths)
     metric_plugins = sorted(map(plugins.source_digest, plugins.discover(METRIC_PLUGINS)))
     return _digest([SCHEMA_VERSION, _record_schema_digest(), metric_plugins, run.scenario, run.manifest, files])

@@ -72,7 +72,9 @@ def read_messages(run: Run, types: Collection[str], spans: Sequence[tuple[float,
 
     Returns None if the run has no captures, or if some have reached their size limit. Raises OSError.
     """
-    paths = {host: path for host in run.hosts if (path := run.path / "captures" / f"{host}.pcap").is_file()}
+    # A sweep that keeps no captures has the control messages in the same format (emulation/capture/control.py).
+    folder = run.path / ("control" if (run.path / "control").is_dir() else "captures")
+    paths = {host: path for host in run.hosts if (path := folder / f"{host}.pcap").is_file()}
     if not paths or run.world == "field" or run.manifest.get("captures_cut"):
         return None
     is_in_span = _span_test(spans)

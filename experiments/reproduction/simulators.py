@@ -13,7 +13,14 @@ from roamcast.experiments.studies.backends import MEASURE, Backend
 from roamcast.experiments.studies.engine import Params, Result
 
 _OVERLAY_PACKAGES = ("node", "experiments/reproduction/overlay")
-_THESIS_PACKAGES = (*_OVERLAY_PACKAGES, "experiments/reproduction/thesis")
+_THESIS_PACKAGES = (
+    *_OVERLAY_PACKAGES,
+    "experiments/reproduction/thesis",
+    "experiments/reproduction/markov",
+    "emulation/scheduler.py",
+    "emulation/radio/keyed_random.py",
+    "analysis/delivery/ordering.py",
+)
 
 
 def _run_overlay(params: Params) -> Result:

@@ -15,14 +15,11 @@ import signal
 import tempfile
 import threading
 import time
-import tomllib
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from types import FrameType
 from typing import Any, NamedTuple
-
-import tomli_w
 
 from roamcast import topologies
 from roamcast.analysis.pipeline.streaming import MetricsCollector
@@ -32,6 +29,7 @@ from roamcast.emulation import rundir, runner, worlds
 from roamcast.emulation.observe import observe
 from roamcast.emulation.worlds.base import WorldError
 from roamcast.emulation.worlds.sim.involvement import Involvement
+from roamcast.emulation.worlds.sim.world import Sim
 from roamcast.experiments.studies import inputs
 from roamcast.experiments.studies.engine import INPUT_ROOT, Params, Result
 from roamcast.field.hardware_in_the_loop import with_devices
@@ -39,13 +37,10 @@ from roamcast.node.schema.plugins import PluginCrash, PluginError
 from roamcast.topologies import Scenario
 from roamcast.topologies.scenario.file_names import FileNames
 from roamcast.topologies.scenario.keys import split_key
-from roamcast.util.checksums import fingerprint
-from roamcast.util.source_digest import RESULT_PACKAGES, source_digest
+from roamcast.util.source_digest import DEVICE_PACKAGES, RESULT_PACKAGES, source_digest
 
 TIMEOUT = 4 * 3600  # s per run; enough for the classic 900 s with 50 busy hosts on a slow machine
 MAX_ATTEMPTS = 3  # of a run that is not valid
-# The captures that a run records only for its own analysis take at most this many bytes, over all hosts.
-MAX_TEMPORARY_CAPTURES = 1 << 30
 _SCRATCH = "roamcast-run-"  # prefix of temporary folders, followed by the user id and the process id
 
 
@@ -159,9 +154,8 @@ def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
     derived tables by their path in a warehouse, so that the worker needs no shared disk. `cpu` is the time in s that
     the run took without its analysis. If the world fails, `failed` has the reason, and `logs` the text of each log.
     """
-    from roamcast.analysis.io.run import read
     from roamcast.analysis.io.study_table import RUN_DIRECTORIES, WAREHOUSE
-    from roamcast.analysis.io.warehouse import Warehouse, input_fingerprint
+    from roamcast.analysis.io.warehouse import Warehouse
     from roamcast.analysis.pipeline.driver import analyse_run
 
     root = params.get(INPUT_ROOT, "")
@@ -171,29 +165,17 @@ def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
     scenario.set_file_names(params.get("file_names", FileNames()))
     run_id = params["run_id"]
     folder = params["folder"]
-    # The cost of repairs and handoffs is read from captures, which slow a simulation down only slightly.
-    has_repairs = scenario.node.tree != "none" or bool(scenario.workload.roam)
-    captures_temporarily = not scenario.run.capture and scenario.run.world == "sim" and has_repairs
-    if captures_temporarily:
-        limit = MAX_TEMPORARY_CAPTURES // len(scenario.names)
-        capturing = scenario.run.model_copy(update={"capture": True, "capture_limit": limit})
-        scenario = scenario.model_copy(update={"run": capturing})
     with _scratch_folder() as scratch:
         path = Path(folder, RUN_DIRECTORIES, run_id) if folder else scratch / "run"
         tables = Warehouse(Path(folder or scratch, WAREHOUSE)).partition(run_id)
         tables.clear()
         start = _cpu_time()
         try:
-            notes = _record(scenario, path, params.get("virtual_time", False))
+            notes = _record(scenario, path, params.get("virtual_time", False), root)
         except WorldError as error:  # its message may refer to the logs, which the scratch folder does not keep
             logs = {log.name: log.read_text(errors="replace") for log in sorted(path.glob("*.log"))}
             return {"failed": str(error).replace(f"{path.resolve()}/", ""), "logs": logs}
         cpu = _cpu_time() - start
-        if root:  # or the run's settings and warnings would differ from worker to worker
-            manifest = path / "manifest.json"
-            manifest.write_text(manifest.read_text().replace(json.dumps(root)[1:-1], ""))
-        if captures_temporarily:
-            _drop_capture_note(path / "manifest.json")
         result = analyse_run(
             path,
             tables,
@@ -202,10 +184,6 @@ def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
             keep_records=bool(folder),
             report=params.get("report", False),
         )
-        if captures_temporarily and folder:
-            _remove_captures(path, params["scenario"]["run"].get("capture_limit"))
-            # Without this, the next reader would analyse the run again, and lose the costs.
-            tables.commit(**(tables.marker() or {}) | {"inputs": input_fingerprint(read(path))})
         files = [file for file in (scratch / WAREHOUSE).rglob("*") if file.is_file()]
         return {
             "numbers": {key: None if math.isnan(value) else value for key, value in result.numbers.items()},
@@ -217,28 +195,6 @@ def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
         }
 
 
-def _remove_captures(path: Path, capture_limit: int | None) -> None:
-    """Make a run directory equal to one that was recorded without captures, and with the user's `capture_limit`."""
-    shutil.rmtree(path / "captures", ignore_errors=True)
-    scenario_file = path / "scenario.toml"
-    tables = tomllib.loads(scenario_file.read_text(encoding="utf-8"))
-    tables["run"] |= {"capture": False, "capture_limit": capture_limit}
-    if capture_limit is None:
-        del tables["run"]["capture_limit"]
-    scenario_file.write_text(tomli_w.dumps(tables), encoding="utf-8")
-    manifest = json.loads((path / "manifest.json").read_text())
-    files = {name: digest for name, digest in manifest["files"].items() if not name.startswith("captures/")}
-    manifest["files"] = files | {scenario_file.name: fingerprint(scenario_file)}
-    (path / "manifest.json").write_text(json.dumps(manifest, indent=1))
-
-
-def _drop_capture_note(path: Path) -> None:
-    """Remove the warning about cut captures from a manifest, since the user has not asked for any captures."""
-    manifest = json.loads(path.read_text())
-    manifest["notes"] = [note for note in manifest["notes"] if "run.capture_limit" not in note]
-    path.write_text(json.dumps(manifest))
-
-
 def _is_running(pid: int) -> bool:
     try:
         os.kill(pid, 0)
@@ -247,9 +203,12 @@ def _is_running(pid: int) -> bool:
     return True
 
 
-def _record(scenario: Scenario, path: Path, virtual_time: bool) -> list[str]:
+def _record(scenario: Scenario, path: Path, virtual_time: bool, input_root: str) -> list[str]:
     """Record a complete and valid run in `path`, and return a note for each invalid attempt. Raises WorldError."""
     world = with_devices(worlds.named(scenario.run.world), scenario)
+    has_repairs = scenario.node.tree != "none" or bool(scenario.workload.roam)
+    if scenario.run.world == "sim" and has_repairs:  # their cost is read from the control messages
+        world = Sim(captures_control=True)
     if virtual_time:  # this import needs Linux
         from roamcast.emulation.guest.world import GuestWorld
 
@@ -257,7 +216,7 @@ def _record(scenario: Scenario, path: Path, virtual_time: bool) -> list[str]:
     notes: list[str] = []
     for _ in range(MAX_ATTEMPTS):
         shutil.rmtree(path, ignore_errors=True)  # of an earlier attempt
-        runner.run(scenario, path, world=world)
+        runner.run(scenario, path, world=world, input_root=input_root)
         manifest = json.loads((path / "manifest.json").read_text())
         if manifest["outcome"] != rundir.COMPLETE:
             raise WorldError(f"the run ended early: {manifest['outcome']}, {manifest['reason']}")
@@ -286,3 +245,15 @@ def _scratch_folder() -> Iterator[Path]:
 
 MEASURE = Backend(measure_keys)
 ANALYSE = Backend(run_and_analyse)
+ANALYSE_WITH_DEVICES = Backend(run_and_analyse, DEVICE_PACKAGES)
+
+
+def analysing_backend(scenario: dict[str, Any]) -> Backend:
+    """Return the backend for a study's run, given the tables of its scenario."""
+    has_devices = any(isinstance(table, dict) and "ssh" in table for table in scenario["hosts"].values())
+    return ANALYSE_WITH_DEVICES if has_devices else ANALYSE
+
+
+def execute_analysis(params: Params) -> Result:
+    """Execute a study's run with its backend; see `Backend.execute`."""
+    return analysing_backend(params["scenario"]).execute(params)

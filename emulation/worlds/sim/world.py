@@ -10,9 +10,9 @@ from typing import Protocol
 
 from roamcast import mobility
 from roamcast.emulation import devices
-from roamcast.emulation.capture.pcap import Captures
 from roamcast.emulation.corruption import Corrupter
 from roamcast.emulation.radio.energy import EnergyMeter
+from roamcast.emulation.radio.medium import Capture
 from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.rundir import RunDirectory
 from roamcast.emulation.scheduler import Clock
@@ -56,7 +56,7 @@ class ScenarioSimulation:
         clock: Clock,
         progress: Report | None = None,
         make_broker: Callable[..., Broker] = Broker,
-        captures: Captures | None = None,
+        captures: Capture | None = None,
         record_transmissions: bool = False,
     ) -> None:
         hosts = len(movement)
@@ -150,7 +150,10 @@ class ScenarioSimulation:
 class SimRun:
     """A simulated run. Implements worlds.base.Run."""
 
-    def __init__(self, scenario: Scenario, movement: mobility.Movement, progress: Report | None) -> None:
+    def __init__(
+        self, scenario: Scenario, movement: mobility.Movement, progress: Report | None, captures_control: bool = False
+    ) -> None:
+        self._captures_control = captures_control
         self._scenario = scenario
         self._movement = movement
         self._progress = progress
@@ -192,9 +195,11 @@ class SimRun:
     def _build(self, directory: RunDirectory) -> ScenarioSimulation:
         scenario = self._scenario
         hosts = len(self._movement)
-        captures = (
-            directory.captures(hosts, wire.PORT, EPOCH, scenario.run.capture_limit) if scenario.run.capture else None
-        )
+        captures: Capture | None = None
+        if scenario.run.capture:
+            captures = directory.captures(hosts, wire.PORT, EPOCH, scenario.run.capture_limit)
+        elif self._captures_control:
+            captures = directory.control_captures(hosts, wire.PORT, EPOCH)
         make_broker: Callable[..., Broker] = Broker
         if scenario.run.journal:
             make_broker = _journaled_factory(
@@ -230,7 +235,13 @@ class SimRun:
 
 
 class Sim:
-    """The simulator. Implements worlds.base.World."""
+    """The simulator. Implements worlds.base.World.
+
+    With `captures_control`, a run without `run.capture` still captures its control messages.
+    """
+
+    def __init__(self, captures_control: bool = False) -> None:
+        self._captures_control = captures_control
 
     def check(self, scenario: Scenario) -> None:
         """Do nothing: the simulator has no prerequisites."""
@@ -238,7 +249,7 @@ class Sim:
     def prepare(
         self, scenario: Scenario, movement: mobility.Movement, progress: Report | None, notify: Notify
     ) -> SimRun:
-        return SimRun(scenario, movement, progress)
+        return SimRun(scenario, movement, progress, self._captures_control)
 
 
 WORLD = Sim()

@@ -15,7 +15,6 @@ from roamcast.analysis.sequences.diagram import AFTERMATH
 from roamcast.emulation import runner
 from roamcast.emulation.capture import pcap
 from roamcast.emulation.worlds.sim.world import EPOCH
-from roamcast.experiments.studies import backends
 from tests.analysis.support.simulated import BREAK, handoff, link_break
 from tests.support.command import ROOT
 
@@ -174,16 +173,9 @@ def test_a_sweep_without_captures_has_the_cost_of_its_repairs(tmp_path, spark):
     assert (repairs["control_bytes"] > 0).all()
     assert len(results.to_pandas("positions")) == 12 * 61
     kept = roamcast.sweep(scenario, tmp_path / "kept", grid={"node.reconcile": ["timed"]}, seeds=[1], keep="records")
-    assert not list(tmp_path.rglob("*.pcap"))
+    assert not list(tmp_path.rglob("captures"))
     assert list(kept.to_pandas("repairs")["control_bytes"]) == list(repairs["control_bytes"])
     for folders in ([kept.folder, results.folder], [results.folder, kept.folder]):
         assert len(roamcast.load(folders).to_pandas("delivered"))
     with pytest.raises(roamcast.AnalysisError, match="a run has no captures"):
         kept.table("frames")
-
-
-def test_a_sweep_does_not_warn_when_its_temporary_captures_are_cut(tmp_path, monkeypatch):
-    monkeypatch.setattr(backends, "MAX_TEMPORARY_CAPTURES", 3 * 1024)
-    tables = {"run": {"duration": 20, "capture": False}, "mobility": {"positions": [[0, 0], [100, 0], [200, 0]]}}
-    result = backends.run_and_analyse({"scenario": tables, "run_id": "run", "folder": None, "setting": ""})
-    assert not [note for note in result["notes"] if "capture" in note]

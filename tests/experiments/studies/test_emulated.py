@@ -131,7 +131,7 @@ def test_an_invalid_run_is_repeated_and_then_fails(tmp_path, monkeypatch):
 @pytest.mark.extended
 @needs_netns
 def test_the_log_of_a_failed_run_is_kept(tmp_path, monkeypatch):
-    def crash(scenario, path, world):
+    def crash(scenario, path, **options):
         path.mkdir()
         (path / "guest.log").write_text("Kernel panic")
         raise WorldError(f"see {path / 'guest.log'}")
