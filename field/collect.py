@@ -116,7 +116,7 @@ def collect(
         clocks = span.clocks
         start = start and start + span.offset
     elif times:
-        notes = [*notes, "the scenario did not run during these records, so the results cover all of them"]
+        notes = [*notes, "found no run of the scenario in these records, so the results cover all of them"]
     has_scenario_time = span is not None and not span.is_resumed
     excluded = aligned.excluded
     ends = {name: clock.run_time(timing.observations[name].last) for name, clock in clocks.items()}

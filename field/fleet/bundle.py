@@ -15,6 +15,7 @@ from roamcast.field.fleet.config import Device, Fleet
 from roamcast.field.fleet.device import agent, player
 from roamcast.field.fleet.management.collection import poll_interval
 from roamcast.field.fleet.management.command import Setup
+from roamcast.migrations.fleet import FORMAT
 from roamcast.node.config import NodeConfig
 from roamcast.node.host import settings
 from roamcast.node.host.keys import keyfile, roster
@@ -90,6 +91,7 @@ def files(fleet: Fleet, device: Device, root: str = "") -> dict[Path, bytes]:
         "node": _node_table(fleet, device),  # comes last, because device/start_command.py replaces it
     }
     return {
+        agent.FORMAT_FILE: b"%d\n" % FORMAT.version,
         agent.NODE_FILE: tomli_w.dumps(node_file).encode(),
         agent.SCENARIO: fleet.scenario.to_toml().encode(),
         player.WORKLOAD: workload.encode(fleet.scenario, device.id, fleet.desk or fleet.in_the_loop),

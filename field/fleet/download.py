@@ -19,6 +19,7 @@ from functools import partial
 from pathlib import Path
 
 from roamcast import topologies
+from roamcast.field import logs as record_logs
 from roamcast.field.collect import CollectResult, collect
 from roamcast.field.fleet import FleetError
 from roamcast.field.fleet.config import Device, Fleet
@@ -26,6 +27,7 @@ from roamcast.field.fleet.device import agent
 from roamcast.field.fleet.session import Session
 from roamcast.field.fleet.ssh import Connection
 from roamcast.field.span import ScenarioStart, ScenarioTimes
+from roamcast.migrations import fleet as fleet_format
 
 MARKER = "fleet-run.txt"  # The file in a run directory that holds the id of the collected run.
 
@@ -94,15 +96,20 @@ def management_traffic(fleet: Fleet, run: str) -> dict[int, Counter[str]]:
 
 def _scenario_times(copies: Path) -> ScenarioTimes | None:
     """Return the times in the local copies of a run, or None if no device has the scenario's start time."""
+    run = None
     starts = {}
-    for path in copies.glob(f"*/{agent.SCENARIO_STARTS.name}"):
-        with suppress(ValueError):  # an interrupted download
-            for epoch, start in json.loads(path.read_text()).items():
-                starts[int(path.parent.name), int(epoch)] = ScenarioStart(**start)
     for path in copies.glob(f"*/{agent.RUN_FILE.name}"):
-        with suppress(ValueError):
-            run = json.loads(path.read_text())
-            return ScenarioTimes(run["begins"], run["duration"], starts)
+        with suppress(ValueError):  # an interrupted download
+            run = fleet_format.read_run(path)
+            for epoch, start in fleet_format.read_starts(path, partial(_first_epoch, path.parent)).items():
+                starts[int(path.parent.name), int(epoch)] = ScenarioStart(**start)
+    return None if run is None else ScenarioTimes(run["begins"], run["duration"], starts)
+
+
+def _first_epoch(folder: Path) -> int | None:
+    for line in record_logs.read(folder / f"{folder.name}.jsonl"):
+        if line.record and line.record["kind"] == "node_started":
+            return int(line.record["epoch"])
     return None
 
 
@@ -111,7 +118,7 @@ def merge(
 ) -> CollectResult:
     """Create the run directory `out`. An earlier collection of the same run there is moved among the local copies.
 
-    Raises FleetError, and the errors of `collect`.
+    Raises FleetError, NewerFormatError, and the errors of `collect`.
     """
     fleet = session.fleet
     copies = records_folder(session.fleet) / run
@@ -120,6 +127,7 @@ def merge(
     logs = sorted(path for path in copies.glob("*/*.jsonl") if path.stem == path.parent.name and path.stat().st_size)
     if not logs:
         raise FleetError(f"run {run}: no records could be downloaded; connect the devices, and repeat this command")
+    times = _scenario_times(copies)
     notes = [f"{device} could not be collected, so its records may be missing" for device in session.errors]
     try:
         scenario = topologies.load(logs[0].with_name(agent.SCENARIO.name))  # the user's file may have changed since
@@ -138,7 +146,7 @@ def merge(
             names=names,
             tracks=tracks,
             start=start,
-            times=_scenario_times(copies),
+            times=times,
             notes=notes,
         )
         (new / MARKER).write_text(run)

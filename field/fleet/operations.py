@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import base64
-import json
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -17,6 +16,7 @@ from roamcast.field.fleet.management.command import Run
 from roamcast.field.fleet.session import Session
 from roamcast.field.fleet.ssh import Connection
 from roamcast.field.fleet.wheelhouse import Platform
+from roamcast.migrations import fleet as fleet_format
 from roamcast.node.host.files import atomic_write
 
 T = TypeVar("T")
@@ -70,6 +70,7 @@ def install(connection: Connection, wheels: list[Path]) -> None:
 def start(session: Session) -> Started:
     """Begin a new run, or let the remaining devices join the run that is under way. Raises FleetError."""
     fleet = session.fleet
+    saved_run = _load_run(fleet)
     _check_deployment(session)
     mesh.check_size(fleet, mesh.remote_devices(session))  # before the run that is under way is stopped
     states = session.each(lambda connection: _prepare(fleet, connection))
@@ -80,7 +81,7 @@ def start(session: Session) -> Started:
         states,
         answering=[device for device, node in nodes.items() if node],
         remote=mesh.remote_devices(session),
-        saved_run=_load_run(fleet),
+        saved_run=saved_run,
         now=time.time(),
     )
     return _execute(session, plan)
@@ -133,7 +134,8 @@ def _execute(session: Session, plan: start_plan.StartPlan) -> Started:
 
 def stop(session: Session) -> dict[Device, str]:
     """Stop the nodes, also for later boots, and return each device's outcome."""
-    _run_file(session.fleet).unlink(missing_ok=True)
+    if _load_run(session.fleet):  # which refuses the file of a later version
+        _run_file(session.fleet).unlink()
     outcomes = session.each(lambda connection: "stopped" if connection.call(agent.stop) else "was not running")
     if remote := mesh.remote_devices(session):
         return outcomes | _relayed(session, mesh.send(session, None, dict.fromkeys(remote)), remote, "stopped")
@@ -203,13 +205,13 @@ def _save_run(fleet: Fleet, run: Run) -> None:
     """Keep a run on the laptop, for a device that joins after the others have left the home network."""
     _run_file(fleet).parent.mkdir(exist_ok=True)
     with atomic_write(_run_file(fleet), 0o644) as file:
-        file.write(json.dumps(run._asdict()).encode())
+        file.write(fleet_format.encode_run(run._asdict()))
 
 
 def _load_run(fleet: Fleet) -> Run | None:
     if not _run_file(fleet).exists():
         return None
-    return Run(**json.loads(_run_file(fleet).read_text()))
+    return Run(**fleet_format.read_run(_run_file(fleet)))
 
 
 def _run_file(fleet: Fleet) -> Path:

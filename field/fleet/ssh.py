@@ -24,6 +24,8 @@ from typing import Any, ParamSpec, TypeVar, cast
 from roamcast.field.fleet import FleetError, Unreachable
 from roamcast.field.fleet.config import Device
 from roamcast.field.fleet.device import agent
+from roamcast.migrations.fleet import FORMAT
+from roamcast.migrations.formats import NewerFormatError
 
 OPTIONS = ("BatchMode=yes", "ConnectTimeout=10", "ServerAliveInterval=5", "ServerAliveCountMax=3", "LogLevel=ERROR")
 CLOCK_SAMPLES = 15
@@ -76,7 +78,7 @@ class Connection:
         self._stdout = self._process.stdout
 
     def log_in(self, ask_password: PasswordSource) -> None:
-        """Wait for the connection, and start the agent."""
+        """Wait for the connection, and start the agent. A device with the files of a later version is refused."""
         if self._receive().get("password"):
             if (password := ask_password()) is None:
                 raise FleetError("sudo asks for a password; run this in a terminal, or allow sudo without a password")
@@ -84,6 +86,10 @@ class Connection:
             if self._receive().get("password"):
                 raise FleetError("sudo refused the password; use the same one on all devices")
         self._send(json.dumps(Path(agent.__file__).read_text(encoding="utf-8")))
+        try:
+            FORMAT.refuse_newer(self.call(agent.stored_format), agent.FORMAT_FILE)
+        except NewerFormatError as error:
+            raise FleetError(str(error)) from None
 
     def call(self, function: Callable[P, T], /, *arguments: P.args, **keywords: P.kwargs) -> T:
         """Run a function of the agent on the device. Arguments and result must be JSON values."""

@@ -3,16 +3,13 @@
 from __future__ import annotations
 
 import math
-import struct
 from collections.abc import Callable, Hashable
 
+from roamcast.migrations import node_log
 from roamcast.node.environment import Environment, Timer
-from roamcast.node.storage import EPOCHS, HEADER, Change, Committed, Delete, Opened, Put, Row, StorageError
+from roamcast.node.storage import HEADER, Change, Committed, Delete, Opened, Put, Row, StorageError
 from roamcast.node.types import NodeId
 
-# The version of the rows' format. Rows hold events in their wire encoding, so a change of EVENT needs a new version.
-FORMAT = 1
-_HEADER = struct.Struct("!HI")  # the format and the node
 LAZY_DELAY = 1.0  # Seconds for which changes gather if nobody waits for them.
 MIN_INTERVAL = 0.25  # Seconds between two commits of publications for which nobody waits.
 RETRY_DELAY = 1.0  # Seconds between two attempts after an error.
@@ -58,18 +55,18 @@ class Database:
             self._fail(error)
 
     def _claim(self, opened: Opened) -> Opened:
-        """Write the header, and first set aside the rows of another node or format."""
+        """Write the header, and first set aside the rows of another or an unknown node."""
         storage = self._env.storage
-        header = _HEADER.pack(FORMAT, self._node)
-        found = b"".join(row.data for row in storage.read(HEADER, 0, 1))
-        if found == header:
-            self.has_run_before = True
-            return opened
-        if len(found) == _HEADER.size and (owner := _HEADER.unpack(found)[1]) != self._node:
-            opened = storage.set_aside(f"found the events of node {owner}, as on a copied card")
-        elif found or storage.read(EPOCHS, 0, 1):
-            opened = storage.set_aside("found a format that this version cannot read")._replace(was_damaged=True)
-        self.put(HEADER, Row(1, 0.0, header))
+        for row in storage.read(HEADER, 0, 1):
+            owner = node_log.owner(row.data)
+            if owner == self._node:
+                self.has_run_before = True
+                return opened
+            if owner is None:
+                opened = storage.set_aside("found a damaged header")._replace(was_damaged=True)
+            else:
+                opened = storage.set_aside(f"found the events of node {owner}, as on a copied card")
+        self.put(HEADER, Row(1, 0.0, node_log.header(self._node)))
         return opened
 
     def close(self) -> None:

@@ -10,12 +10,15 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from roamcast.migrations import checkpoint as checkpoint_format
+from roamcast.migrations.formats import NewerFormatError
 from roamcast.node.client.checkpoint import Checkpoint
 from roamcast.node.client.errors import CheckpointError, CheckpointInUseError
+from roamcast.node.filters import FilterError, parse
+from roamcast.node.filters.location.attributes import restrict
 from roamcast.node.host.boot import boot_id
 from roamcast.node.host.control.protocol import BEFORE_BOOT
 
-APPLICATION_ID = 0x524F4132
 _TABLES = (
     "client (name, boot)",
     "subscriptions (filter PRIMARY KEY, start)",
@@ -67,16 +70,17 @@ class CheckpointFile(Checkpoint):
         database = self._database
         database.execute("PRAGMA locking_mode = EXCLUSIVE")
         is_new = not database.execute("SELECT name FROM sqlite_master").fetchall()
-        if not is_new and database.execute("PRAGMA application_id").fetchall() != [(APPLICATION_ID,)]:
-            raise sqlite3.DatabaseError("file belongs to another program or version")
+        if not is_new:
+            checkpoint_format.check(database, self._path)
         database.executescript("PRAGMA page_size = 512; PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL")
         with database:
             database.execute("BEGIN EXCLUSIVE")
             if is_new:
-                database.execute(f"PRAGMA application_id = {APPLICATION_ID}")
+                checkpoint_format.label(database)
                 for table in _TABLES:
                     database.execute(f"CREATE TABLE {table}")
                 database.execute("INSERT INTO client VALUES (?, ?)", (self.name, boot))
+            checkpoint_format.upgrade(database, _normal_form, BEFORE_BOOT)
             self.name, previous_boot = database.execute("SELECT name, boot FROM client").fetchone()
             if previous_boot != boot:
                 database.execute("UPDATE subscriptions SET start = ?", (BEFORE_BOOT,))
@@ -88,8 +92,14 @@ class CheckpointFile(Checkpoint):
     def _errors(self) -> Iterator[None]:
         try:
             yield
-        except (sqlite3.Error, OSError) as error:
+        except NewerFormatError as error:
+            raise CheckpointError(str(error)) from None
+        except (sqlite3.Error, OSError, FilterError) as error:
             is_locked = getattr(error, "sqlite_errorcode", None) == sqlite3.SQLITE_BUSY
             raise (CheckpointInUseError if is_locked else CheckpointError)(
                 f"{self._path}: cannot keep the checkpoint ({error}); give each subscriber a writable file of its own"
             ) from None
+
+
+def _normal_form(filter: str, area: object) -> str:
+    return str(restrict(parse(filter), area))

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-import json
 import os
 import secrets
 from pathlib import Path
 
+from roamcast.migrations import node_log, node_state
 from roamcast.node.host import DaemonError, xdg_directory
 from roamcast.node.host.files import atomic_write, sync_folder
+from roamcast.node.host.sqlite_storage import database_path
 from roamcast.node.types import Epoch, NodeId
 
 
@@ -27,13 +28,17 @@ def random_epoch() -> Epoch:
 
 
 def claim_state(path: Path, node: NodeId) -> bool:
-    """Make a state file name this node, and return whether it did so already. Raises DaemonError."""
+    """Make a state file name this node, and return whether it did so already.
+
+    Raises DaemonError, or NewerFormatError if a later version has written the file or the database beside it.
+    """
+    node_log.refuse_newer(database_path(path))
     try:
         if _owner(path) == node:
             return True
         path.parent.mkdir(parents=True, exist_ok=True)
         with atomic_write(path) as file:
-            file.write(json.dumps({"node": node}).encode())
+            file.write(node_state.encode(node))
         sync_folder(path.parent)
     except OSError as error:
         raise DaemonError(f"{path}: cannot be written ({error.strerror}); give another path for `state=`") from None
@@ -45,6 +50,6 @@ def _owner(path: Path) -> object:
     if not path.exists():
         return None
     try:
-        return json.loads(path.read_bytes())["node"]
-    except (ValueError, TypeError, KeyError):
+        return node_state.owner(path)
+    except ValueError:
         raise DaemonError(f"{path}: not a node's state; remove it, or give another path for `state=`") from None

@@ -12,6 +12,7 @@ from functools import partial
 from pathlib import Path
 from time import monotonic
 
+from roamcast.migrations import node_log
 from roamcast.node.host import print_status
 from roamcast.node.host.boot import boot_id, uptime
 from roamcast.node.host.reactor import READ, CallbackGroup
@@ -126,6 +127,7 @@ class SqliteStorage:
             for table in TABLES:
                 writer.execute(f"CREATE TABLE IF NOT EXISTS {table} (key INTEGER PRIMARY KEY, time, checksum, data)")
             writer.execute("CREATE TABLE IF NOT EXISTS clock (boot, offset, time)")
+            node_log.upgrade(writer, self._path)
             size, logged_at = writer.execute(
                 f"SELECT total(length(data) + {ROW_OVERHEAD}), max(time) FROM {LOG}"
             ).fetchone()

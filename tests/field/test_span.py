@@ -50,7 +50,7 @@ def test_an_early_stop_ends_the_run(tmp_path):
 def test_a_stop_before_the_scenario_keeps_the_records(tmp_path):
     result = collected(tmp_path, lambda node: incarnation(node, 20), starts(25))
     assert result.duration == pytest.approx(20)
-    assert "the scenario did not run" in result.notes[0]
+    assert "found no run of the scenario" in result.notes[0]
 
 
 def test_a_power_cut_after_the_scenario_is_no_early_end(tmp_path):

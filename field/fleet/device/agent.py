@@ -56,6 +56,7 @@ SOFTWARE = ROOT / "opt/roamcast/current"  # A link to the release in use.
 COMMAND = ROOT / "usr/local/bin/roamcast"
 CONFIG = ROOT / "etc/roamcast"
 NODE_FILE = CONFIG / "node.toml"
+FORMAT_FILE = CONFIG / "format"  # The version of all these files; see migrations/fleet.py.
 RUN_FILE = CONFIG / "run.json"
 SCENARIO = CONFIG / "scenario.toml"
 SCHEDULE = CONFIG / "schedule.json"
@@ -121,6 +122,7 @@ class RunState(RunStart):
 
     start: float  # Unix time of the scenario's time 0, by the device's clock
     boot: str  # the `boot_id` for which `monotonic` holds
+    format: NotRequired[int]  # the result of `stored_format`
 
 
 class RadioState(TypedDict):
@@ -221,6 +223,11 @@ def clock() -> float:
 def root() -> str:
     """Return the folder below which this device keeps its files."""
     return str(ROOT)
+
+
+def stored_format() -> int:
+    """Return the version of the format of this device's files."""
+    return int(FORMAT_FILE.read_text()) if FORMAT_FILE.exists() else 0
 
 
 def platform() -> list[str]:
@@ -411,6 +418,7 @@ def start_node(run: str, commands: dict[str, list[str]]) -> None:
 def set_start_time(run: RunStart, schedule: dict[str, Any] | None) -> None:
     """Tell the services when the scenario begins: at `run["monotonic"]` on this boot's monotonic clock."""
     stored: RunState = {**run, "start": run["monotonic"] + time.time() - time.monotonic(), "boot": boot_id()}
+    stored["format"] = stored_format()
     if schedule:
         _write(SCHEDULE, json.dumps({"start": stored["start"], **schedule}).encode())
     _write(RUN_FILE, json.dumps(stored).encode())

@@ -17,6 +17,8 @@ from contextlib import suppress
 from pathlib import Path
 
 from roamcast.errors import RoamcastError
+from roamcast.migrations import keys as key_format
+from roamcast.migrations.formats import NewerFormatError
 from roamcast.node.host.files import atomic_write
 from roamcast.node.link.auth.keys import KEY_BYTES, KEY_NUMBERS, Key, Keyring
 
@@ -97,9 +99,13 @@ def read_bytes(path: Path, advice: str) -> bytes:
     try:
         if path.stat().st_size > MAX_BYTES or not path.is_file():
             raise KeyFileError(f"{path}: not a key file of at most {MAX_BYTES >> 20} MiB; {advice}")
-        return path.read_bytes()
+        data = path.read_bytes()
+        key_format.refuse_newer(data, path)
     except OSError as error:
         raise KeyFileError(f"{path}: {error.strerror}; {advice}, which the node's user can read") from None
+    except NewerFormatError as error:
+        raise KeyFileError(str(error)) from None
+    return data
 
 
 def check_mode(path: Path, allowed: int) -> None:
@@ -117,6 +123,6 @@ def write(path: Path, text: str, mode: int) -> None:
             os.fchmod(file.fileno(), mode)  # regardless of the umask
             if path.exists() and os.geteuid() == 0:  # the node's user must still be able to read it
                 os.fchown(file.fileno(), path.stat().st_uid, path.stat().st_gid)
-            file.write(text.encode())
+            file.write(key_format.labelled(text).encode())
     except OSError as error:
         raise KeyFileError(f"{path}: {error.strerror}; give a file in a folder that you may write to") from None

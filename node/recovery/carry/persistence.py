@@ -6,12 +6,13 @@ from collections.abc import Iterator
 from hashlib import blake2s
 
 from roamcast.node import wire
+from roamcast.node.base import stored_event
 from roamcast.node.base.group_commit import Database
 from roamcast.node.base.interfaces import LocalNode
 from roamcast.node.recovery.carry.contacts import Replica
 from roamcast.node.recovery.carry.retained import UNDATED
 from roamcast.node.storage import CARRIED, MAX_KEY, Row
-from roamcast.node.wire.events import AnyEvent, decode_event, untagged, version_of
+from roamcast.node.wire.events import AnyEvent, untagged, version_of
 from roamcast.node.wire.options import VERSION, options_of
 
 COPIES_BYTES = 2  # Bytes of a row before the encoded event.
@@ -28,7 +29,7 @@ class SavedReplicas:
     def save(self, replica: Replica) -> None:
         event = untagged(replica.entry.event)
         time = self._database.now() - (self._now() - replica.entry.published_at) * self._time_scale
-        data = replica.copies.to_bytes(COPIES_BYTES) + wire.encode_message(event)
+        data = replica.copies.to_bytes(COPIES_BYTES) + stored_event.encode(event)
         self._database.put(CARRIED, Row(_key(event), time, data))
 
     def delete(self, event: AnyEvent) -> None:
@@ -39,7 +40,7 @@ class SavedReplicas:
         now = self._database.now()
         for row in sorted(self._database.read(CARRIED, 0, MAX_KEY), key=lambda row: row.time):
             self._database.delete(CARRIED, row.key, row.key)
-            if (event := decode_event(row.data[COPIES_BYTES:])) is None:
+            if (event := stored_event.decode(row.data[COPIES_BYTES:])) is None:
                 continue
             options = options_of(event)
             age = max(now - row.time, 0.0) / self._time_scale

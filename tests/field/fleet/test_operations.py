@@ -11,6 +11,7 @@ import pytest
 
 from roamcast.field.fleet import config, ssh, status, units
 from roamcast.field.fleet.device import agent, player
+from roamcast.migrations.fleet import FORMAT
 from tests.node.support.host.field_hosts import until
 from tests.support.command import ENVIRONMENT, here, start
 from tests.support.inputs.field_logs import written
@@ -70,6 +71,14 @@ def test_ssh_asks_for_a_password(bed):
         assert only_error(bed, "deploy").endswith(
             "a password; install your public key once: ssh-copy-id pi@roam-1.local"
         )
+
+
+def test_a_device_with_the_files_of_a_later_version_is_left_untouched(bed):
+    path = bed.devices[1].root / agent.FORMAT_FILE.relative_to("/")
+    later = str(FORMAT.version + 1)
+    with edited(path, str(FORMAT.version), later):
+        assert f"found version {later} of the format of a fleet's state" in only_error(bed, "deploy")
+        assert path.read_text().strip() == later
 
 
 def test_a_changed_host_key_and_its_fix(bed):

@@ -4,9 +4,8 @@ from unittest.mock import patch
 
 import pytest
 
-from roamcast.node.base import group_commit
 from roamcast.node.base.group_commit import LAZY_DELAY, MIN_INTERVAL, RETRY_DELAY, Database
-from roamcast.node.storage import EPOCHS, HEADER, LOG, MAX_KEY, Row, StorageError
+from roamcast.node.storage import HEADER, LOG, MAX_KEY, Row, StorageError
 from roamcast.node.storage.memory import COMMIT_TIME
 from tests.node.support.lone_node import LoneNode
 
@@ -126,23 +125,16 @@ def test_a_failed_read_during_a_commit_does_not_let_the_next_changes_pass_as_com
     [
         ("none", True, False),
         ("node", False, False),
-        ("format", False, True),
         ("short header", False, True),
-        ("no header", False, True),
     ],
 )
-def test_rows_of_another_node_or_format_are_set_aside_and_only_the_latter_count_as_lost(
-    monkeypatch, change, is_kept, was_damaged
+def test_rows_of_another_or_an_unknown_node_are_set_aside_and_only_the_latter_count_as_lost(
+    change, is_kept, was_damaged
 ):
     node = Node()
     node.put(1)
-    if change == "format":
-        monkeypatch.setattr(group_commit, "FORMAT", group_commit.FORMAT + 1)
-    elif change == "short header":
+    if change == "short header":
         node.database.put(HEADER, Row(1, 0.0, b"?"))
-    elif change == "no header":
-        node.database.delete(HEADER, 0, MAX_KEY)
-        node.database.put(EPOCHS, Row(1, 0.0, b"1234"))
     node.run(10)
     owner = 2 if change == "node" else 1
     assert node.reopen(owner).was_damaged == was_damaged

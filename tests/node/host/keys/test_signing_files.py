@@ -112,7 +112,7 @@ def test_two_keys_of_a_node_differ_in_their_first_byte(tmp_path, monkeypatch):
     with monkeypatch.context() as patch:
         patch.setattr(roster, "os", SimpleNamespace(**vars(os) | {"urandom": lambda _: next(draws)}))
         roster.enroll(1, tmp_path / "1.key", tmp_path / "roster")
-    assert (tmp_path / "roster").read_text() == f"1 {B}\n1 {A}\n"
+    assert (tmp_path / "roster").read_text().endswith(f"\n1 {B}\n1 {A}\n")
     (tmp_path / "roster").write_text(f"1 {B}\n1 {signing.public_key(alike).hex()}\n")
     with pytest.raises(keyfile.KeyFileError, match="roster:2: both keys of node 1 begin with"):
         roster.read(1, tmp_path / "1.key", tmp_path / "roster")

@@ -60,7 +60,7 @@ def test_new_keys_are_random_private_and_added_without_changing_the_sending_key(
 def test_a_new_key_keeps_the_comments_of_its_file(tmp_path):
     text = f'send = 1\n[keys]\n# 0 = "{DIGITS}"\n1 = "{DIGITS}"  # für März'
     keys = keyfile.add(path := write_private(tmp_path / "keys", text))[1]
-    assert path.read_text().startswith(text)
+    assert text in path.read_text()
     assert keyfile.read(path) == keys
     keys = keyfile.add(write_private(path, f'keys.1 = "{DIGITS}"\nsend = 1\n'))[1]  # where no line can be appended
     assert keyfile.read(path) == keys

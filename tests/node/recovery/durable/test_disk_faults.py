@@ -4,8 +4,7 @@ from copy import deepcopy
 
 import pytest
 
-from roamcast.node import wire
-from roamcast.node.base import group_commit
+from roamcast.node.storage import HEADER, Put, Row
 from tests.node.support.recovery.durable_world import chain, publish_unrouted
 
 
@@ -101,26 +100,18 @@ def test_a_copied_card_starts_an_empty_log_under_its_new_id():
     assert (sorted(program.ids), program.gaps) == (expected, [])
 
 
-def test_a_log_of_another_format_is_reported_as_lost(monkeypatch):
+def test_a_log_with_a_damaged_header_is_reported_as_lost():
     world, program = subscribed_pair()
     program.kill()
     lost = world.publish()
     world.run(1)
     world.crash(0)
-    monkeypatch.setattr(group_commit, "FORMAT", group_commit.FORMAT + 1)
+    world.disks[0].apply([Put(HEADER, Row(1, 0.0, b""))])
     world.boot(0)
     fresh = world.publish()
     program.start()
     world.run(5)
     assert (program.ids[1:], world.reasons(program, lost)) == ([fresh], {"log_lost"})
-
-
-def test_a_change_of_the_encoding_of_events_needs_another_format():
-    event = wire.Event(1, 2, 3, 4.0, 5, {"n": 6}, b"7", b"8", b"9", b"0")
-    assert (group_commit.FORMAT, wire.encode_message(event).hex()) == (
-        1,
-        "8b16010203fb401000000000000005a1616e064137413841394130",
-    )
 
 
 @pytest.mark.parametrize("restarts", [False, True])
