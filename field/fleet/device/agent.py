@@ -417,8 +417,8 @@ def start_node(run: str, commands: dict[str, list[str]]) -> None:
 
 def set_start_time(run: RunStart, schedule: dict[str, Any] | None) -> None:
     """Tell the services when the scenario begins: at `run["monotonic"]` on this boot's monotonic clock."""
-    stored: RunState = {**run, "start": run["monotonic"] + time.time() - time.monotonic(), "boot": boot_id()}
-    stored["format"] = stored_format()
+    start = run["monotonic"] + time.time() - time.monotonic()
+    stored: RunState = {**run, "start": start, "boot": boot_id(), "format": stored_format()}
     if schedule:
         _write(SCHEDULE, json.dumps({"start": stored["start"], **schedule}).encode())
     _write(RUN_FILE, json.dumps(stored).encode())
