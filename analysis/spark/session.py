@@ -23,7 +23,7 @@ from pyspark.errors import AnalysisException, PySparkException
 from pyspark.sql import SparkSession
 
 from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.spark import launch, requirements, versions
+from roamcast.analysis.spark import host_setup, launch, requirements, versions
 from roamcast.util.stages import PROGRESS
 
 CONNECT_PARALLELISM = 8  # assumed, because Spark Connect does not reveal the number of cores
@@ -267,6 +267,8 @@ def _translate(error: Exception) -> AnalysisError:
         return AnalysisError(
             f"a Spark worker cannot find {match[1]}; share the folder under the same path on every worker, or use S3"
         )
+    if re.search(r"UnsatisfiedLinkError: \S*libsnappy|not initialize class org\.xerial\.snappy", text):
+        return AnalysisError(host_setup.NO_LIBRARY_FOLDER)
     if re.search(r"Python worker (exited unexpectedly|failed)|ExecutorLostFailure", text):
         return WorkerLostError("a Spark worker died: it was killed, or ran out of memory; run the command again")
     python_errors = re.findall(r"(?m)^  +\S.*\n([\w.]+(?:Error|Exception)\b.*)", text)

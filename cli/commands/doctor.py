@@ -172,7 +172,7 @@ def _reported_problems(control: Path | None, interfaces: list[str], port: int) -
 def _check_analysis() -> list[str]:
     """Return the missing prerequisites of Spark or, if there are none, the error of a trial job."""
     from roamcast.analysis import AnalysisError
-    from roamcast.analysis.spark import requirements
+    from roamcast.analysis.spark import host_setup, requirements
     from roamcast.cli.bootstrap import debian, environment, java
     from roamcast.emulation.linux import programs
 
@@ -187,6 +187,8 @@ def _check_analysis() -> list[str]:
         problems.append(str(error))
     except ModuleNotFoundError:
         problems.append("PySpark is not installed; in the checkout, run pip install '.[lab]'")
+    if host_setup.library_folder() is None:
+        problems.append(host_setup.NO_LIBRARY_FOLDER)
     if problems or java_home is None:
         return problems
     if Path(sys.prefix) == environment.VENV and not (environment.VENV / "java").exists():

@@ -10,6 +10,7 @@ import pytest
 
 from roamcast.analysis import analyse
 from roamcast.analysis.report.text import Summary
+from roamcast.analysis.spark.host_setup import NO_LIBRARY_FOLDER
 from tests.analysis.support.rundirs import network
 from tests.support.command import ENVIRONMENT, ROOT
 from tests.support.machines.mounts import own_mounts
@@ -69,3 +70,48 @@ def test_missing_localhost_is_reported_before_the_run(tmp_path):
         assert "echo '127.0.0.1 localhost' >> /etc/hosts" in said
         assert "Ran" not in done.stdout
         assert "Traceback" not in done.stderr
+
+
+def count_outcomes(prefix: list[str], folder: Path, **variables: str) -> subprocess.CompletedProcess:
+    """Analyse a new run and query its Parquet files, with a command that starts with `prefix`."""
+    network(3, 15.0, 4, deadline=5.0).write(folder / "run")
+    query = "SELECT max(node) > 0 AS found FROM outcomes"
+    command = [*prefix, sys.executable, "-P", "-m", "roamcast.cli", "sql", "run", query]
+    return subprocess.run(command, cwd=folder, env=ENVIRONMENT | variables, capture_output=True, text=True)
+
+
+@pytest.mark.needs("unshare")
+def test_a_user_without_a_name_can_analyse(tmp_path):
+    """As under `docker run --user`, which also leaves the user without a home."""
+    nameless = ["env", "-u", "USER", "-u", "LOGNAME", "unshare", "--user", "--map-user=54321"]
+    if subprocess.run([*nameless, "true"], capture_output=True).returncode:
+        pytest.skip("needs user namespaces")
+    done = count_outcomes(nameless, tmp_path, HOME="/nonexistent")
+    assert done.stdout.lower().split()[-1:] == ["true"], done.stderr
+    assert [path.name for path in tmp_path.iterdir()] == ["run"]
+
+
+NOEXEC = 'mount -t tmpfs -o noexec tmpfs "$TMPDIR" && exec "$@"'
+ALL_NOEXEC = """
+set -e
+mount --bind "$PWD" "$PWD"
+mount -o remount,bind,noexec "$PWD"
+cd "$PWD"
+mount -t tmpfs -o noexec tmpfs /var/tmp
+exec "$@"
+"""
+
+
+def test_the_temporary_folder_may_be_noexec(tmp_path):
+    (tmp_path / "scratch space").mkdir()
+    done = count_outcomes(own_mounts(NOEXEC), tmp_path, TMPDIR=str(tmp_path / "scratch space"))
+    assert done.stdout.lower().split()[-1:] == ["true"], done.stderr
+
+
+def test_doctor_and_sql_report_that_no_folder_can_hold_a_library(tmp_path):
+    prefix = own_mounts(ALL_NOEXEC)
+    variables = {"TMPDIR": str(tmp_path), "HOME": str(tmp_path)}
+    assert NO_LIBRARY_FOLDER in count_outcomes(prefix, tmp_path, **variables).stderr
+    doctor = [*prefix, sys.executable, "-P", "-m", "roamcast.cli", "doctor", "sim"]
+    done = subprocess.run(doctor, cwd=tmp_path, env=ENVIRONMENT | variables, capture_output=True, text=True)
+    assert f"analysis: not ready\n  - {NO_LIBRARY_FOLDER}" in done.stdout
