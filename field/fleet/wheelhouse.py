@@ -57,18 +57,52 @@ def download(wheelhouse: Path, platform: Platform, pip: Sequence[str], environme
     with tempfile.TemporaryDirectory(dir=wheelhouse) as scratch:
         command = [*pip, "download", "--only-binary=:all:", "--retries=1", "--timeout=30", f"--dest={scratch}"]
         command += [f"--python-version={platform.python}", *(f"--platform={tag}_{platform.machine}" for tag in tags)]
-        result = subprocess.run([*command, *requirements(platform)], env=environment, capture_output=True, text=True)
-        if result.returncode:
-            reason = result.stderr.strip().rpartition("\n")[2].removeprefix("ERROR: ")
-            raise FleetError(
-                f"cannot download the wheels for {folder} ({reason}); with internet access, run `roamcast fleet "
-                f"wheels FLEET.toml --arch {platform.machine} --python {platform.python}`"
-            )
+        wanted = requirements(platform)
+        while True:
+            result = subprocess.run([*command, *wanted], env=environment, capture_output=True, text=True)
+            if result.returncode:
+                reason = result.stderr.strip().rpartition("\n")[2].removeprefix("ERROR: ")
+                raise FleetError(
+                    f"cannot download the wheels for {folder} ({reason}); with internet access, run `roamcast fleet "
+                    f"wheels FLEET.toml --arch {platform.machine} --python {platform.python}`"
+                )
+            downloaded = list(Path(scratch).glob("*.whl"))
+            # Despite --python-version, pip evaluates a dependency's markers for the Python that runs it.
+            overlooked = _unmet(downloaded, platform) - set(wanted)
+            if not overlooked:
+                break
+            wanted += sorted(overlooked)
+            for wheel in downloaded:  # the next round may choose another version
+                wheel.unlink()
         folder.mkdir(exist_ok=True)
-        for wheel in Path(scratch).glob("*.whl"):
+        for wheel in downloaded:
             for old in folder.glob(f"{wheel.name.partition('-')[0]}-*.whl"):
                 old.unlink()
             wheel.replace(folder / wheel.name)
+
+
+def _unmet(downloaded: Sequence[Path], platform: Platform) -> set[str]:
+    """Return the requirements that these wheels have on a device, and that none of them meets."""
+    from packaging.requirements import Requirement  # devices lack this package
+    from packaging.utils import canonicalize_name, parse_wheel_filename
+
+    device = {
+        "python_version": platform.python,
+        "python_full_version": f"{platform.python}.0",
+        "platform_machine": platform.machine,
+        "platform_system": "Linux",
+        "sys_platform": "linux",
+    }
+    versions = dict(parse_wheel_filename(wheel.name)[:2] for wheel in downloaded)
+    unmet = set()
+    for wheel in downloaded:
+        (distribution,) = metadata.distributions(path=[str(wheel)])
+        for needed in map(Requirement, distribution.requires or ()):
+            version = versions.get(canonicalize_name(needed.name))
+            is_met = version is not None and version in needed.specifier
+            if not is_met and needed.marker is not None and needed.marker.evaluate(device):
+                unmet.add(f"{needed.name}{needed.specifier}")
+    return unmet
 
 
 def _pin(name: str) -> str:
@@ -96,7 +130,7 @@ def _sources() -> dict[str, bytes]:
 @cache
 def build_id() -> str:
     """Return a hash of the code that devices run. It tells checkouts apart that have the same version number."""
-    used = ("roamcast/node/", "roamcast/cli/", "roamcast/field/fleet/")
+    used = ("roamcast/node/", "roamcast/cli/", "roamcast/field/fleet/", "roamcast/migrations/", "roamcast/util/")
     return hashlib.sha256(b"".join(data for name, data in _sources().items() if name.startswith(used))).hexdigest()[:8]
 
 
