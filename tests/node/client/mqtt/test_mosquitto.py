@@ -247,6 +247,19 @@ def test_mqtt_5_properties_cross(sites):
         assert "k:1" in rest
 
 
+def test_a_message_crosses_without_a_property_that_the_node_refuses(node, sites):
+    a, b = sites
+    for site in sites:
+        site.start_broker()
+        site.start_bridge()
+    b.subscribe("%p|%P")
+    for token in ("x" * 1500, "short"):
+        a.publish("door", "-V", 5, "-m", "open", "-D", "publish", "user-property", "token", token)
+    until(lambda: len(b.received()) == 2 or node.process.poll() is not None)
+    assert [line.partition("roamcast:")[0] for line in b.received()] == ["open|", "open|token:short "]
+    assert "Traceback" not in node.said.read_text()
+
+
 @pytest.mark.needs("openssl")
 def test_tls_with_a_client_certificate(node, sites, tmp_path):
     a, _ = sites
