@@ -84,6 +84,8 @@ class PublishedEvent(Event):
         self.payload = first.bytes
         self.expires: float = self.published + (first.lifetime or math.inf)  # s
         self.area = destination(self.attributes)
+        limits = [item["value"].get("n") for item in self.attributes if item["name"] == "@max_hops"]
+        self.max_hops: float | None = limits[0] if limits else None
 
     @property
     def kind(self) -> str | None:

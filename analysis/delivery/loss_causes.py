@@ -34,7 +34,7 @@ DROPS = {
     "congestion": ("congestion", "a node dropped it from an overloaded send queue"),
     "overflow": ("overflow", "a queue on the way was full"),
     "link_lost": ("link_broke", "a link broke while it carried the event"),
-    "hops": ("stale_route", "it reached the hop limit"),
+    "hops": ("not_forwarded", "it reached the hop limit, because its path on the tree is longer"),
 }
 # Causes by the reason in `radio_dropped`.
 RADIO_DROPS = {
@@ -108,6 +108,8 @@ class LossClassifier:
         self._deadline = min(state.config.due(due), event.expires)
         self._for_late_subscriber = due > event.published
         self._was_up = state.uptime.was_up
+        # The default strategy floods an event with a hop limit even while its nodes are on the tree.
+        self._is_limited_flood = event.max_hops is not None and "event_sent" in event.kinds
 
     def classify(
         self, client: Client, bound: float | None, source_down: bool
@@ -154,7 +156,7 @@ class LossClassifier:
 
     def _by_broadcast(self, host: int, path: list[Hop] | None) -> bool:
         """Return whether broadcasts, and not the tree, had to bring the event over the missing hop."""
-        if self._config.treeless:
+        if self._config.treeless or self._is_limited_flood:
             return True
         if path is None:
             hosts = self._evidence.forest.fragments(host, host, self._event.published)

@@ -24,6 +24,7 @@ from roamcast.analysis.delivery.event import (
     publication_time,
 )
 from roamcast.analysis.delivery.expected import Subscribers
+from roamcast.analysis.delivery.hop_limit import hosts_within_limit
 from roamcast.analysis.delivery.loss_causes import LossClassifier
 from roamcast.analysis.delivery.misrouting import count_messages, interested_brokers
 from roamcast.analysis.delivery.safety import SafetyLog
@@ -176,6 +177,8 @@ def _outcomes(
     if event.area is not None:
         start = round_time(published - config.grace)
         expected = [pair for pair in expected if state.positions.stayed_in(event.area, pair[0][0], start, deadline)]
+    if (near := hosts_within_limit(state, event)) is not None:
+        expected = [pair for pair in expected if pair[0][0] in near]
     if not expected:
         return
     kind = event.kind
@@ -298,6 +301,8 @@ def _count_leavers(state: NetworkState, event: PublishedEvent, subscribers: Subs
     deadline = round_time(state.config.due(event.published))
     for client in subscribers.leaving(event.published, deadline):
         host, _ = client
+        if (near := hosts_within_limit(state, event)) is not None and host not in near:
+            continue
         addressed = event.area is None or state.positions.was_in(event.area, host, event.published)
         if addressed and host != event.source:
             deliveries = event.deliveries.get(client, ())

@@ -58,6 +58,10 @@ class NetworkState:
     ) -> NetworkState:
         """Return the minimal state, which suffices for delivery, the bound and safety. Host ids are below `hosts`."""
         uptime = UptimeIndex(intervals.uptime)
+        strong_radio = None
+        if config.radio_known and len(tables["radio_weak"]):
+            strong = strong_links(tables, intervals.radio_links)
+            strong_radio = ContactGraph.from_intervals(strong, intervals.uptime, hosts)
         return cls(
             config=config,
             uptime=uptime,
@@ -66,6 +70,7 @@ class NetworkState:
             subscriptions=SubscriptionIndex(intervals.requested, intervals.registered, uptime),
             positions=PositionIndex(tables),
             radio=ContactGraph.from_intervals(intervals.radio_links, intervals.uptime, hosts),
+            strong_radio=strong_radio,
             tree_changes=np.sort(intervals.tree_links["down"].to_numpy(float)),
             retained_until=replacement_times(tables["retained"]),
         )
@@ -100,9 +105,6 @@ def build_state(
     state = NetworkState.from_intervals(run.measurement, records.tables, intervals, hosts)
     if attachments is not None:
         state = state.with_roaming(attachments, roaming.sessions(records.tables, intervals.uptime, end), run.roaming)
-    if run.radio_known and len(records.tables["radio_weak"]):
-        strong = strong_links(records.tables, intervals.radio_links)
-        state = replace(state, strong_radio=ContactGraph.from_intervals(strong, intervals.uptime, hosts))
     return replace(
         state,
         evidence=collect_evidence(run, records, intervals, truncated, attachments),

@@ -1,4 +1,4 @@
--- From the records: one row per event and expected client, as in `outcomes`. Events for an area and later subscribers of retained values are left out.
+-- From the records: one row per event and expected client, as in `outcomes`. Events for an area or with a hop limit, and later subscribers of retained values, are left out.
 -- node: the subscriber's host
 -- client: the subscriber's client name on that host
 -- source: the publisher's host
@@ -14,7 +14,7 @@ WITH events AS (
         round(t - grace, 9) AS start,  -- rounded, because 10.6 - 0.3 < 10.3
         round(least(t + least(deadline, lifetime), run_end), 9) AS due
     FROM published JOIN measurement USING (run_id)
-    WHERE t BETWEEN window_start AND window_end AND NOT exists(attributes, a -> a.name IN ('@area', '@radius'))
+    WHERE t BETWEEN window_start AND window_end AND NOT exists(attributes, a -> a.name IN ('@area', '@radius', '@max_hops'))
 ),
 filters AS (
     SELECT DISTINCT run_id, hash, constraints FROM subscribed

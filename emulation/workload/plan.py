@@ -57,7 +57,7 @@ def _generate_events(workload: Workload, host: int, seed: int, rng: random.Rando
     names = kind_names(workload.kinds)
     count = 1
     payload_rng = keyed_random.stream(seed, "workload.payload/generator", host)
-    destination = destination_attributes(radius=workload.radius)
+    destination = destination_attributes(radius=workload.radius, max_hops=workload.max_hops)
     while time < stop:
         attributes = {"kind": rng.choice(names), **sample_attributes(attribute_rng), **destination}
         payload = payload_rng.randbytes(workload.payload)
@@ -73,7 +73,7 @@ def table_events(
     """Return a host's events from workload.publish[index]. The arguments are those of `schedule.publication_times`."""
     sample_attributes = sampling.event_sampler(table.event)
     rng = keyed_random.stream(seed, f"workload.values/{index}/{host}")
-    destination = destination_attributes(table.area, table.radius)
+    destination = destination_attributes(table.area, table.radius, table.max_hops)
     options = EventOptions(table.lifetime, table.retain, table.clear)
     times = schedule.publication_times(table, index, host, rank, hosts, seed, end)
     return (

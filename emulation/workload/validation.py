@@ -4,13 +4,18 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Iterator, Mapping
+from itertools import groupby, islice
+from operator import itemgetter
 
-from roamcast.emulation.workload import advertisements, strategy_support
+from roamcast.emulation.workload import advertisements, plan, strategy_support
 from roamcast.errors import RoamcastError
+from roamcast.node import wire
 from roamcast.node.base.capacity import CLIENT_ADVERTISEMENTS
+from roamcast.node.config import NodeConfig
 from roamcast.node.filters import FilterError, parse
 from roamcast.node.filters.language import check_attributes
-from roamcast.node.filters.location.attributes import X, Y, destination_attributes, restrict
+from roamcast.node.filters.location.attributes import MAX_HOPS, X, Y, destination_attributes, restrict
+from roamcast.node.routing import hop_limit
 from roamcast.node.wire.options import EventOptions
 from roamcast.topologies import Scenario
 from roamcast.topologies.scenario.errors import one_line
@@ -29,6 +34,7 @@ def check(scenario: Scenario) -> None:
     _check_log(scenario)
     _check_positions(scenario)
     _check_advertisements(scenario)
+    _check_hop_limits(scenario)
     if problem := strategy_support.first_problem(scenario):
         raise WorkloadError(one_line(problem))
 
@@ -43,10 +49,11 @@ def check_tables(workload: Workload) -> None:
             except FilterError as error:
                 problems.append(f"workload.subscribe[{k}].{key}: {error}")
     events = [
-        (f"workload.publish[{k}].event", row.event | destination_attributes(row.area, row.radius))
+        (f"workload.publish[{k}].event", row.event | destination_attributes(row.area, row.radius, row.max_hops))
         for k, row in enumerate(workload.publish)
     ]
-    generated = {"kind": "k00", **workload.event, **destination_attributes(radius=workload.radius)}
+    destination = destination_attributes(radius=workload.radius, max_hops=workload.max_hops)
+    generated = {"kind": "k00", **workload.event, **destination}
     position = {X: 0.0, Y: 0.0} if workload.has_positions else {}
     for key, event in [("workload.event", generated), *events]:
         try:
@@ -96,11 +103,30 @@ def _check_positions(scenario: Scenario) -> None:
         )
 
 
+def _check_hop_limits(scenario: Scenario) -> None:
+    """Raise WorkloadError for the first event that cannot have its hop limit."""
+    workload = scenario.workload
+    is_logged = any(MAX_HOPS in row.event for row in scenario.logged_publications())
+    if not (is_logged or workload.max_hops or any(table.max_hops for table in workload.publish)):
+        return
+    config = NodeConfig(**scenario.node.model_dump())
+    position = {X: 0.0, Y: 0.0} if workload.has_positions else {}
+    for source, events in groupby(plan.all_events(scenario), itemgetter(0)):
+        for _, _, event in islice(events, strategy_support.MAX_EVENTS):
+            if MAX_HOPS not in event.attributes:
+                continue
+            size = wire.event_bytes({**event.attributes, **position}, event.payload)
+            is_retained = bool(event.options.retain or event.options.clear)
+            if reason := hop_limit.why_refused(config, size, is_retained):
+                raise WorkloadError(one_line(f"{source}.max_hops: {reason}"))
+
+
 def _check_log(scenario: Scenario) -> None:
     """Raise WorkloadError for the first row of workload.log with an invalid attribute or option."""
     for row in scenario.logged_publications():
         try:
             check_attributes(row.event)
+            destination_attributes(max_hops=row.event.get(MAX_HOPS))
             EventOptions(row.lifetime, row.retain, row.clear).check()
         except (FilterError, ValueError) as error:
             raise WorkloadError(one_line(f"workload.log: {error} (at {row.time:g} s)")) from None

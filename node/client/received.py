@@ -22,3 +22,4 @@ class Received(NamedTuple):
     radius: float | None = None  # m: its reach around `position`
     age: float = 0.0  # s for which a retained, durable or best-effort event had existed, at least
     late: bool = False  # in a durable subscription: later events of its publisher may have arrived first
+    max_hops: int | None = None  # the event's hop limit

@@ -90,6 +90,10 @@ class RecoveryBudget:
         """Return whether there is room for recovery that may be needless, such as a probe."""
         return self._speculative.available(self._update()) > 0
 
+    def has_spare_room(self) -> bool:
+        """Return whether speculation that is merely useful can go ahead, and still leave room for the other kinds."""
+        return self._speculative.available(self._update()) > SPECULATIVE_SHARE * SPECULATIVE_BURST_TIME / 2
+
     def charge_speculative(self, airtime: float) -> None:
         """Charge the airtime (s) of this node's speculation, as if the neighbors did the same."""
         self._speculative.consume(airtime, self._update())

@@ -25,8 +25,10 @@ from roamcast.node.filters import (
     parse,
     why_unsatisfiable,
 )
+from roamcast.node.filters.location.attributes import MAX_HOPS
 from roamcast.node.filters.location.locator import Locator
 from roamcast.node.link.auth.signatures import Signatures
+from roamcast.node.routing import hop_limit
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.types import AGE_ERROR, DEVICE_PREFIX, EventId
 from roamcast.node.wire.events import AnyEvent, id_text, key_of, record_fields, untagged
@@ -87,6 +89,7 @@ class LocalClients:
     ) -> None:
         self._local = endpoint.local
         self._env = endpoint.env
+        self._config = endpoint.config
         self._limiter = endpoint.limiter
         self._routing = routing
         self._signer = signer
@@ -259,6 +262,10 @@ class LocalClients:
             )
         if options is not NO_OPTIONS:
             options = self._complete(options, checked)
+        if MAX_HOPS in checked:
+            size = wire.event_bytes(checked, payload)
+            if reason := hop_limit.why_refused(self._config, size, bool(options.retain)):
+                raise RequestError(f"max_hops: {reason}")
         event_id = EventId(*self._local, self._sequence + 1)
         event = wire.Event(*event_id, self._env.now() * self._time_scale, 0, checked, payload, b"", options.encode())
         event = self.log_event(event)

@@ -24,6 +24,7 @@ from roamcast.node.base.interfaces import (
     TreeView,
 )
 from roamcast.node.filters import Filter
+from roamcast.node.filters.location.attributes import max_hops_of
 from roamcast.node.link.recovery_budget import RecoveryBudget
 from roamcast.node.link.unicast.one_hop import OneHopTransport
 from roamcast.node.mypyc import mypyc_attr
@@ -158,6 +159,10 @@ class Strategy(Component):
             self._observe(event, published_at, False)
         for client in self.table.match(event.attributes)[1]:
             self._delivery.deliver(client, event, published_at)
+
+    def _is_at_hop_limit(self, event: AnyEvent) -> bool:
+        """Return whether this copy must not cross another hop."""
+        return event.hop_count >= (max_hops_of(event.attributes) or self._hop_limit)
 
     def _accept_publication(self, event: AnyEvent) -> bool:
         """Return whether a local event is new. Record its loss if forged sequence numbers make it look old."""

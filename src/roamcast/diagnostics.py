@@ -54,6 +54,7 @@ SCENARIO_CODES: dict[str, str] = {
     "unmeasured-subscription": "Events match a subscription, but no delivery is expected there.",
     "simultaneous-events": "Several hosts publish at the same instant, which inflates the latency.",
     "shifted-trace": "The trace's times are shifted, but those of The ONE's messages are not.",
+    "unlimited-hops": "Events for a radius within the radio's range still cross the whole network.",
     "oversized-event": "An event does not fit into a queue, cache or buffer of the node.",
     "overload": "The workload exceeds the channel's capacity or the rate limit of flooding.",
 }

@@ -3,18 +3,20 @@
 @x, @y    the publisher's position (m). A subscription to an area is a filter on these two.
 @area     the destination rectangle, as the text "x_min,y_min,x_max,y_max"
 @radius   the radius (m) of a destination circle around the publisher, as in STEAM
+@max_hops the number of hops after which no node passes the event on
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import Any
+from typing import Any, Final
 
 from roamcast.node.filters import Attributes, Constraint, Filter, FilterError
 from roamcast.node.filters.location.geometry import EVERYWHERE, Area, Circle, Point, Rectangle, coordinates
 
-X, Y, AREA, RADIUS = RESERVED = "@x", "@y", "@area", "@radius"
+X, Y, AREA, RADIUS, MAX_HOPS = RESERVED = "@x", "@y", "@area", "@radius", "@max_hops"
+LARGEST_HOP_LIMIT: Final = 255  # an event's hop count is a u8
 _NOWHERE = Circle(0.0, 0.0, -1.0)
 
 
@@ -43,8 +45,20 @@ def _text(numbers: tuple[float, ...]) -> str:
     return ",".join(repr(number).removesuffix(".0") for number in numbers)
 
 
-def destination_attributes(area: object = None, radius: object = None) -> dict[str, str | float]:
-    """Return the attributes that send an event to an area or a radius, if either is given. Raises FilterError."""
+def destination_attributes(
+    area: object = None, radius: object = None, max_hops: object = None
+) -> dict[str, str | int | float]:
+    """Return the attributes that limit an event to an area, a radius or some hops, as given. Raises FilterError."""
+    attributes = _region_attributes(area, radius)
+    if max_hops is None:
+        return attributes
+    if type(max_hops) is not int or not 1 <= max_hops <= LARGEST_HOP_LIMIT:
+        raise FilterError(f"max_hops: found {max_hops!r:.80}; expected a whole number from 1 to {LARGEST_HOP_LIMIT}")
+    attributes[MAX_HOPS] = max_hops
+    return attributes
+
+
+def _region_attributes(area: object, radius: object) -> dict[str, str | int | float]:
     if radius is None:
         return {} if area is None else {AREA: _text(parse_area(area))}
     if area is not None:
@@ -72,9 +86,17 @@ def destination_of(attributes: Mapping[str, object]) -> Area | None:
     return None
 
 
+def max_hops_of(attributes: Mapping[str, object]) -> int | None:
+    """Return an event's hop limit, if it has a valid one."""
+    max_hops = attributes.get(MAX_HOPS)
+    return max_hops if type(max_hops) is int and max_hops > 0 else None
+
+
 def split_location(attributes: Attributes) -> tuple[Attributes, dict[str, Any]]:
-    """Return an event's ordinary attributes, and those of `position`, `area` and `radius` that the event has."""
+    """Return an event's ordinary attributes, and those of `position`, `area`, `radius` and `max_hops` that it has."""
     location: dict[str, Any] = {}
+    if (max_hops := max_hops_of(attributes)) is not None:
+        location["max_hops"] = max_hops
     if (origin := origin_of(attributes)) is not None:
         location["position"] = origin
     if isinstance(destination := destination_of(attributes), Circle):

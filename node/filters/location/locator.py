@@ -12,6 +12,7 @@ from roamcast.node.filters import Attributes, FilterError
 from roamcast.node.filters.language import MAX_ATTRIBUTES
 from roamcast.node.filters.location.attributes import (
     AREA,
+    MAX_HOPS,
     RADIUS,
     X,
     Y,
@@ -48,8 +49,8 @@ class Locator:
                 raise FilterError(
                     f"found {count} attributes; expected at most {MAX_ATTRIBUTES - 2}, because the position takes two"
                 )
-        if AREA in attributes or RADIUS in attributes:
-            destination_attributes(attributes.get(AREA), attributes.get(RADIUS))
+        if AREA in attributes or RADIUS in attributes or MAX_HOPS in attributes:
+            destination_attributes(attributes.get(AREA), attributes.get(RADIUS), attributes.get(MAX_HOPS))
             if RADIUS in attributes and origin_of(attributes) is None:
                 raise FilterError(
                     "radius: this node has no position yet; give one with "

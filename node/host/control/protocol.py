@@ -70,6 +70,7 @@ _REQUESTS = {
         Key("lifetime", "float"),
         _AREA,
         Key("radius", "any"),
+        Key("max_hops", "any"),
     ),
     "sync": _keys(),
     "settle": _keys(Key("within", "float", unit="s", range=(0.0, MAX_SETTLE_TIME), required=True)),

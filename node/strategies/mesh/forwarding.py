@@ -133,7 +133,7 @@ class MeshForwarding(Strategy):
             raise ValueError(f"found the header {header!r}, but {type(self).__name__}.header is {self.header}")
         if withholds(self._endpoint, event.message):
             return None
-        if event.hop_count >= self._hop_limit:
+        if self._is_at_hop_limit(event.message):
             self._endpoint.dropped("not_repeated")
             return None
         try:

@@ -24,6 +24,7 @@ Filter = Annotated[str, Field(min_length=1, max_length=4096)]
 Area = Annotated[tuple[Annotated[float, Field(ge=-1e9, le=1e9)], ...], AsTuple]
 Pair = Annotated[tuple[Host, ...], AsTuple, Field(min_length=2, max_length=2)]
 Radius = Annotated[float, Field(gt=0, le=1e9)]
+HopLimit = Annotated[int, Field(ge=1, le=255)]
 
 
 def _constants_first(event: dict[str, Value]) -> dict[str, Value]:
@@ -163,6 +164,9 @@ class Publish(Source):
         None, description="m: deliver only to subscribers in [x_min, y_min, x_max, y_max]; by default anywhere"
     )
     radius: Radius | None = Field(None, description="m: deliver only within this distance of the publisher")
+    max_hops: HopLimit | None = Field(
+        None, description="hops after which no host passes an event on; with 1, it reaches only the neighbors"
+    )
     retain: bool | Annotated[str, Field(min_length=1, max_length=256)] = Field(
         False,
         description="keep the last event for later subscribers, under this key; with true, per `topic`, or else per "
@@ -227,6 +231,7 @@ class Workload(Section):
     radius: Radius | None = Field(
         None, description="m: deliver the generator's events only within this distance of their publisher"
     )
+    max_hops: HopLimit | None = Field(None, description="hops after which no host passes the generator's events on")
     positions: bool | None = Field(
         None,
         description="give the nodes their positions; by default only if an area, a radius or the strategy needs them",
