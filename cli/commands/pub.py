@@ -27,6 +27,7 @@ HELP = "publish events through a node"
 
 class Arguments(LocationArguments):
     radius: float | None = None
+    max_hops: int | None = None
     synced: bool
     advertise: list[str]
     lines: bool
@@ -60,6 +61,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--lifetime", type=float, metavar="S", help="nodes store the event for at most S seconds")
     add_location_options(parser, "deliver only to subscribers in this rectangle")
     parser.add_argument("--radius", type=float, metavar="M", help="deliver only to subscribers within M meters")
+    parser.add_argument(
+        "--max-hops", type=int, metavar="N", help="send the event over at most N radio hops; 1 reaches the neighbors"
+    )
     parser.add_argument(
         "--advertise",
         action="append",
@@ -219,6 +223,7 @@ def _publish(client: Client, attributes: Attributes, payload: bytes, args: Argum
         lifetime=args.lifetime,
         area=args.area,
         radius=args.radius,
+        max_hops=args.max_hops,
     )
     recorded = client.unrecorded == before
     print(json.dumps({"event": event, "recorded": recorded}) if args.as_json else event, flush=args.lines)

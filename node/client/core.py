@@ -381,7 +381,9 @@ class Session:
         with contextlib.suppress(protocol.ProtocolError):  # a nested object that only resembles bytes
             attributes = protocol.decode_attributes(attributes)
         flags: dict[str, Any] = {
-            name: line[name] for name in ("recovered", "retain", "clear", "radius", "age", "late") if name in line
+            name: line[name]
+            for name in ("recovered", "retain", "clear", "radius", "max_hops", "age", "late")
+            if name in line
         }
         flags |= {name: tuple(line[name]) for name in ("position", "area") if name in line}
         return Received(line["event"], attributes, payload, line["hops"], line["published"], **flags)

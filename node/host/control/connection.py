@@ -276,7 +276,7 @@ class Connection:
         payload = b""
         options = NO_OPTIONS
         if len(request) > 2:  # more than "do" and "attributes"
-            attributes |= destination_attributes(request.get("area"), request.get("radius"))
+            attributes |= destination_attributes(request.get("area"), request.get("radius"), request.get("max_hops"))
             payload = protocol.decode_bytes("payload", request.get("payload", ""))
             options = EventOptions(request.get("lifetime"), request.get("retain", False), request.get("clear", False))
         _refuse_oversized(self._broker, attributes, payload)

@@ -437,6 +437,27 @@ def test_a_node_without_a_disk_setting_deletes_data_beyond_the_default_budget(no
     assert node.end() == 0
 
 
+@pytest.mark.extended
+def test_programs_set_a_hop_limit(node, tmp_path):
+    def pub(*options):
+        return here("pub", "--control", node.socket, *options, cwd=tmp_path)
+
+    node.start()
+    node.ready()
+    with Client(node.socket) as client:
+        client.subscribe("*")
+        for options, cause in [(["0"], "a whole number from 1 to 255"), (["1", "--retain"], "a retained value")]:
+            refused = pub("n:=0", "--max-hops", *options)
+            assert (refused.returncode, cause in refused.stderr) == (2, True)
+        with pytest.raises(ClientError, match="at most 4096"):
+            client.publish({"n": 0}, bytes(4096), max_hops=1)
+        assert pub("--max-hops", "2", "n:=1").returncode == 0
+        client.publish({"n": 2}, max_hops=1)
+        events = [client.receive(PATIENCE) for _ in range(2)]
+        assert [(event.attributes, event.max_hops) for event in events] == [({"n": 1}, 2), ({"n": 2}, 1)]
+    assert node.end() == 0
+
+
 @pytest.mark.expensive
 def test_programs_set_the_position_and_use_areas(node, tmp_path):
     def pub(*options):

@@ -32,6 +32,8 @@ WARNINGS = [
     ("unused-key", "radio.retries", MININET | {"radio.retries": 1}, {"run.world": "hwsim"}),
     ("unused-key", "run.capture_limit", {"run.capture": False, "run.capture_limit": 5000}, {"run.capture": True}),
     ("misplaced-key", "workload.publish[0].event.until", flow(event={"a": 2, "until": 30}), flow(until=30)),
+    ("unlimited-hops", "workload.publish[0].radius", flow(radius=149), flow(radius=149, max_hops=1)),
+    ("unlimited-hops", "workload.radius", {"workload.radius": 149}, {"workload.radius": 150}),
     ("short-run", "run.duration", {"run.duration": 12}, {"run.duration": 30}),
     ("window-mismatch", "run.window", {"run.window": [0, 60]}, {"run.duration": 70}),
     ("isolated-hosts", "mobility", {"radio.range": 99}, {"radio.range": 100}),
