@@ -53,6 +53,7 @@ class RunEntry(NamedTuple):
     link: str = ""  # to the live map or the report, if there is one
     command: str = ""  # writes the report, if there is none
     is_live: bool = False
+    ratio_all: float | None = None  # if `ratio` leaves out hosts that were down
 
 
 class StudyEntry(NamedTuple):
@@ -234,13 +235,17 @@ def _read_entry(folder: Path, name: str) -> RunEntry:
     has_report = _is_servable(path / _REPORT, folder)
     if marker is None:
         state = "its analysis is out of date; analyse it again" if has_report else "not analysed"
-        ratio = None
+        numbers = {}
     else:
         state = _state(run, marker["summary"])
-        ratio = marker["summary"]["numbers"]["ratio"]
+        numbers = marker["summary"]["numbers"]
     link = quote(f"/{name}/{_REPORT}") if has_report else ""
     command = "" if has_report else f"roamcast analyse {shlex.quote(str(path))}"
-    return RunEntry(name, state, state == "valid", run.name, run.world, str(run.seed), date, ratio, link, command)
+    entry = RunEntry(
+        name, state, state == "valid", run.name, run.world, str(run.seed), date, link=link, command=command
+    )
+    ratio_all = numbers.get("ratio_all") if numbers.get("node_down") else None
+    return entry._replace(ratio=numbers.get("ratio"), ratio_all=ratio_all)
 
 
 def _state(run: Run, summary: dict[str, Any]) -> str:

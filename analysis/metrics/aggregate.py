@@ -153,7 +153,7 @@ def _indicators(outcomes: pa.Table, window: tuple[float, float]) -> pa.Table:
     return pa.table(
         {
             "class": classes.take(values("local") + 2 * values("node_down")),
-            "bin": _bin_starts(published, window),
+            "bin": bin_starts(published, window),
             "hops": pa.array(hops, mask=~in_time),
             **{name: outcomes[name] for name in ("reason", "detail", "kind", "node", "source", "latency")},
             **{name: column.astype(np.int32) for name, column in summands.items()},
@@ -161,8 +161,8 @@ def _indicators(outcomes: pa.Table, window: tuple[float, float]) -> pa.Table:
     )
 
 
-def _bin_starts(times: np.ndarray, window: tuple[float, float]) -> np.ndarray:
-    """The window's end belongs to the last bin. The rounding is that of `timeline.round_time`."""
+def bin_starts(times: np.ndarray, window: tuple[float, float]) -> np.ndarray:
+    """Return the start (s) of each time's bin. The last includes the window's end. It rounds as `round_time` does."""
     width = bin_width(window)
     last = max(np.ceil(round((window[1] - window[0]) / width, 9)) - 1, 0)
     starts: np.ndarray = window[0] + width * np.minimum(np.floor(np.round((times - window[0]) / width, 9)), last)

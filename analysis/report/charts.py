@@ -20,6 +20,7 @@ import numpy as np
 import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.backends.backend_svg import FigureCanvasSVG
+from matplotlib.collections import PolyCollection
 from matplotlib.figure import Figure
 from matplotlib.ticker import MaxNLocator, PercentFormatter
 
@@ -79,18 +80,60 @@ def axis_limit(values: np.ndarray) -> float | None:
     return max(1.25 * typical, typical + 1.2) if values.max() > 2.5 * typical else None
 
 
-def delivery_over_time(bins: pd.DataFrame, width: float, window: tuple[float, float], bound_name: str) -> Chart:
-    """Draw the delivery ratio and the bound, if it has a name, by time of publication, in bins of `width` seconds."""
+def delivery_over_time(
+    bins: pd.DataFrame, width: float, window: tuple[float, float], bound_name: str, everyone: pd.DataFrame | None = None
+) -> Chart:
+    """Draw the delivery ratio and the bound, if it has a name, by time of publication, in bins of `width` seconds.
+
+    If hosts went down, `everyone` has the `Churn.counts` of each bin.
+    """
     counts = bins.set_index("bin")[["expected", "delivered", *(["reachable"] if bound_name else [])]].astype(int)
     with _axes("published at (s)") as axes:
         if bound_name:
             bound = _steps(counts["reachable"] / counts["expected"], width)
             axes.plot(*bound, color=RADIO, label=bound_name, linewidth=1.4)
-        _plot_shares(axes, *_steps(counts["delivered"] / counts["expected"], width), DELIVERY, "delivered in time")
+        label = "delivered in time" if everyone is None else "hosts that stayed up"
+        _plot_shares(axes, *_steps(counts["delivered"] / counts["expected"], width), DELIVERY, label)
+        if everyone is not None:
+            axes.plot(*_steps(everyone["ratio_all"], width), color=INK, label="all subscribers", linewidth=1.4)
+            counts = counts.join(everyone[["expected_all", "delivered_all"]], how="outer").fillna(0).astype(int)
         axes.set_xlim(window)
         _legend(axes)
         data = counts.reset_index(names="published_from_s")
         return _export(axes, f"Delivery ratio and {bound_name or 'bound'} by time of publication", data)
+
+
+def churn(down: pd.DataFrame, losses: pd.DataFrame, names: Mapping[int, str], ended: float) -> Chart:
+    """Draw `Churn.down` and `Churn.losses` until `ended` (s), with a row for each host in `names`, in their order."""
+    row_of = {host: row for row, host in enumerate(names)}
+    totals = losses.groupby("node")["pairs"].sum()
+    shown_down = down[down["node"].isin(names)]
+    shown_losses = losses[losses["node"].isin(names)]
+    opacity = 0.35 + 0.65 * shown_losses["pairs"].to_numpy(float) / max(losses["pairs"], default=1)
+    with _axes("time (s)", rows=list(names.values()), height=1.1 + 0.17 * len(names)) as axes:
+        axes.add_collection(_spans(shown_down, row_of, 0.42, RADIO, label="down", alpha=0.45))
+        if len(shown_losses):
+            axes.add_collection(_spans(shown_losses, row_of, 0.2, LOSS, label="lost pairs", alpha=opacity))
+        for host, row in row_of.items():
+            if host in totals:
+                axes.text(1.01, row, f"{totals[host]:,}", transform=axes.get_yaxis_transform(), va="center", fontsize=9)
+        axes.get_figure(root=True).subplots_adjust(right=0.9)  # type: ignore[union-attr]
+        axes.set_xlim(0, ended)
+        axes.tick_params(axis="y", labelsize=9)
+        _legend(axes)
+        data = pd.concat([down.assign(what="down"), losses.assign(what="lost")]).astype({"pairs": "Int64"})
+        data = data.rename(columns={"node": "host", "start": "from_s", "end": "until_s"})
+        return _export(axes, "When each host was down, and when it lost events", data)
+
+
+def _spans(spans: pd.DataFrame, row_of: Mapping[int, int], half: float, color: str, **style: Any) -> PolyCollection:
+    """Return a bar from `start` to `end` in the row of each `node`, which reaches `half` a row up and down."""
+    bars = []
+    for host, start, end in zip(spans["node"], spans["start"], spans["end"], strict=True):
+        top = row_of[host] - half
+        bottom = row_of[host] + half
+        bars.append([(start, top), (end, top), (end, bottom), (start, bottom)])
+    return PolyCollection(bars, facecolor=color, linewidth=0, **style)
 
 
 def latency(percentiles: np.ndarray) -> Chart:

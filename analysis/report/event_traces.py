@@ -15,6 +15,7 @@ import pandas as pd
 
 from roamcast.analysis.definitions.reasons import REASONS, WITHOUT_RADIO
 from roamcast.analysis.delivery.areas import destination
+from roamcast.analysis.metrics import aggregate
 from roamcast.analysis.network import roaming
 from roamcast.analysis.network.forest import Forest
 from roamcast.analysis.network.transmission import FAILURES, RECEPTIONS, Transmission
@@ -34,6 +35,11 @@ MAX_HOPS = 60_000  # hops and deliveries of all events together
 MAX_COMPLETE_BYTES = 40_000  # The complete traces take about this much of the page at most.
 TRANSMISSION_BYTES, RECEPTION_BYTES = 20, 4  # Each takes about this much of the page.
 TICK = 1e-4  # s
+# The delivery ratio leaves out the pairs of hosts that were down. The report shows their losses under this reason.
+SUBSCRIBER_DOWN = "subscriber_down"
+_DOWN_MEANING = (
+    "the subscriber's host was down, or had only just started; only the ratio over all subscribers counts it"
+)
 _CODES = {outcome: code for code, outcome in enumerate(RECEPTIONS)}
 
 
@@ -65,8 +71,8 @@ def trace_events(result: RunResult) -> tuple[dict[str, Any], list[str]]:
             events[event]["area"] = area
     forest = None if result.run.treeless else Forest(_links(result), result.tree_ends)
     losses = [_describe_pair(pair, forest, names) for pair in lost if pair["event"] in events]
-    meanings = REASONS if result.run.radio_known else REASONS | WITHOUT_RADIO
-    counts = result.breakdown.reasons.groupby("reason")["expected"].sum().sort_values(ascending=False, kind="stable")
+    meanings = REASONS | ({} if result.run.radio_known else WITHOUT_RADIO) | {SUBSCRIBER_DOWN: _DOWN_MEANING}
+    counts = loss_reasons(result).groupby("reason")["expected"].sum().sort_values(ascending=False, kind="stable")
     notes = []
     if len(losses) < lost_count:
         notes.append(f"the timeline marks {len(losses):,} of {lost_count:,} losses; the table `outcomes` has them all")
@@ -81,6 +87,16 @@ def trace_events(result: RunResult) -> tuple[dict[str, Any], list[str]]:
         "lost": lost_count,
     }
     return data, notes
+
+
+def loss_reasons(result: RunResult) -> pd.DataFrame:
+    """Return the lost pairs (`expected`) by `reason` and `detail`, over all subscribers."""
+    reasons = result.breakdown.reasons[["reason", "detail", "expected"]]
+    down = aggregate.class_totals(result.breakdown.classes, "node_down")
+    if not (lost := down["expected"] - down["undecided"] - down["delivered"]):
+        return reasons
+    row = {"reason": SUBSCRIBER_DOWN, "detail": "the section on churn names the hosts", "expected": lost}
+    return pd.DataFrame([*reasons.to_dict("records"), row])
 
 
 def _by_priority(lost: list[dict[str, Any]], slow: list[dict[str, Any]]) -> list[str]:
@@ -169,7 +185,8 @@ def _encode(sent: Transmission, receivers: Iterable[tuple[str, list[int]]], publ
 
 def _describe_pair(pair: dict[str, Any], forest: Forest | None, names: Names) -> dict[str, Any]:
     path = None if forest is None else forest.path(pair["source"], pair["node"], pair["published"])
-    return {key: pair[key] for key in ("event", "node", "client", "reason", "near", "far")} | {
+    return {key: pair[key] for key in ("event", "node", "client", "near", "far")} | {
+        "reason": SUBSCRIBER_DOWN if pair["node_down"] else pair["reason"],
         "detail": pair["detail"] and with_names(pair["detail"], names),
         "t": _ticks(pair["published"]),
         "path": None if path is None else [pair["source"], *(int(hop.far) for hop in path)],

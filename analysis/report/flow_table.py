@@ -14,6 +14,7 @@ _HEADINGS = {
     "expected": "expected",
     "delivered": "delivered",
     "ratio": "ratio",
+    "ratio_all": "ratio, all",
     "goodput": "goodput",
     "latency_mean": "mean delay",
     "jitter": "jitter",
@@ -32,8 +33,10 @@ def cells(flows: Sequence[Mapping[str, Any]], names: Mapping[int, str]) -> list[
     if len(flows) > MAX_FLOWS:
         heading = f"worst {MAX_FLOWS} of {len(flows):,}"
         flows = sorted(flows, key=lambda flow: flow["ratio"] if flow["expected"] else 1)[:MAX_FLOWS]
-    rows = [[_label(flow, names), *(_cell(flow[key], key) for key in _HEADINGS)] for flow in flows]
-    return [[heading, *_HEADINGS.values()], *rows]
+    has_down_hosts = any(flow.get("ratio_all", flow["ratio"]) != flow["ratio"] for flow in flows)
+    keys = [key for key in _HEADINGS if key != "ratio_all" or has_down_hosts]
+    rows = [[_label(flow, names), *(_cell(flow.get(key), key) for key in keys)] for flow in flows]
+    return [[heading, *(_HEADINGS[key] for key in keys)], *rows]
 
 
 def _label(flow: Mapping[str, Any], names: Mapping[int, str]) -> str:

@@ -17,6 +17,8 @@ from roamcast.analysis.network.outages import REPAIRABLE, survival
 from roamcast.analysis.network.timeline import within
 from roamcast.analysis.report import charts, flow_table, run_details
 from roamcast.analysis.report.channel import channel_series
+from roamcast.analysis.report.churn import Churn, find_churn
+from roamcast.analysis.report.event_traces import SUBSCRIBER_DOWN, loss_reasons
 from roamcast.analysis.report.link_loss import link_loss
 from roamcast.analysis.report.map import playback_data
 from roamcast.analysis.report.page import format_cell, render_page
@@ -32,6 +34,7 @@ if TYPE_CHECKING:
 
 MAX_ROWS = 200  # The report lists this many gap notices, links, changes of access point, and hosts by energy.
 MAX_DETAILS = 10  # The report lists this many details of each loss cause.
+MAX_CHART_HOSTS = 40  # The chart of churn has a row for this many hosts.
 _OUTCOMES = {
     "complete": "The run completed.",
     "interrupted": "The run was interrupted; the analysis covers what it had recorded by then.",
@@ -54,7 +57,9 @@ def render(result: RunResult, activities: Activities | None = None) -> str:
     sections, omitted_keys = run_details.scenario_sections(run)
     families = result.sent.groupby("family", as_index=False)[["messages", "bytes", "cost"]].sum(min_count=1)
     channel, channel_width = channel_series(result.tables, run.ended)
-    drawn = _draw_charts(result, channel, channel_width)
+    churn = find_churn(result)
+    reasons = loss_reasons(result)
+    drawn = _draw_charts(result, churn, channel, channel_width)
     if (links := link_loss(run, result.uptime)) is not None and len(links.by_distance):
         drawn["distance"] = charts.loss_by_distance(links.by_distance)
     return render_page(
@@ -72,12 +77,15 @@ def render(result: RunResult, activities: Activities | None = None) -> str:
         channel=channel,
         channel_width=channel_width,
         bin_width=breakdown.bin_width,
-        losses=_loss_rows(breakdown.reasons),
+        losses=_loss_rows(reasons),
+        lost_all=reasons["expected"].sum(),
+        lost_while_down=reasons.loc[reasons["reason"] == SUBSCRIBER_DOWN, "expected"].sum(),
+        churn=churn,
         gaps=_gap_rows(result.ingest.tables["gap"]),
         gap_counts=result.ingest.tables["gap"].groupby("reason").size().to_dict(),
-        event_kinds=_delivery_rows(run, breakdown.kinds, "kind", {}),
-        subscribers=_delivery_rows(run, breakdown.nodes, "node", run.hosts),
-        publishers=_delivery_rows(run, breakdown.sources, "source", run.hosts),
+        event_kinds=_delivery_rows(result, churn, "kinds", "kind", {}),
+        subscribers=_delivery_rows(result, churn, "nodes", "node", run.hosts),
+        publishers=_delivery_rows(result, churn, "sources", "source", run.hosts),
         flows=_flow_cells(result),
         playback=playback_data(result, activities),
         moves=[] if result.moves is None else roaming.by_speed(within(result.moves, run.window, "at")),
@@ -106,20 +114,27 @@ def render(result: RunResult, activities: Activities | None = None) -> str:
     )
 
 
-def _draw_charts(result: RunResult, channel: pd.DataFrame, width: float) -> dict[str, charts.Chart]:
+def _draw_charts(
+    result: RunResult, churn: Churn | None, channel: pd.DataFrame, width: float
+) -> dict[str, charts.Chart]:
     """Return the charts for which the run has data, by their name in the template."""
     run = result.run
     breakdown = result.breakdown
     drawn = {}
-    if len(breakdown.bins):
-        drawn["delivery"] = charts.delivery_over_time(breakdown.bins, breakdown.bin_width, run.window, _bound_name(run))
+    everyone = churn.counts("bins", "bin") if churn else None
+    if len((churn.everyone if churn else breakdown).bins):
+        bins = breakdown.bins
+        drawn["delivery"] = charts.delivery_over_time(bins, breakdown.bin_width, run.window, _bound_name(run), everyone)
+    if churn and (hosts := sorted(row["node"] for row in churn.by_host()[:MAX_CHART_HOSTS])):
+        names = {host: run.hosts.get(host, str(host)) for host in hosts}
+        drawn["churn"] = charts.churn(churn.down, churn.losses, names, run.ended)
     latencies = breakdown.classes.loc[breakdown.classes["class"] == "counted", "percentiles"].dropna()
     if len(latencies):
         drawn["latency"] = charts.latency(np.asarray(latencies.iloc[0], dtype=float))
     if len(breakdown.hops) and not run.middleware:
         drawn["hops"] = charts.hops(breakdown.hops)
-    if len(breakdown.reasons):
-        drawn["losses"] = charts.losses(breakdown.reasons)
+    if len(reasons := loss_reasons(result)):
+        drawn["losses"] = charts.losses(reasons)
     if result.sent["bytes"].sum() > 0:
         drawn["overhead"] = charts.overhead(result.sent)
     if "load_mean" in channel:
@@ -193,8 +208,16 @@ def _overhead_rows(result: RunResult, sent: pd.DataFrame) -> list[dict[str, Any]
     ]
 
 
-def _delivery_rows(run: Run, counts: pd.DataFrame, key: str, names: Mapping[int, str]) -> list[dict[str, Any]]:
+def _delivery_rows(
+    result: RunResult, churn: Churn | None, group: str, key: str, names: Mapping[int, str]
+) -> list[dict[str, Any]]:
+    """Return the metrics for each `key` of the Breakdown frame `group`, and with churn its `Churn.counts`."""
+    own = {}
+    for row in getattr(result.breakdown, group).dropna(subset=key).to_dict("records"):
+        own[row[key]] = compute_metrics(delivery_facts(row, result.run.radio_known))
+    everyone = churn.counts(group, key).to_dict("index") if churn else {}
+    never_up = {"expected": 0, "delivered": 0, "ratio": None, "bound": None, "latency_median": None}
     return [
-        {**compute_metrics(delivery_facts(row, run.radio_known)), "name": names.get(row[key], row[key])}
-        for row in counts.dropna(subset=key).to_dict("records")
+        own.get(value, never_up) | everyone.get(value, {}) | {"name": names.get(value, value)}
+        for value in everyone or own
     ]

@@ -88,6 +88,7 @@ def playback_data(result: RunResult, activities: Activities | None = None) -> Pl
         "radio": layer("radio links", result.contacts, ["i", "j", "up", "down"]),
         "tree": layer("tree links", result.tree_links, ["i", "j", "up", "down"]),
         "clients": sorted({*run.roaming, *attached["device"].tolist()}),
+        "bystanders": sorted(result.outsiders.bystanders),
         "real": sorted(run.per_host("interface")),
         "attachments": layer("attachments", attached, ["device", "broker", "up", "down"]),
         "broadcasting": layer("broadcasting hosts", suspended, ["node", "up", "down"]),
@@ -97,6 +98,7 @@ def playback_data(result: RunResult, activities: Activities | None = None) -> Pl
         "shapeLimit": axis_limit(result.shape[curves].max(axis=1).to_numpy(float)) if curves else None,
         "range": radio_range(run),
         "treeless": run.treeless,
+        "folder": run.path.resolve().name,
     }
     return Playback(data | backdrop | traces | diagrams, notes + diagram_notes + backdrop_notes, no_map)
 

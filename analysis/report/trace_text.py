@@ -136,7 +136,7 @@ def _describe_outcome(outcome: Outcome, names: Names) -> str:
     if outcome["in_time"]:
         return f"{subscriber}: delivered after {format_seconds(outcome['delivered'] - outcome['published'])}"
     if outcome["reason"] is None:
-        return f"{subscriber}: not counted, because the host was down"
+        return f"{subscriber}: lost while the host was down, which counts only in the ratio over all subscribers"
     if (outcome["reason"], outcome["detail"]) == MAYBE_DELIVERED:
         return f"{subscriber}: not counted, because {outcome['detail']}"
     hop = ""

@@ -15,21 +15,19 @@ if TYPE_CHECKING:
 # The columns of `outcomes` that describe a pair.
 COLUMNS = [
     *("event", "node", "client", "source", "published", "delivered", "in_time", "latency"),
-    *("reason", "detail", "near", "far"),
+    *("reason", "detail", "near", "far", "node_down"),
 ]
 _GOLDEN_RATIO = (1 + 5**0.5) / 2
 
 
 def sample_losses(tables: RunTables, count: int) -> tuple[list[dict[str, Any]], int]:
-    """Return the COLUMNS of up to `count` lost pairs that are spread over the run, and the number of all."""
-    times = np.concatenate(
-        [[], *(batch["published"].to_numpy() for batch in _counted(tables, "reason", ["published"]))]
-    )
+    """Return the COLUMNS of up to `count` of the `lost_pairs`, spread over the run, and the number of all."""
+    times = np.concatenate([[], *(batch["published"].to_numpy() for batch in lost_pairs(tables, ["published"]))])
     selected = np.zeros(len(times), dtype=bool)
     selected[np.argsort(times, kind="stable")[even_order(len(times))[:count]]] = True
     rows = []
     offset = 0
-    for batch in _counted(tables, "reason", COLUMNS):  # a second pass bounds the memory
+    for batch in lost_pairs(tables, COLUMNS):  # a second pass bounds the memory
         rows += batch.filter(selected[offset : offset + len(batch)]).to_pylist()
         offset += len(batch)
     return sorted(rows, key=lambda row: (row["published"], row["event"], row["node"], row["client"])), len(times)
@@ -38,7 +36,7 @@ def sample_losses(tables: RunTables, count: int) -> tuple[list[dict[str, Any]], 
 def slowest_deliveries(tables: RunTables, count: int) -> list[dict[str, Any]]:
     """Return the COLUMNS of the `count` pairs in time with the highest latency, the slowest first."""
     order = [("latency", "descending"), ("event", "ascending"), ("node", "ascending"), ("client", "ascending")]
-    parts = [batch.sort_by(order).slice(0, count) for batch in _counted(tables, "latency", COLUMNS)]
+    parts = [batch.sort_by(order).slice(0, count) for batch in _timed_deliveries(tables)]
     return list(pa.concat_tables(parts).sort_by(order).slice(0, count).to_pylist()) if parts else []
 
 
@@ -47,8 +45,17 @@ def even_order(count: int) -> np.ndarray:
     return np.argsort((np.arange(count) * _GOLDEN_RATIO) % 1.0, kind="stable")
 
 
-def _counted(tables: RunTables, required: str, columns: list[str]) -> Iterator[pa.Table]:
-    """Yield the pairs that count for the delivery ratio and have a value in the column `required`."""
-    for batch in tables.batches("outcomes", list(dict.fromkeys([*columns, required, "local", "node_down"]))):
-        is_excluded = pc.or_(batch["local"], batch["node_down"])
-        yield batch.filter(pc.and_not(pc.is_valid(batch[required]), is_excluded)).select(columns)
+def lost_pairs(tables: RunTables, columns: list[str]) -> Iterator[pa.Table]:
+    """Yield the pairs that count as lost in `ratio_all`, and so also those whose subscriber's host was down."""
+    may_have_arrived = ~pc.field("subscriber_up") & pc.field("reason").is_valid()
+    is_lost = ~pc.field("in_time") & ~pc.field("local") & ~may_have_arrived
+    needed = dict.fromkeys([*columns, "in_time", "local", "subscriber_up", "reason"])
+    for batch in tables.batches("outcomes", list(needed)):
+        yield batch.filter(is_lost).select(columns)
+
+
+def _timed_deliveries(tables: RunTables) -> Iterator[pa.Table]:
+    """Yield the COLUMNS of the pairs that count for the latency."""
+    is_timed = pc.field("latency").is_valid() & ~pc.field("local") & ~pc.field("node_down")
+    for batch in tables.batches("outcomes", [*COLUMNS, "local"]):
+        yield batch.filter(is_timed).select(COLUMNS)

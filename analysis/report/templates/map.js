@@ -7,6 +7,7 @@
   if (!canvas) return;
   const hosts = data.waypoints.length;
   const clients = new Set(data.clients); // roaming ones
+  const nonBrokers = new Set([...clients, ...(data.bystanders ?? [])]);
   const real = new Set(data.real); // real devices among emulated hosts
   const AREA_TIME = 300; // how long an event's destination stays visible
   const MIN_HEIGHT = 260; // pixels, like the next two
@@ -152,7 +153,8 @@
     if (!player.selection && $("show-events").checked) drawEvents(ctx, pixels);
     ctx.strokeStyle = theme.client; // above the events, which would hide a busy client's attachment
     ctx.lineWidth = 3;
-    line(linksAt(data.attachments ?? [], t).filter(isVisible));
+    const attachments = linksAt(data.attachments ?? [], t);
+    line(attachments.filter(isVisible));
     ctx.globalAlpha = 1;
     if (player.selection) player.drawSelection(ctx, pixels);
     if (!data.schematic) drawScale(ctx, zoom * 10, Math.max(margin, x0), height - 12, width - 2 * Math.max(margin, x0));
@@ -208,12 +210,19 @@
         ctx.fillText(name, x, y);
       }
     });
-    const running = [...up.keys()].filter((h) => up[h] && pixels[h]);
+    // Partitions and fragments count as in the timeline and the charts: only brokers forward events.
+    const running = [...up.keys()].filter((h) => up[h]);
+    const brokers = running.filter((h) => !nonBrokers.has(h));
+    const island = components(links[0].filter((ends) => !ends.some((h) => nonBrokers.has(h))));
     $("count-hosts").textContent = running.length;
-    $("count-partitions").textContent = data.radio.length ? new Set(running.map((h) => partition[h])).size : "–";
-    const onTree = running.filter((h) => !broadcasting[h] && !clients.has(h));
+    $("count-partitions").textContent = data.radio.length ? new Set(brokers.map((h) => island[h])).size : "–";
+    const onTree = brokers.filter((h) => !broadcasting[h]);
     if (!data.treeless) $("count-fragments").textContent = new Set(onTree.map((h) => fragment[h])).size;
+    const served = new Set(attachments.filter((ends) => connects(links[0], ends) || !data.radio.length).map(([h]) => h));
+    if ($("count-unserved")) $("count-unserved").textContent = running.filter((h) => clients.has(h) && !served.has(h)).length;
   }
+
+  const connects = (edges, [a, b]) => edges.some(([i, j]) => (i === a && j === b) || (i === b && j === a));
 
   // Draw footprints and the graticule. `pixel` converts coordinates to a point on the canvas.
   function drawBackground(ctx, pixel, width, height) {
@@ -408,6 +417,9 @@
     points.forEach((p, k) => (k ? ctx.lineTo(...p) : ctx.moveTo(...p)));
     ctx.stroke();
   }
+
+  // Return whether two hosts have a link of any kind at time t.
+  player.areLinked = (ends, t) => [data.radio, data.tree, data.attachments].some((rows) => connects(linksAt(rows, t), ends));
 
   for (const id of ["show-names", "show-radio", "show-parts", "show-events"])
     $(id).addEventListener("change", player.draw);

@@ -103,6 +103,14 @@ const player = (() => {
     return node;
   }
 
+  // Return the command that explains something. A report that was opened as a file lies in its run's folder.
+  function explainCommand(subject) {
+    const [, parent] = decodeURIComponent(location.href).match(/^file:\/\/(.*)\/report\.html(#.*)?$/) ?? [];
+    const folder = parent ?? data.folder;
+    const quoted = /^[\w@%+=:,./-]+$/.test(folder) ? folder : `'${folder.replaceAll("'", `'"'"'`)}'`;
+    return `roamcast explain ${quoted} ${subject}`;
+  }
+
   const player = {
     data,
     $,
@@ -113,6 +121,7 @@ const player = (() => {
     moves: [], // the hops of all events in order of departure; a publication or a delivery has near === far
     selection: null, // see trace.js
     element,
+    explainCommand,
     hostName: (host) => data.names[host] ?? String(host),
     isPlaying: () => playing,
     resetCanvas,
@@ -130,6 +139,12 @@ const player = (() => {
       draw();
     });
     slider.max = Math.max(data.end - 1, 0);
+    // After Back or Forward, the browser restores the controls without telling their listeners.
+    window.addEventListener("pageshow", () => {
+      player.speed = Number(speed.value);
+      const isMoved = Math.abs(slider.value - player.now) > Number(slider.step);
+      seek(isMoved ? Number(slider.value) : player.now);
+    });
   }
   window.addEventListener("resize", draw);
   window.matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => {

@@ -38,16 +38,6 @@
     };
     curve(fragments, theme.main, 1.3);
     curve(partitions, theme.bound, 1.6);
-    if (data.shapeLimit !== null) {
-      ctx.font = "11px system-ui, sans-serif";
-      ctx.fillStyle = theme.faint;
-      ctx.textAlign = "right";
-      ctx.lineWidth = 4;
-      ctx.strokeStyle = theme["host-edge"];
-      const note = `The peak of ${all} is off the scale.`;
-      ctx.strokeText(note, width - 4, 9);
-      ctx.fillText(note, width - 4, 9);
-    }
     cursor(ctx, width, height);
   }
 

@@ -202,7 +202,7 @@
     list.append(hopTable(event, trace, node));
     const notes = [];
     if (event.not_forwarded.length) notes.push(`Not forwarded by ${event.not_forwarded.map(name).join(", ")}.`);
-    if (!event.complete) notes.push(`Further copies are left out; roamcast explain RUN ${id} lists all.`);
+    if (!event.complete) notes.push(`Further copies are left out; ${player.explainCommand(id)} lists all.`);
     const hasRoute = near !== null || trace.first.has(node);
     return [...(hasRoute ? [route] : []), list, ...notes.map((note) => element("p", note, "hint"))];
   };

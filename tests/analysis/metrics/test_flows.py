@@ -33,7 +33,7 @@ def test_the_end_to_end_metrics_by_hand(tmp_path):
     assert numbers["goodput"] == 8 * (2 * 100 + 200 + 2 * 300) / 20
     assert numbers["path_stretch"] == pytest.approx((1 + 2 + 1 + 2 / 2 + 3 / 2) / 5)
     flows = by_flow(result.tables.read("outcomes"), result.run.window, result.run.grace)
-    assert flows.drop(columns=["client", "kind"]).values.tolist() == [
+    assert flows.drop(columns=["client", "kind", "ratio_all"]).values.tolist() == [
         # Three events, a second apart, make a flow of 3 s.
         # source, node, expected, delivered, ratio, goodput, mean delay, its 95th percentile, jitter, hops
         pytest.approx([0, 1, 3, 3, 1, 8 * 600 / 3, 0.7 / 3, 0.38, (0.3 + 0.2) / 2, 4 / 3]),

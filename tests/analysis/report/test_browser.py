@@ -14,6 +14,7 @@ from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
 from roamcast.analysis.pipeline.driver import analyse_run
+from roamcast.analysis.report.event_traces import SUBSCRIBER_DOWN
 from roamcast.analysis.sequences.diagram import Arrow, build_diagrams
 from roamcast.analysis.sequences.replacements import History, find_replacements
 from roamcast.analysis.tracing.trace import read_trace
@@ -55,15 +56,15 @@ def outcomes(report):
 
 @pytest.fixture(scope="module")
 def lost(outcomes):
-    """The lost pairs that count, in the order of publication."""
-    return outcomes[~outcomes["local"] & outcomes["reason"].notna()].sort_values(
-        ["published", "event", "node"], ignore_index=True
-    )
+    """The lost pairs of all subscribers, in the order of publication."""
+    rows = outcomes[~outcomes["local"] & ~outcomes["in_time"]]
+    rows = rows.assign(reason=rows["reason"].mask(rows["node_down"], SUBSCRIBER_DOWN))
+    return rows.sort_values(["published", "event", "node"], ignore_index=True)
 
 
 @pytest.fixture(autouse=True)
 def paused(browser):
-    browser.execute_script("player.setPlaying(false); player.setSpeed(10)")
+    browser.execute_script("player.setPlaying(false); player.setSpeed(10); scrollTo(0, 0)")
 
 
 def picture(browser) -> str:

@@ -12,7 +12,7 @@ import pytest
 from roamcast.analysis.network.transmission import FAILURES, RECEPTIONS
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report import event_traces
-from roamcast.analysis.report.event_traces import TICK, trace_events
+from roamcast.analysis.report.event_traces import SUBSCRIBER_DOWN, TICK, trace_events
 from tests.analysis.support.rundirs import network
 from tests.analysis.support.simulated import lossy_flood, simulate
 
@@ -25,7 +25,8 @@ def result(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def lost(result):
-    return [row for row in result.tables.read("outcomes").to_pylist() if row["reason"] and not row["local"]]
+    rows = [row for row in result.tables.read("outcomes").to_pylist() if not row["in_time"] and not row["local"]]
+    return [row | {"reason": SUBSCRIBER_DOWN} if row["node_down"] else row for row in rows]
 
 
 def hops(event: dict) -> list[tuple[int, ...]]:

@@ -58,6 +58,18 @@ def handoff(folder: Path, node: dict | None = None, payload: int = 0, **tables) 
     return simulate(folder, node or {}, [[0, 0], [120, 0], [240, 0], [120, 80]], **defaults | tables)
 
 
+def crashes(folder: Path) -> Path:
+    """Host 0 publishes to the others, all in range. Host 2 is down twice, the last time for good, and 3 once."""
+    workload = {
+        "subscribe": [{"hosts": [1, 2, 3], "filter": "kind = 'g'"}],
+        "publish": [{"hosts": [0], "event": {"kind": "g"}} | _PUBLISH],
+    }
+    changes = [(8, "crash", 2), (11, "start", 2), (12, "crash", 3), (14, "start", 3), (17, "crash", 2)]
+    faults = [{"at": at, "action": action, "host": host} for at, action, host in changes]
+    positions = [[0, 0], [50, 0], [0, 50], [50, 50]]
+    return simulate(folder, {}, positions, run=_RUN | {"duration": 20}, faults=faults, workload=workload)
+
+
 def _replacing(old: list[int], new: list[int]) -> list[dict]:
     """Return the faults that keep the new link down at first, and cut the old one at BREAK."""
     return [

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import html
-import io
-import json
 import re
 from dataclasses import replace
 from pathlib import Path
@@ -17,27 +15,10 @@ from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report.studies import combined, comparison_table
 from roamcast.analysis.report.text import format_estimate
 from roamcast.cli.main import main
+from tests.analysis.support.pages import cells, drawn
 from tests.analysis.support.rundirs import network
 
 pytestmark = pytest.mark.expensive
-
-
-def cells(page: str, table: str) -> list[list[str]]:
-    """The body of a table, as text."""
-    body = re.search(rf"<table[^>]*{table}[^>]*>.*?<tbody>(.*?)</tbody>", page, re.S)[1]
-    return [
-        [
-            html.unescape(re.sub(r"<[^>]+>", "", cell)).replace("\u00a0", " ")
-            for cell in re.findall(r"<td[^>]*>(.*?)</td>", row, re.S)
-        ]
-        for row in re.findall(r"<tr>(.*?)</tr>", body, re.S)
-    ]
-
-
-def drawn(page: str, name: str) -> pd.DataFrame:
-    """Return a chart's CSV data."""
-    text = re.search(rf'<figure data-name="{name}">.*?<script type="application/json">(.*?)</script>', page, re.S)[1]
-    return pd.read_csv(io.StringIO(json.loads(text)), keep_default_na=False)
 
 
 @pytest.fixture(scope="module")

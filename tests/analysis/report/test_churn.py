@@ -1,0 +1,71 @@
+"""The report's section on churn, and the ratios over all subscribers."""
+
+from __future__ import annotations
+
+import pytest
+
+from roamcast.analysis.live.server import list_runs
+from roamcast.analysis.metrics.flows import by_flow
+from roamcast.analysis.pipeline.driver import analyse_run
+from roamcast.analysis.report import flow_table
+from roamcast.analysis.report.churn import find_churn
+from roamcast.analysis.report.event_traces import SUBSCRIBER_DOWN, trace_events
+from tests.analysis.support.pages import cells, drawn
+from tests.analysis.support.simulated import crashes, link_break
+
+
+@pytest.fixture(scope="module")
+def result(tmp_path_factory):
+    return analyse_run(crashes(tmp_path_factory.mktemp("churn")), report=True)
+
+
+@pytest.fixture(scope="module")
+def page(result):
+    return (result.run.path / "report.html").read_text()
+
+
+@pytest.fixture(scope="module")
+def pairs(result):
+    return result.tables.read("outcomes").to_pandas().query("not local")
+
+
+def test_the_chart_has_each_down_time_and_each_lost_pair(result, page, pairs):
+    data = drawn(page, f"{result.run.name}-churn")
+    down = data[data["what"] == "down"]
+    assert down[["host", "from_s", "until_s"]].values.tolist() == [[2, 8, 11], [2, 17, 20], [3, 12, 14]]
+    lost = pairs[~pairs["in_time"]]
+    bins = data[data["what"] == "lost"].astype({"pairs": int})
+    assert bins["pairs"].sum() == len(lost) > 20
+    for host, start, end, count in bins[["host", "from_s", "until_s", "pairs"]].values:
+        assert count == len(lost.query("node == @host and @start - 1e-6 <= published < @end - 1e-6"))
+
+
+def test_the_table_has_the_hosts_with_the_most_losses_first(page, pairs):
+    lost = (~pairs["in_time"]).groupby(pairs["node"]).sum()
+    rows = cells(page.partition('id="churn-hosts"')[2], "sortable")
+    assert [(row[:3], row[4]) for row in rows] == [(["2", "2", "6.0"], str(lost[2])), (["3", "1", "2.0"], str(lost[3]))]
+
+
+def test_each_ratio_has_that_over_all_subscribers_beside_it(result, page, pairs):
+    ratios = pairs.groupby("node")["in_time"].mean()
+    expected = [f"{100 * ratio:.1f} %" for ratio in ratios]
+    assert [row[-1] for row in cells(page.partition("By subscriber")[2], "")] == expected
+    assert len(set(expected)) == 3
+    over_time = drawn(page, f"{result.run.name}-delivery")
+    assert over_time[["expected_all", "delivered_all"]].sum().tolist() == [len(pairs), pairs["in_time"].sum()]
+    flows = by_flow(result.tables.read("outcomes"), result.run.window, result.run.grace)
+    header, *rows = flow_table.cells(flows.to_dict("records"), {})
+    assert [row[header.index("ratio, all")] for row in rows] == expected
+    [entry] = list_runs(result.run.path.parent)
+    assert (entry.ratio, entry.ratio_all) == (pairs.query("not node_down")["in_time"].mean(), pairs["in_time"].mean())
+
+
+def test_the_timeline_has_the_losses_of_hosts_that_were_down(result, pairs):
+    data, _ = trace_events(result)
+    lost = len(pairs.query("node_down and not in_time"))
+    assert (data["reasons"][0]["name"], data["reasons"][0]["count"]) == (SUBSCRIBER_DOWN, lost)
+    assert [loss["reason"] for loss in data["losses"]].count(SUBSCRIBER_DOWN) == lost
+
+
+def test_a_run_whose_hosts_stay_up_has_no_churn(tmp_path):
+    assert find_churn(analyse_run(link_break(tmp_path))) is None
