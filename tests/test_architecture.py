@@ -106,7 +106,7 @@ def test_importing_the_schema_loads_no_other_module_of_the_node():
 def test_the_node_needs_only_cbor2_trio_and_anyio():
     wrong = []
     for path in modules("node"):
-        allowed = sys.stdlib_module_names | {"node", "errors", "cbor2"}
+        allowed = sys.stdlib_module_names | {"node", "errors", "migrations", "cbor2"}
         if relative(path).startswith(NODE_IO):
             allowed |= {"trio"}
         if relative(path) == "node/client/asynchronous.py":
@@ -238,7 +238,7 @@ def test_mesh_strategies_and_the_example_use_only_the_public_interface():
 def test_subcommands_import_libraries_lazily():
     wrong = []
     for path in modules("cli"):
-        if path.name in ("wheel_hook.py", "mypyc_setup.py"):  # only builds load them
+        if path.name in ("wheel_hook.py", "mypyc_setup.py", "float_sums.py"):  # only builds load them
             continue
         for item in parsed(path).body:
             for line, name in imports(item) if isinstance(item, ast.Import | ast.ImportFrom) else ():

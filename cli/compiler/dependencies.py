@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 # The packages whose imports are followed. Those of the others would lead to every trace format.
-FOLLOWED = ("emulation", "node")
+FOLLOWED = ("emulation", "experiments", "node")
 
 
 def import_closure(root: Path, modules: Iterable[Path]) -> list[Path]:

@@ -43,8 +43,8 @@ BRIDGE_TESTS = (
 # mypyc refuses an undeclared subclass only when it is instantiated.
 INSTANTIATE_SUBCLASSES = """
 import gc, importlib, pkgutil, typing
-from roamcast import compiled, emulation, node
-for package in emulation, node:
+from roamcast import compiled, emulation, experiments, field, node
+for package in emulation, experiments, field, node:
     for module in pkgutil.walk_packages(package.__path__, package.__name__ + "."):
         if "mininet" not in module.name:
             importlib.import_module(module.name)
