@@ -96,7 +96,7 @@ CHUNK = 1 << 20  # Bytes of a file that are read at once.
 # These imports prove that the wheels fit, and cache the bytecode, which the services may not write.
 _IMPORTS = (
     "import roamcast.cli.main, roamcast.cli.commands.node, roamcast.node.host.daemon, roamcast.node.host.startup, "
-    "roamcast.field.fleet.device.management_daemon, "
+    "roamcast.field.fleet.device.management_daemon, roamcast.node.client.mqtt.bridge, "
     "roamcast.field.fleet.device.radio, cryptography.hazmat.primitives.ciphers.aead, paho.mqtt.client"
 )
 _lease = ExitStack()  # The steps that undo an emulated run's changes when its session ends.
