@@ -52,7 +52,7 @@ def python(tmp_path) -> Path:
     options, settings = pip.uv_settings(pip.configuration(command, variables))
     install = [uv.find_uv_bin(), "pip", "install", "--no-cache", f"--python={interpreter}", *options]
     lowest = ["--resolution=lowest-direct", "--only-binary=:all:", "--no-binary=pyspark", *REQUIREMENTS]
-    for packages in (lowest, ["pytest", "hypothesis"]):
+    for packages in (["pytest", "hypothesis"], ["--reinstall", *lowest]):  # pytest must not raise a version
         subprocess.run([*install, *packages], env=settings | variables, check=True)
     return interpreter
 
