@@ -2,7 +2,8 @@
 
 scenario.toml   resolved, with the seed        world.jsonl      ground truth of hosts and links
 manifest.json   versions, machine, outcome     nodes/N.jsonl    the records of node N
-trace.movements.gz  the movement of all hosts  captures/N.pcap  the frames at node N
+schema.json     of its messages and records    captures/N.pcap  the frames at node N
+trace.movements.gz  the movement of all hosts
 trace.contacts.gz   in its place, for a contact trace
 publications.csv    the log as replayed, if the scenario names one
 footprints      the map file of radio.obstacles, if the scenario names one
@@ -35,7 +36,9 @@ from roamcast.emulation.records import (
     is_disk_full,
 )
 from roamcast.errors import RoamcastError
+from roamcast.migrations.runs import RUN, SCHEMA_FILE
 from roamcast.node import __version__
+from roamcast.node.schema import description
 from roamcast.util import sudo
 from roamcast.util.checksums import fingerprint
 
@@ -44,7 +47,7 @@ MAX_LISTED_CAPTURES = 20
 MAX_NAME_BYTES = 128  # bytes: file systems take 255
 # The inputs of the analysis. The manifest holds their fingerprints.
 FINGERPRINTED = (
-    *("scenario.toml", "trace.*.gz", "footprints", "world.jsonl"),
+    *("scenario.toml", SCHEMA_FILE, "trace.*.gz", "footprints", "world.jsonl"),
     *("nodes/*.jsonl", "captures/*.pcap", f"{control.FOLDER}/*.pcap"),
 )
 PACKAGES = ("numpy", "scipy", "cbor2", "trio", "pydantic")
@@ -106,6 +109,7 @@ class RunDirectory:
                 raise RunDirError(f"{path}: exists already; choose another with `out=`, or remove it") from None
             raise _creation_error(path, error) from None
         self.manifest: dict[str, object] = {
+            "format": RUN.version,
             "roamcast": __version__,
             "commit": _commit(Path(__file__).resolve().parent.parent / ".git"),
             "compiled": compiled.is_active(),
@@ -129,6 +133,7 @@ class RunDirectory:
                 (path / folder).mkdir()
             self._write_manifest()
             self._write("scenario.toml", scenario_toml.encode())
+            self._write(SCHEMA_FILE, description.to_json(description.describe()).encode())
         except (OSError, DiskFull) as error:
             self.discard()
             raise _creation_error(path, error) from None

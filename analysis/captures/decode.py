@@ -20,12 +20,13 @@ from roamcast.analysis.captures.headers import COOKED_OUT, LINK_NAMES, LOOPBACK,
 from roamcast.analysis.captures.packet import Packet
 from roamcast.analysis.captures.reassembly import Reassembler
 from roamcast.analysis.io.comments import format_comment
+from roamcast.node.schema.description import Wire
 from roamcast.node.schema.ieee80211 import EXTRA_HEADER_BYTES
 
 BATCH_ROWS = 5000
-_PREFIX = datagrams.HEADER.magic + bytes([datagrams.HEADER.version])
+_PREFIXES = tuple(datagrams.HEADER.magic + bytes([version]) for version in range(1, datagrams.HEADER.version + 1))
 _UDP_HEADER = re.compile(  # from the destination port to the start of a datagram
-    re.escape(datagrams.PORT.to_bytes(2, "big")) + b".{4}(?=%b)" % re.escape(_PREFIX), re.DOTALL
+    re.escape(datagrams.PORT.to_bytes(2, "big")) + b".{4}(?=%b)" % re.escape(datagrams.HEADER.magic), re.DOTALL
 )
 _STR = pa.string()
 _INT = pa.int64()
@@ -114,10 +115,11 @@ def decode_frames(
     rates: DefaultRates = DefaultRates(),
     schema: pa.Schema = SCHEMA,
     secrets: datagrams.Secrets = (),
+    wire: Wire | None = None,
 ) -> Iterator[pa.RecordBatch]:
-    """Yield a row per packet, by both steps. `schema` is as for `decode_payloads`."""
+    """Yield a row per packet, by both steps. `schema` and `wire` are as for `decode_payloads`."""
     for batch in read_headers(packets, capture, rates):
-        yield decode_payloads(batch, schema, secrets)
+        yield decode_payloads(batch, schema, secrets, wire=wire)
 
 
 def read_headers(
@@ -135,17 +137,19 @@ def decode_payloads(
     schema: pa.Schema = SCHEMA,
     secrets: datagrams.Secrets = (),
     with_fields: datagrams.Fields = True,
+    wire: Wire | None = None,
 ) -> pa.RecordBatch:
     """Decode each distinct datagram in a result of `read_headers`, and return the frames.
 
     `schema` may leave out columns of SCHEMA and trailing fields of MESSAGE, and may keep other columns of `frames`.
+    `wire` is the format of the frames' run, if they have one.
     """
     message_fields = len(schema.field("messages").type.value_type) if "messages" in schema.names else 0
     with_fields = message_fields == len(MESSAGE) and with_fields
     distinct: dict[tuple[bytes | None, int | None], int] = {}
     payloads = zip(frames["payload"].to_pylist(), frames["bytes"].to_pylist(), strict=True)
     indices = pa.array([distinct.setdefault(payload, len(distinct)) for payload in payloads], _INT)
-    results = [_decode(payload, size, with_fields, secrets) for payload, size in distinct]
+    results = [_decode(payload, size, with_fields, secrets, wire) for payload, size in distinct]
     rows = [(*(datagram or _NO_DATAGRAM), error) for datagram, error in results]
     values: dict[str, Any] = dict(zip((*datagrams.Datagram._fields, "malformed"), zip(*rows, strict=True), strict=True))
     if 0 < message_fields < len(MESSAGE):
@@ -183,11 +187,11 @@ def drop_senders(packets: Iterable[Packet], senders: Collection[int]) -> Iterato
 
 
 def extract_datagram(
-    headers: Headers, with_fields: bool = True, secrets: datagrams.Secrets = ()
+    headers: Headers, with_fields: bool = True, secrets: datagrams.Secrets = (), wire: Wire | None = None
 ) -> tuple[datagrams.Datagram | None, str | None]:
     """Return a frame's Roamcast datagram and its defect. Both are None for valid foreign traffic."""
     payload, size, error = _find_payload(headers)
-    return (None, error) if error else _decode(payload, size, with_fields, secrets)
+    return (None, error) if error else _decode(payload, size, with_fields, secrets, wire)
 
 
 def _find_payload(headers: Headers) -> tuple[bytes | None, int | None, str | None]:
@@ -198,16 +202,20 @@ def _find_payload(headers: Headers) -> tuple[bytes | None, int | None, str | Non
         return headers.payload, headers.payload_bytes, None
     if _UDP_HEADER.search(headers.undecoded or headers.payload or b""):
         return None, None, "unread: a datagram in an aggregate or a tunnel, or behind an extension or damaged header"
-    if headers.ports and headers.payload and headers.payload.startswith(_PREFIX):
+    if headers.ports and headers.payload and headers.payload.startswith(_PREFIXES):
         return None, None, f"unread: a datagram on UDP port {headers.ports[1]}; only port {datagrams.PORT} is read"
     return None, None, None
 
 
 def _decode(
-    payload: bytes | None, size: int | None, with_fields: datagrams.Fields, secrets: datagrams.Secrets
+    payload: bytes | None,
+    size: int | None,
+    with_fields: datagrams.Fields,
+    secrets: datagrams.Secrets,
+    wire: Wire | None,
 ) -> tuple[datagrams.Datagram | None, str | None]:
     try:
-        return datagrams.decode_datagram(payload or b"", with_fields, secrets, size), None
+        return datagrams.decode_datagram(payload or b"", with_fields, secrets, size, wire), None
     except datagrams.Malformed as error:
         return None, str(error)
 

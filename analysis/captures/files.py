@@ -8,9 +8,11 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from roamcast.analysis.captures.airtime import DefaultRates
 from roamcast.analysis.io.filesystem import AnyPath
+from roamcast.analysis.io.wire import wire_beside, wire_of
 
 if TYPE_CHECKING:
     from roamcast.analysis.io.run import Run
+    from roamcast.node.schema.description import Wire
 
 # The pieces of a rotated capture are numbered by tcpdump (3.pcap1), logrotate (3.pcap.1), or dumpcap and editcap
 # (3_00001_20260101120000.pcap).
@@ -83,6 +85,14 @@ class CaptureSet(NamedTuple):
     def is_truncated(self) -> bool:
         """Whether a capture reached the scenario's size limit."""
         return bool(self.run and self.run.manifest.get("captures_cut"))
+
+    @property
+    def wire(self) -> Wire | None:
+        """The wire format of the run, or of the first file that lies in a run. Raises AnalysisError and OSError."""
+        if self.run is not None:
+            return wire_of(self.run)
+        by_folder = {str(path.parent): path for _, path in self.captures}
+        return next(filter(None, map(wire_beside, by_folder.values())), None)
 
     @property
     def rates(self) -> DefaultRates:

@@ -16,6 +16,8 @@ from typing import Any, NamedTuple
 
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path
+from roamcast.migrations.formats import NewerFormatError
+from roamcast.migrations.runs import RunUpgrade
 
 _RECORD_FILE = re.compile(r"(0|[1-9][0-9]*)\.jsonl")
 
@@ -64,6 +66,7 @@ class Run:
     logs: tuple[AnyPath, ...] = ()  # the record files of the hosts, then the world's
     missing_hosts: tuple[int, ...] = ()  # hosts whose record file is missing
     has_world_records: bool = False
+    upgrade: RunUpgrade = RunUpgrade()  # for its other files; `scenario` has had it
 
     @property
     def tables(self) -> AnyPath:
@@ -193,15 +196,20 @@ def read(location: PathLike) -> Run:
     """Return the run in a folder or at an `s3://` URI, without reading its records. Raises AnalysisError."""
     path = as_path(location)
     try:
+        manifest = _read_manifest(path)
+        upgrade = RunUpgrade.of(manifest, path)
         if not (path / "scenario.toml").is_file():
             raise AnalysisError(f"{path}: {_explain_missing_scenario(path)}")
-        run = _parse(path, tomllib.loads((path / "scenario.toml").read_text("utf-8")), _read_manifest(path))
+        scenario = upgrade.scenario(tomllib.loads((path / "scenario.toml").read_text("utf-8")))
+        run = replace(_parse(path, scenario, manifest), upgrade=upgrade)
         if run.world == "field" and not run.manifest.get("clocks"):
             raise AnalysisError(
                 f"{path / 'manifest.json'}: says nothing about clocks, and every field node writes its "
                 f"records by its own clock; align them: `roamcast fleet collect {path / 'nodes'}`"
             )
         return _with_record_files(run)
+    except NewerFormatError as error:
+        raise AnalysisError(str(error)) from None
     except OSError as error:
         raise AnalysisError(f"{error.filename or path}: cannot be read: {error.strerror}") from None
     except (AttributeError, KeyError, TypeError, ValueError) as error:
@@ -242,7 +250,7 @@ def _explain_missing_scenario(path: AnyPath) -> str:
 def _read_manifest(path: AnyPath) -> dict[str, Any]:
     try:
         manifest = json.loads((path / "manifest.json").read_bytes())
-    except (FileNotFoundError, ValueError):
+    except (FileNotFoundError, NotADirectoryError, ValueError):
         return {}
     if not isinstance(manifest, dict):
         return {}

@@ -7,9 +7,12 @@ from collections.abc import Iterator, Sequence
 from typing import IO, NamedTuple
 
 import numpy as np
+import pyarrow as pa
+import pyarrow.compute as pc
 
 from roamcast.analysis.io.filesystem import AnyPath
 from roamcast.analysis.io.records import WORLD_NODE, Lines
+from roamcast.migrations.runs import RunUpgrade
 
 WORLD_FILE = "world.jsonl"
 PARTITION_BYTES = 32 << 20  # input of one task
@@ -25,6 +28,7 @@ class FileSplit(NamedTuple):
     start: int
     end: int
     skipped_rows: frozenset[int] = frozenset()  # duplicates of earlier lines
+    upgrade: RunUpgrade = RunUpgrade()
 
 
 def file_name(owner: int) -> str:
@@ -32,7 +36,9 @@ def file_name(owner: int) -> str:
     return WORLD_FILE if owner == WORLD_NODE else f"{owner}.jsonl"
 
 
-def partition_files(paths: Sequence[AnyPath], max_bytes: int = PARTITION_BYTES) -> list[list[FileSplit]]:
+def partition_files(
+    paths: Sequence[AnyPath], max_bytes: int = PARTITION_BYTES, upgrade: RunUpgrade = RunUpgrade()
+) -> list[list[FileSplit]]:
     """Divide record files, in order, into one or more partitions of equal size. Raises OSError."""
     sizes = [path.stat().st_size for path in paths]
     room = partition_size = math.ceil(sum(sizes) / max(1, math.ceil(sum(sizes) / max_bytes)))
@@ -45,7 +51,7 @@ def partition_files(paths: Sequence[AnyPath], max_bytes: int = PARTITION_BYTES) 
                 partitions.append([])
                 room = partition_size
             end = min(start + room, size)
-            partitions[-1].append(FileSplit(path, owner, start, end))
+            partitions[-1].append(FileSplit(path, owner, start, end, upgrade=upgrade))
             room -= end - start
             start = end
     return partitions
@@ -60,6 +66,7 @@ def read_blocks(splits: Sequence[FileSplit]) -> Iterator[Lines]:
         next_row = 0
         for chunk in _read_chunks(split):
             lines = [line for raw in chunk.split(b"\n") if (line := raw.strip(b" \t\r"))]
+            _upgrade_lines(lines, split.upgrade)
             rows = list(range(next_row, next_row + len(lines)))
             if split.skipped_rows:
                 rows = [row for row in rows if row not in split.skipped_rows]
@@ -73,6 +80,14 @@ def read_blocks(splits: Sequence[FileSplit]) -> Iterator[Lines]:
                 origins = []
                 size = 0
     yield _block(text, origins)
+
+
+def _upgrade_lines(lines: list[bytes], upgrade: RunUpgrade) -> None:
+    """Give the records of an earlier format today's names, in place. Only the lines with an old name are parsed."""
+    if pattern := upgrade.outdated_line:
+        is_outdated = pc.match_substring_regex(pa.array(lines, pa.binary()), pattern)
+        for row in pc.indices_nonzero(is_outdated).to_pylist():
+            lines[row] = upgrade.line(lines[row])
 
 
 def _block(text: list[bytes], origins: list[tuple[FileSplit, list[int]]]) -> Lines:

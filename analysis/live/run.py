@@ -36,6 +36,7 @@ def follow_run(path: Path) -> LiveMap:
 class _Follower:
     def __init__(self, path: Path, run: Run) -> None:
         self._path = path
+        self._upgrade = run.upgrade
         self._offsets: dict[Path, int] = {}
         self._time = 0.0
         self._hosts = {node: Host(name, published=0, delivered=0) for node, name in run.hosts.items()}
@@ -71,12 +72,15 @@ class _Follower:
             self._backdrop = background(run, box)[0] | {"box": box, "range": radio_range(run)}
 
     def _read_new_records(self, path: Path) -> None:
+        outdated = self._upgrade.outdated_line
         with path.open("rb") as file:
             offset = file.seek(self._offsets.get(path, 0))
             for line in file:
                 if not line.endswith(b"\n"):  # it is still being written
                     break
                 offset += len(line)
+                if outdated and re.search(outdated, line):
+                    line = self._upgrade.line(line)
                 if prefix := _PREFIX.match(line):
                     self._time = max(self._time, float(prefix[1]))
                     if prefix[2] in _KINDS:
@@ -115,6 +119,6 @@ class _Follower:
                 host.parent = record["parent"]
                 host.repairing = record["repairing"]
             case "mode_changed":
-                host.broadcasting = True
+                host.broadcasting = record["mode"] == "broadcast"
             case "published" | "delivered":
                 setattr(host, kind, getattr(host, kind) + 1)

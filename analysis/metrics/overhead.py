@@ -16,6 +16,7 @@ from roamcast.analysis.metrics.weights import WEIGHTS, Weight
 from roamcast.analysis.metrics.window import DATAGRAM_FIELDS, WindowSums
 from roamcast.analysis.network.intervals import iter_rows
 from roamcast.node.schema import records as record_kinds
+from roamcast.node.schema.description import all_families
 from roamcast.node.schema.record_values import message_families, schema_type
 
 
@@ -26,7 +27,8 @@ def by_type(sums: WindowSums, misrouted: int) -> pd.DataFrame:
     """
     sent = _rounded(sums.sent, "type", {"messages": "int64", "bytes": "int64", "filters": "float64"})
     families = message_families()
-    sent["family"] = [families.get(schema_type(name), "other") for name in sent["type"]]
+    names = map(schema_type, sent["type"])
+    sent["family"] = [families.get(name) or all_families().get(name, "other") for name in names]
     sent["cost"] = normalized(sent, misrouted)
     return sent.sort_values(["bytes", "type"], ascending=[False, True], ignore_index=True)
 

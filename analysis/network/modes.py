@@ -15,15 +15,26 @@ _COLUMNS = {"node": "int64", "up": float, "down": float}
 
 
 def suspensions(tables: Tables, uptime: pd.DataFrame) -> pd.DataFrame:
-    """Return `node`, `up` and `down` (s) of each period from a node's leaving the tree until it stopped."""
-    departures = defaultdict(list)
-    for node, t in iter_rows(tables["mode_changed"], "node", "t"):
-        departures[node].append(t)
+    """Return `node`, `up` and `down` (s) of each period from a node's leaving the tree until it stopped.
+
+    In runs of earlier releases, a change to another mode also ends the period.
+    """
+    changes = defaultdict(list)
+    for node, t, mode in sorted(iter_rows(tables["mode_changed"], "node", "t", "mode")):
+        changes[node].append((t, mode))
     rows = []
     for node, started, stopped in iter_rows(uptime, "node", "up", "down"):
-        during_uptime = [t for t in departures[node] if started <= t <= stopped]
-        if during_uptime:
-            rows.append((node, min(during_uptime), stopped))
+        left = None
+        for t, mode in changes[node]:
+            if not started <= t <= stopped:
+                continue
+            if mode == "broadcast" and left is None:
+                left = t
+            elif mode != "broadcast" and left is not None:
+                rows.append((node, left, t))
+                left = None
+        if left is not None:
+            rows.append((node, left, stopped))
     return pd.DataFrame(rows, columns=list(_COLUMNS)).astype(_COLUMNS)
 
 

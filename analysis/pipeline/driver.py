@@ -46,7 +46,7 @@ def analyse_run(
     with file_errors(run.path):
         tables = tables or warehouse.run_tables(run)
         inputs = warehouse.begin_analysis(run, tables)
-        partitions = splits.partition_files(run.logs)
+        partitions = splits.partition_files(run.logs, upgrade=run.upgrade)
         max_gap = uptime.max_report_gap(run)
         summaries = [ingest.parse_splits(files, tables, part, max_gap) for part, files in enumerate(partitions)]
         network = stages.build_network(run, ingest.merge_partitions(partitions, summaries, tables, max_gap), tables)

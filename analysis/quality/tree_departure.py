@@ -13,6 +13,7 @@ from roamcast.node.schema.record_values import LEFT_TREE
 
 def check_tree_departure(changes: pd.DataFrame, names: Mapping[int, str]) -> Iterator[Diagnostic]:
     """Yield a note about the first node that left the tree, if any did. `changes` has the records `mode_changed`."""
+    changes = changes[changes["mode"] == "broadcast"]
     if changes.empty:
         return
     # The clocks of field nodes can put a follower before the node that decided, whose records can also be missing.

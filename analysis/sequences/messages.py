@@ -14,22 +14,19 @@ from bisect import bisect_right
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from functools import cache
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import cbor2
 
 from roamcast.analysis.captures import datagrams
 from roamcast.analysis.io.filesystem import AnyPath, local_copy
-from roamcast.node import schema
+from roamcast.analysis.io.wire import wire_of
+from roamcast.analysis.sequences.layout import Layout, layout_of
 
 if TYPE_CHECKING:
     from roamcast.analysis.io.run import Run
 
-_HEADER = schema.header()
-_HEADER_BYTES = _HEADER.layout.size
-_PREFIX = re.escape(_HEADER.magic + bytes([_HEADER.version]))
-_ANY_HEADER = re.compile(_PREFIX + b".{%d}" % (_HEADER_BYTES - len(_HEADER.magic) - 1), re.DOTALL)
+_HEADER_BYTES = datagrams.HEADER_BYTES
 _RECORD_HEADER = struct.Struct("<IIII")  # seconds, nanoseconds, and twice the frame's size
 _ETHERNET_BYTES = 14
 _UDP_BYTES = 8
@@ -49,14 +46,7 @@ class Message(NamedTuple):
     fields: dict[str, Any]  # as in node/schema/messages.toml
     first_sent: float  # s; earlier than `t` if this is a retransmission
     size: int = 0  # bytes, with envelopes and fragments; as in `traffic` records, the first message has the header
-
-    @property
-    def event(self) -> str | None:
-        """The id of the event that the message carries."""
-        fields = self.fields
-        while "event" in fields:
-            fields = _named(fields["event"])[1]
-        return "{source}.{epoch}.{sequence}".format_map(fields) if "published" in fields else None
+    event: str | None = None  # the id of the event that the message carries
 
 
 class _Datagram(NamedTuple):
@@ -79,19 +69,20 @@ def read_messages(run: Run, types: Collection[str], spans: Sequence[tuple[float,
         return None
     is_in_span = _span_test(spans)
     epoch = round((run.epoch or 0.0) * 1e9)
-    codes = {schema.messages()[name].code for name in (*types, *_FRAGMENTS)}
+    layout = layout_of(wire_of(run))
+    codes = layout.codes((*types, *_FRAGMENTS))
     addresses: dict[int, bytes] = {}  # by host
     sent: dict[bytes, _Datagram] = {}  # by header, because a node may both broadcast and unicast one datagram
     for host, path in paths.items():
         with _mapped(path) as capture:
-            for t, source, destination, payload in _sent_packets(capture, host, epoch):
+            for t, source, destination, payload in _sent_packets(layout, capture, host, epoch):
                 is_own = addresses.setdefault(host, source) == source  # Another host may forge or repeat the header.
-                values = _decode(payload) if is_own and is_in_span(t) else []
-                if any(_innermost(value)[0] in codes for value in values):
+                values = layout.decode(payload) if is_own and is_in_span(t) else []
+                if any(layout.innermost(value)[0] in codes for value in values):
                     sent.setdefault(payload[:_HEADER_BYTES], _Datagram(t, host, destination, values, len(payload)))
-    receivers = _receivers(paths, set(sent))
+    receivers = _receivers(layout, paths, set(sent))
     hosts = {address: host for host, address in addresses.items()}
-    unwrappers = {host: _Unwrapper(types) for host in paths}
+    unwrappers = {host: _Unwrapper(layout, types) for host in paths}
     messages: list[Message] = []
     for header, datagram in sent.items():
         messages += unwrappers[datagram.sender].unwrap(datagram, hosts.get(datagram.destination), receivers[header])
@@ -118,13 +109,15 @@ def _mapped(path: AnyPath) -> Iterator[mmap.mmap | bytes]:
             yield content
 
 
-def _sent_packets(capture: mmap.mmap | bytes, host: int, epoch: int) -> Iterator[tuple[float, bytes, bytes, bytes]]:
+def _sent_packets(
+    layout: Layout, capture: mmap.mmap | bytes, host: int, epoch: int
+) -> Iterator[tuple[float, bytes, bytes, bytes]]:
     """Yield the time, both IP addresses and the payload of a host's own datagrams, except for routine ones.
 
     `epoch` is the start of the run, in ns since 1970.
     """
-    header = _PREFIX + b"." + re.escape(host.to_bytes(4)) + b".{8}"  # with any flags, epoch and counter
-    for match in re.finditer(header + b"(?!%b)" % _routine_body(), capture, re.DOTALL):
+    header = layout.prefix + b"." + re.escape(host.to_bytes(4)) + b".{8}"  # with any flags, epoch and counter
+    for match in re.finditer(header + b"(?!%b)" % layout.routine_body, capture, re.DOTALL):
         start = match.start()
         for ether_type, ip_bytes, address_offset, address_bytes in _IP_VERSIONS:
             ip = start - _UDP_BYTES - ip_bytes
@@ -141,32 +134,14 @@ def _sent_packets(capture: mmap.mmap | bytes, host: int, epoch: int) -> Iterator
             yield t, *addresses, capture[start : frame + size]
 
 
-@cache
-def _routine_body() -> bytes:
-    """Return a pattern for the start of most datagrams' CBOR: a lone ACK or BEAT, or a lone EVENT for one neighbor."""
-    code = {name: re.escape(cbor2.dumps(spec.code)) for name, spec in schema.messages().items()}
-    number = rb"(?:[\x00-\x17]|\x18.|\x19..|\x1a....)"
-    event = rb"%b\x81\x83%b{3}.%b" % (code["DATA"], number, code["EVENT"])
-    return rb"\x81.(?:%b|%b|%b)" % (code["ACK"], code["BEAT"], event)
-
-
-def _decode(payload: bytes) -> list[Any]:
-    """Return the CBOR arrays of a datagram's messages, or none if it cannot be read."""
-    plain = datagrams.decrypt(payload, ()) if datagrams.is_encrypted(payload) else payload
-    try:
-        return list(cbor2.loads(plain[_HEADER_BYTES:])) if plain else []
-    except cbor2.CBORDecodeError:
-        return []
-
-
-def _receivers(paths: dict[int, AnyPath], headers: set[bytes]) -> dict[bytes, list[int]]:
+def _receivers(layout: Layout, paths: dict[int, AnyPath], headers: set[bytes]) -> dict[bytes, list[int]]:
     """Return the hosts whose captures hold each of the datagrams."""
     receivers: dict[bytes, list[int]] = defaultdict(list)
     if not headers:
         return receivers
     for host, path in paths.items():
         with _mapped(path) as capture:
-            for header in headers.intersection(_ANY_HEADER.findall(capture)):
+            for header in headers.intersection(layout.any_header.findall(capture)):
                 receivers[header].append(host)
     return receivers
 
@@ -174,7 +149,8 @@ def _receivers(paths: dict[int, AnyPath], headers: set[bytes]) -> dict[bytes, li
 class _Unwrapper:
     """Takes one sender's messages out of their envelopes, reassembles fragments, and recognizes retransmissions."""
 
-    def __init__(self, types: Collection[str]) -> None:
+    def __init__(self, layout: Layout, types: Collection[str]) -> None:
+        self._layout = layout
         self._types = types
         self._first_sent: dict[tuple[Any, ...], float] = {}  # by the numbers in a message's envelope
         self._fragments: defaultdict[tuple[Any, ...], list[bytes]] = defaultdict(list)
@@ -183,13 +159,14 @@ class _Unwrapper:
 
     def unwrap(self, datagram: _Datagram, destination: int | None, receivers: list[int]) -> Iterator[Message]:
         """Yield the wanted messages of a datagram, given the hosts whose captures hold it."""
-        last_type, last = _named(datagram.messages[-1])
+        layout = self._layout
+        last_type, last = layout.named(datagram.messages[-1])
         if last_type == "ADDRESSED":  # a broadcast that stands for a unicast
             destination = last["recipient"]
         sizes = [len(cbor2.dumps(value)) for value in datagram.messages[1:]]
         sizes.insert(0, datagram.size - sum(sizes))
         for value, size in zip(datagram.messages, sizes, strict=True):
-            envelope, outer = _named(value)
+            envelope, outer = layout.named(value)
             recipients = None if destination is None else (destination,)
             numbers: list[tuple[Any, ...]] = []
             if "recipients" in outer:
@@ -199,17 +176,18 @@ class _Unwrapper:
                 numbers = [(destination, outer["number"])]
             is_repeated = any(key in self._first_sent for key in numbers)
             first_sent = min([self._first_sent.setdefault(key, datagram.t) for key in numbers], default=datagram.t)
-            name, fields = _named(_innermost(value))
+            name, fields = layout.named(layout.innermost(value))
             if name in _FRAGMENTS and numbers:
                 stream = numbers[0][0], fields.get("number")
                 self._fragment_bytes[stream] += size
                 if whole := self._reassemble(fields, numbers, is_repeated):
-                    name, fields = _named(_innermost(whole))
+                    name, fields = layout.named(layout.innermost(whole))
                     size = self._fragment_bytes.pop(stream)
             if name in self._types:
                 addressed = (host for host in receivers if recipients is None or host in recipients)
                 received = tuple(host for host in addressed if host != datagram.sender)
-                yield Message(datagram.t, datagram.sender, recipients, received, name, fields, first_sent, size)
+                event = layout.event(fields)
+                yield Message(datagram.t, datagram.sender, recipients, received, name, fields, first_sent, size, event)
 
     def _reassemble(self, fields: dict[str, Any], numbers: list[tuple[Any, ...]], is_repeated: bool) -> list[Any]:
         """Return the message that the fragment with these fields completes, or an empty list."""
@@ -221,33 +199,6 @@ class _Unwrapper:
                 if is_last:
                     with suppress(cbor2.CBORDecodeError):  # The first fragments may precede the span.
                         message = cbor2.loads(b"".join(self._fragments.pop(stream)))
-                        if _is_message(message):
+                        if self._layout.is_message(message):
                             self._reassembled[key] = message
         return self._reassembled.get(numbers[0], [])
-
-
-@cache
-def _layouts() -> dict[int, tuple[str, tuple[str, ...], int]]:
-    """Return the name, the fields and the position of the enclosed message (or 0) of each type, by its code."""
-    layouts = {}
-    for spec in schema.messages().values():
-        names = tuple(field.name for field in spec.fields)
-        layouts[spec.code] = spec.name, names, 1 + names.index("message") if "message" in names else 0
-    return layouts
-
-
-def _is_message(value: object) -> bool:
-    if not isinstance(value, list) or not value or not isinstance(value[0], int) or value[0] not in _layouts():
-        return False
-    return len(value) == 1 + len(_layouts()[value[0]][1])
-
-
-def _innermost(message: list[Any]) -> list[Any]:
-    while position := _layouts()[message[0]][2]:
-        message = message[position]
-    return message
-
-
-def _named(message: list[Any]) -> tuple[str, dict[str, Any]]:
-    name, fields, _ = _layouts()[message[0]]
-    return name, dict(zip(fields, message[1:], strict=False))

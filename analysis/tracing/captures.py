@@ -19,6 +19,7 @@ from roamcast.analysis.captures.headers import decode_headers
 from roamcast.analysis.captures.pcap import FileSplit, read_packets
 from roamcast.analysis.io.filesystem import AnyPath
 from roamcast.analysis.io.run import Run
+from roamcast.analysis.io.wire import wire_of
 from roamcast.analysis.network.transmission import Transmission, radio_transmission
 
 MEDIUM_LOG = "medium.jsonl"
@@ -49,8 +50,8 @@ def captured_transmissions(run: Run, event: str) -> list[Transmission]:
     frames = sorted((frame for host, path in paths for frame in _frames(run, host, path, event)), key=_time)
     sent = [frame for frame in frames if frame.host == frame.sender]
     if has_log:
-        return list(_logged_attempts(sent, folder / MEDIUM_LOG))
-    hosts = {_own_address(host, path): host for host, path in paths}
+        return list(_logged_attempts(run, sent))
+    hosts = {_own_address(run, host, path): host for host, path in paths}
     return list(_matched_frames(sent, frames, hosts))
 
 
@@ -63,7 +64,7 @@ def _frames(run: Run, host: int, path: AnyPath, event: str) -> Iterator[_Frame]:
     encoded_id = b"" if is_encrypted else b"".join(cbor2.dumps(int(number)) for number in event.split("."))
     candidates = (packet for packet in read_packets(FileSplit(path)) if packet.time and encoded_id in packet.data)
     epoch = round((run.epoch or 0.0) * 1e9)
-    for batch in decode_frames(candidates, str(host)):
+    for batch in decode_frames(candidates, str(host), wire=wire_of(run)):
         for row in batch.to_pylist():
             for message in row["messages"] or ():
                 if message["event"] == event:
@@ -78,13 +79,13 @@ def _frames(run: Run, host: int, path: AnyPath, event: str) -> Iterator[_Frame]:
                     )
 
 
-def _logged_attempts(sent: Iterable[_Frame], log: AnyPath) -> Iterator[Transmission]:
+def _logged_attempts(run: Run, sent: Iterable[_Frame]) -> Iterator[Transmission]:
     """Yield the attempts of the frames. A capture holds only the first, and a radio finishes one frame at a time."""
     by_sender = defaultdict(list)
     for frame in sent:
         by_sender[frame.sender].append(frame)
     current: dict[int, _Frame | None] = {}  # by sender
-    with log.open("rb") as file:
+    with (run.path / "captures" / MEDIUM_LOG).open("rb") as file:
         for row in (json.loads(line) for line in file if line.endswith(b"\n")):
             t = row["t"]
             sender = row["from"]
@@ -92,14 +93,16 @@ def _logged_attempts(sent: Iterable[_Frame], log: AnyPath) -> Iterator[Transmiss
                 current[sender] = next((one for one in by_sender[sender] if abs(one.t - t) < TIME_TOLERANCE), None)
             if found := current.get(sender):
                 recipients, attempt = (found.recipients, None) if row["to"] is None else ([row["to"]], row["try"])
-                yield radio_transmission(found.message, t, t, sender, recipients, attempt, *_logged_outcomes(row))
+                outcomes = _logged_outcomes(run.upgrade.attempt(row))
+                yield radio_transmission(found.message, t, t, sender, recipients, attempt, *outcomes)
 
 
 def _logged_outcomes(row: dict[str, Any]) -> tuple[list[int], list[int], list[int], list[int]]:
-    """Return the hosts that received the frame, those where it collided, their interferers, and the other losses."""
-    collisions = {host: other for host, other in zip(row["collided"], row["interferers"], strict=True) if other >= 0}
-    faded = [host for host in row["lost"] + row["collided"] if host not in collisions]
-    return row["delivered"], list(collisions), list(collisions.values()), faded
+    """Return the hosts that received the frame, those where it collided, their interferers if known, and the rest."""
+    noisy = [host for host, other in zip(row["collided"], row["interferers"], strict=False) if other < 0]
+    collided = [host for host in row["collided"] if host not in noisy]
+    interferers = [other for other in row["interferers"] if other >= 0]
+    return row["delivered"], collided, interferers, row["lost"] + noisy
 
 
 def _matched_frames(
@@ -123,12 +126,13 @@ def _matched_frames(
         yield Transmission(frame.t, frame.t, frame.sender, recipients, None, frame.message, receivers, {})
 
 
-def _own_address(host: int, path: AnyPath) -> str | None:
+def _own_address(run: Run, host: int, path: AnyPath) -> str | None:
     """Return the MAC address from which a host has sent its first datagram."""
+    wire = wire_of(run)
     for packet in read_packets(FileSplit(path)):
         if packet.link_type is not None and packet.length is not None:
             headers = decode_headers(packet.link_type, packet.length, packet.data, packet.has_fcs)
-            datagram, _ = extract_datagram(headers, with_fields=False)
+            datagram, _ = extract_datagram(headers, with_fields=False, wire=wire)
             if datagram is not None and datagram.sender == host:
                 return headers.station
     return None

@@ -1,12 +1,14 @@
 """A scapy layer and a Wireshark dissector for Roamcast datagrams, both generated from node/schema/.
 
 Importing this module binds the layer `Roamcast` to its UDP port, so that `rdpcap` and `sniff` decode messages.
-`ROAMCAST[code]` is a message's packet class. The layer is meant for inspection and checks no bounds.
+`ROAMCAST[code]` is a message's packet class. The layer is meant for inspection and checks no bounds. It also reads
+the datagrams of earlier releases.
 """
 
 from __future__ import annotations
 
 from contextlib import suppress
+from functools import cache, partial
 from io import BytesIO
 from pathlib import Path
 from typing import Any
@@ -34,7 +36,8 @@ from scapy.packet import Packet, bind_layers
 from roamcast.node import schema
 from roamcast.node.filters import Filter, FilterError
 from roamcast.node.filters.language import value_text
-from roamcast.node.schema import canonical, encryption
+from roamcast.node.schema import canonical
+from roamcast.node.schema.description import Wire, current_wire, wires_of
 from roamcast.topologies.scenario.errors import one_line
 
 _HEADER = schema.header()
@@ -155,13 +158,17 @@ class Message(Packet):
         return b"", s  # the rest is the next message, not a payload
 
 
-def _message_class(table: schema.MessageSchema) -> type[Message]:
-    """A message that may end early has a further class for each shorter form."""
+_Classes = dict[bytes, type[Message]]  # by the start of the message: its array header and its code
+
+
+def _message_class(table: schema.MessageSchema, classes: _Classes) -> type[Message]:
+    """Add a message's class to `classes`. One that may end early has a further class for each shorter form."""
     if table.required < len(table.fields):
-        _message_class(table._replace(fields=table.fields[:-1]))
+        _message_class(table._replace(fields=table.fields[:-1]), classes)
     head = _array_head(len(table.fields) + 1) + cbor2.dumps(table.code)
+    nested: Any = partial(_message, classes)
     fields = [
-        PacketField(_field_name(field.name), None, _message) if field.type.kind == "message" else _Value(field)
+        PacketField(_field_name(field.name), None, nested) if field.type.kind == "message" else _Value(field)
         for field in table.fields
     ]
     cls = type(
@@ -174,21 +181,21 @@ def _message_class(table: schema.MessageSchema) -> type[Message]:
             "fields_desc": [_Head(table.code, head), *fields],
         },
     )
-    _BY_HEAD[head] = cls
+    classes[head] = cls
     return cls
 
 
-def _class_of(data: bytes) -> type[Packet]:
+def _class_of(classes: _Classes, data: bytes) -> type[Packet]:
     """Return the class of the message at the start of `data`."""
-    return _BY_HEAD.get(data[:2]) or _BY_HEAD.get(data[:3]) or conf.raw_layer
+    return classes.get(data[:2]) or classes.get(data[:3]) or conf.raw_layer
 
 
-def _message(data: bytes, **keys: Any) -> Packet:
-    return _class_of(data)(data, **keys)
+def _message(classes: _Classes, data: bytes, **keys: Any) -> Packet:
+    return _class_of(classes, data)(data, **keys)
 
 
-_BY_HEAD: dict[bytes, type[Message]] = {}
-ROAMCAST: dict[int, type[Message]] = {table.code: _message_class(table) for table in schema.messages().values()}
+_CLASSES: _Classes = {}
+ROAMCAST = {table.code: _message_class(table, _CLASSES) for table in schema.messages().values()}
 
 
 def _header_field(name: str, form: str) -> Field[Any, Any]:
@@ -202,31 +209,29 @@ def _header_field(name: str, form: str) -> Field[Any, Any]:
     return plain(name, {"version": _HEADER.version, "epoch": 1}.get(name, 0))
 
 
-def _next_message(pkt: Packet, done: list[BasePacket], last: Packet | None, rest: bytes) -> type[Packet] | None:
-    count = len(done) + (last is not None)
-    return _class_of(rest) if count < pkt.count else None
+def _datagram_fields(classes: _Classes, tag_bytes: int) -> list[Any]:
+    def next_message(pkt: Packet, done: list[BasePacket], last: Packet | None, rest: bytes) -> type[Packet] | None:
+        count = len(done) + (last is not None)
+        return _class_of(classes, rest) if count < pkt.count else None
+
+    return [
+        *(_header_field(name, form) for name, form, _ in _HEADER.fields),
+        _Count("count", None),
+        PacketListField("messages", [], next_cls_cb=next_message, max_count=_HEADER.max_datagram),
+        ConditionalField(XStrFixedLenField("tag", bytes(tag_bytes), tag_bytes), lambda pkt: bool(pkt.flags & 1)),
+    ]
 
 
 class Roamcast(Packet):
     """A datagram: the header, the messages, and the tag of an authenticated one."""
 
     name = "Roamcast"
-    fields_desc = [
-        *(_header_field(name, form) for name, form, _ in _HEADER.fields),
-        _Count("count", None),
-        PacketListField("messages", [], next_cls_cb=_next_message, max_count=_HEADER.max_datagram),
-        ConditionalField(
-            XStrFixedLenField("tag", bytes(_HEADER.tag_bytes), _HEADER.tag_bytes), lambda pkt: bool(pkt.flags & 1)
-        ),
-    ]
+    fields_desc = _datagram_fields(_CLASSES, _HEADER.tag_bytes)
 
     @classmethod
     def dispatch_hook(cls, _pkt: bytes | None = None, *_: Any, **__: Any) -> type[Packet]:
-        """Other programs use our port too, and other versions other layouts."""
-        prefix = _HEADER.magic + bytes([_HEADER.version])
-        if _pkt and _pkt.startswith(prefix) and len(_pkt) > len(prefix) and _pkt[len(prefix)] & encryption.FLAG:
-            return RoamcastEncrypted
-        return cls if _pkt is None or _pkt.startswith(prefix) else conf.raw_layer
+        """The class for another version inherits this hook, and has been chosen already."""
+        return cls if _pkt is None or cls is not Roamcast else _datagram_class(_pkt)
 
     def mysummary(self) -> str:
         names = ", ".join(map(_nested_name, self.messages))
@@ -241,6 +246,31 @@ class RoamcastEncrypted(Packet):
 
     def mysummary(self) -> str:
         return f"Roamcast {self.sender}.{self.epoch} #{self.counter} ENCRYPTED"
+
+
+def _datagram_class(payload: bytes, own: Wire | None = None) -> type[Packet]:
+    """Other programs use our port too, and other versions other layouts. `own` is the format of the payload's run."""
+    after_magic = payload.removeprefix(_HEADER.magic)
+    if not payload.startswith(_HEADER.magic) or len(after_magic) < 2:
+        return conf.raw_layer
+    version, flags = after_magic[:2]
+    wires = wires_of(version, own)
+    if not wires:
+        return conf.raw_layer
+    return RoamcastEncrypted if flags & wires[0].flags["encrypted"] else _layer(*wires)
+
+
+@cache
+def _layer(*wires: Wire) -> type[Packet]:
+    """Return the class for the wire formats with one version. Their messages differ in length, if at all."""
+    if wires == (current_wire(),):
+        return Roamcast
+    classes: _Classes = {}
+    for wire in wires:
+        for table in wire.messages.values():
+            _message_class(table, classes)
+    fields = _datagram_fields(classes, wires[0].header.tag_bytes)
+    return type("Roamcast", (Roamcast,), {"name": "Roamcast", "__module__": __name__, "fields_desc": fields})
 
 
 def _nested_name(message: Packet) -> str:
@@ -271,10 +301,10 @@ def summary(link: int, data: bytes) -> str:
     return str(frame.summary())
 
 
-def datagram_summary(payload: bytes) -> str | None:
-    """Return a one-line summary of a UDP payload, or None unless it is a Roamcast datagram."""
+def datagram_summary(payload: bytes, wire: Wire | None = None) -> str | None:
+    """Return a one-line summary of a UDP payload, or None unless it is a Roamcast datagram. `wire` is its run's."""
     try:
-        packet = Roamcast(payload)
+        packet = _datagram_class(payload, wire)(payload)
     except Exception:  # as in `summary`
         return None
     return packet.mysummary() if isinstance(packet, Roamcast | RoamcastEncrypted) else None

@@ -15,6 +15,8 @@ from pathlib import Path
 from typing import Any
 
 from roamcast.errors import RoamcastError
+from roamcast.migrations.formats import NewerFormatError
+from roamcast.migrations.runs import upgrade_scenario_file
 from roamcast.node import schema
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters.location.geometry import coordinates
@@ -95,6 +97,9 @@ def read(path: Path) -> NodeFile:
     """Read and validate a node.toml or a scenario. Raises SettingsError."""
     try:
         document = tomllib.loads(path.read_text(encoding="utf-8-sig"))
+        upgrade_scenario_file(document, path)
+    except NewerFormatError as error:
+        raise SettingsError(str(error)) from None
     except OSError as error:
         raise SettingsError(f"{path}: {error.strerror}; give the node's configuration file") from None
     except (ValueError, RecursionError) as error:

@@ -1,7 +1,7 @@
 """The schemas of datagrams, messages and records, read from the TOML files in this folder.
 
 The codec, the analysis tables and the dissectors are all built from them. The analysis imports no other part of the
-node, so this package imports nothing else from Roamcast.
+node, so this package imports none either.
 """
 
 from __future__ import annotations
@@ -214,7 +214,10 @@ def _record_type(text: str) -> tuple[RecordType, str]:
 
 @cache
 def header() -> HeaderSchema:
-    table = read("header.toml")
+    return header_from(read("header.toml"))
+
+
+def header_from(table: dict[str, Any]) -> HeaderSchema:
     fields = tuple((field["name"], field["struct"], field["doc"]) for field in table["fields"])
     return HeaderSchema(**table | {"magic": table["magic"].encode("ascii"), "fields": fields})
 
@@ -351,7 +354,9 @@ def _value_errors(where: str, value: Any, declared: RecordType) -> list[str]:
     return found
 
 
+@cache
 def read(name: str) -> dict[str, Any]:
+    """Return the tables of a schema file. All callers share them."""
     import tomllib  # programs that only talk to a node read no schema
 
     try:

@@ -12,6 +12,8 @@ from typing import Annotated, Any
 
 from pydantic import TypeAdapter, ValidationError
 
+from roamcast.migrations.formats import NewerFormatError
+from roamcast.migrations.runs import upgrade_scenario_file
 from roamcast.mobility import TraceError
 from roamcast.mobility.io.detect import format_of
 from roamcast.topologies.scenario import defaults, examples, file_names, inheritance
@@ -216,6 +218,9 @@ def read(path: Path) -> Tables:
                 ]
             )
         tables = tomllib.loads(text)
+        upgrade_scenario_file(tables, path)
+    except NewerFormatError as error:
+        raise ScenarioError([str(error)]) from None
     except FileNotFoundError:
         raise ScenarioError([f"{path}: no such file; {_missing_file_hint(path)}"]) from None
     except OSError as error:

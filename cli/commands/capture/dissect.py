@@ -14,6 +14,7 @@ from roamcast.cli.keys import add_keys_argument, load_secrets
 if TYPE_CHECKING:
     from roamcast.analysis.captures.packet import Packet
     from roamcast.analysis.captures.reassembly import Reassembler
+    from roamcast.node.schema.description import Wire
 
 HELP = "print a capture, or write the dissector for Wireshark"
 
@@ -68,7 +69,9 @@ def lines(path: Path, secrets: tuple[bytes, ...] = ()) -> Iterator[str]:
     """
     from roamcast.analysis.captures import pcap
     from roamcast.analysis.captures.reassembly import Reassembler
+    from roamcast.analysis.io.wire import wire_beside
 
+    wire = wire_beside(path)
     if pcap.format_error(path):
         raise ValueError(f"{path}: not a capture; give a pcap file, such as captures/0.pcap of a run")
     empty = True
@@ -77,7 +80,7 @@ def lines(path: Path, secrets: tuple[bytes, ...] = ()) -> Iterator[str]:
         error = packet.error or ""
         if packet.link_type is not None:
             empty = False
-            yield _format_frame(packet, packet.link_type, reassembler, secrets)
+            yield _format_frame(packet, packet.link_type, reassembler, secrets, wire)
         if error.startswith(("cut:", "gzip:")):
             raise ValueError(
                 f"{path}: ends within a frame; the last one shown may be incomplete, and the rest is missing"
@@ -92,7 +95,9 @@ def lines(path: Path, secrets: tuple[bytes, ...] = ()) -> Iterator[str]:
         raise ValueError(f"{path}: a capture without frames")
 
 
-def _format_frame(packet: Packet, link: int, reassembler: Reassembler, secrets: tuple[bytes, ...]) -> str:
+def _format_frame(
+    packet: Packet, link: int, reassembler: Reassembler, secrets: tuple[bytes, ...], wire: Wire | None
+) -> str:
     from roamcast.analysis.captures import datagrams, headers
     from roamcast.analysis.captures.decode import extract_datagram
     from roamcast.emulation.capture import dissect
@@ -104,14 +109,14 @@ def _format_frame(packet: Packet, link: int, reassembler: Reassembler, secrets: 
     frame = headers.decode_headers(link, packet.length or 0, packet.data, packet.has_fcs, reassembler)
     payload = frame.payload
     note = ""
-    if payload and datagrams.is_encrypted(payload):
+    if payload and datagrams.is_encrypted(payload, wire):
         if plain := datagrams.decrypt(payload, secrets):
             payload = plain
             note = " (decrypted)"
         else:
             note = " (the keys do not fit)" if secrets else " (needs --keys)"
     # scapy misses datagrams behind some headers of 802.11, and takes one that ICMP quotes for a frame's own
-    datagram = payload and datagrams.PORT in (frame.ports or ()) and dissect.datagram_summary(payload)
+    datagram = payload and datagrams.PORT in (frame.ports or ()) and dissect.datagram_summary(payload, wire)
     summary = f"{frame.source} > {frame.destination} {datagram}" if datagram else dissect.summary(link, packet.data)
     if frame.fragment and not datagram:
         summary = f"{frame.source} > {frame.destination} UDP fragment at offset {frame.fragment.offset}"
@@ -127,7 +132,7 @@ def _format_frame(packet: Packet, link: int, reassembler: Reassembler, secrets: 
     elif len(packet.data) < (packet.length or 0):
         line += f" (only {len(packet.data)} of {packet.length} bytes were captured)"
     if (
-        error := frame.error if packet.error else extract_datagram(frame, secrets=secrets)[1]
+        error := frame.error if packet.error else extract_datagram(frame, secrets=secrets, wire=wire)[1]
     ):  # scapy validates less than a node
         line += f" (malformed: {error})"
     return one_line(line)

@@ -6,7 +6,7 @@ from roamcast.analysis.definitions.facts import Modes
 from roamcast.analysis.network import modes, outages, tree
 
 UPTIME = pd.DataFrame([(0, 0.0, 10.0), (1, 0.0, 4.0), (1, 5.0, 10.0)], columns=["node", "up", "down"])
-TABLES = {"mode_changed": pd.DataFrame([(1.0, 0), (3.0, 1)], columns=["t", "node"])}
+TABLES = {"mode_changed": pd.DataFrame([(1.0, 0), (3.0, 1)], columns=["t", "node"]).assign(mode="broadcast")}
 
 
 def test_a_node_stays_off_the_tree_until_it_stops():
@@ -14,8 +14,14 @@ def test_a_node_stays_off_the_tree_until_it_stops():
 
 
 def test_a_restarted_node_is_on_the_tree_until_it_leaves_again():
-    tables = {"mode_changed": pd.DataFrame([(3.0, 1), (6.0, 1)], columns=["t", "node"])}
+    tables = {"mode_changed": pd.DataFrame([(3.0, 1), (6.0, 1)], columns=["t", "node"]).assign(mode="broadcast")}
     assert modes.suspensions(tables, UPTIME).to_numpy().tolist() == [[1, 3.0, 4.0], [1, 6.0, 10.0]]
+
+
+def test_a_node_of_an_earlier_release_returns_to_the_tree():
+    changes = [(1.0, 0, "dual"), (2.0, 0, "broadcast"), (3.0, 0, "dual"), (4.0, 0, "tree"), (8.0, 0, "broadcast")]
+    tables = {"mode_changed": pd.DataFrame(changes, columns=["t", "node", "mode"])}
+    assert modes.suspensions(tables, UPTIME).to_numpy().tolist() == [[0, 2.0, 3.0], [0, 8.0, 10.0]]
 
 
 def test_an_outage_is_censored_when_an_end_leaves_the_tree():

@@ -24,7 +24,7 @@ SENTENCE = (
 
 
 def messages(*changes):
-    table = pd.DataFrame(changes, columns=["t", "node", "cause", "neighbor"])
+    table = pd.DataFrame(changes, columns=["t", "node", "cause", "neighbor"]).assign(mode="broadcast")
     return [note.message for note in check_tree_departure(table, {})]
 
 

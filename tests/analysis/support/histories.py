@@ -11,8 +11,10 @@ import pyarrow as pa
 from roamcast.analysis.io.run import read
 from roamcast.analysis.io.schema import arrow_schema
 from roamcast.analysis.io.warehouse import RunTables
+from roamcast.analysis.sequences.layout import layout_of
 from roamcast.analysis.sequences.messages import Message
 from roamcast.analysis.sequences.replacements import History, Replacement
+from roamcast.node.schema.description import current_wire
 from tests.analysis.support.rundirs import Log
 
 END = 60.0  # s; the run's duration
@@ -48,7 +50,8 @@ def rows(columns: str, *values: tuple) -> list[dict]:
 def sent(t: float, sender: int, to: int | None, name: str, **fields: object) -> Message:
     """Return the first transmission of a message, which its recipient gets. Nobody gets a broadcast (`to` is None)."""
     recipients = None if to is None else (to,)
-    return Message(t, sender, recipients, recipients or (), name, fields, first_sent=t)
+    event = layout_of(current_wire()).event(fields)
+    return Message(t, sender, recipients, recipients or (), name, fields, first_sent=t, event=event)
 
 
 def lost(message: Message) -> Message:
