@@ -8,18 +8,21 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from roamcast.analysis.definitions.registry import SAFETY
 from roamcast.analysis.errors import AnalysisError, file_errors
-from roamcast.analysis.io import membership, study_table
+from roamcast.analysis.io import earlier_runs, membership, study_table
 from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path, expand
 from roamcast.analysis.io.membership import Member
-from roamcast.analysis.io.schema import TABLES
-from roamcast.analysis.io.warehouse import REPORT_FILE, RunTables, Warehouse, is_warehouse
+from roamcast.analysis.io.warehouse import REPORT_FILE, RunTables, Warehouse, is_record_kind, is_warehouse
+from roamcast.analysis.io.warehouse import table_names as warehouse_tables
 from roamcast.diagnostics import Diagnostic
+from roamcast.migrations import tables as migrations
 from roamcast.topologies.scenario.file_names import placeholders
 from roamcast.topologies.scenario.schema.aliases import PAIRS
 
 MAX_DEPTH = 3  # of the search for runs, as in runs/PROTOCOL/RATE/SEED
 STUDY_KEYS = ("study", "setting", "label")  # A study gives these to its runs, besides the keys of their scenarios.
+FORMAT_KEY = "stored.format"
 # A study may vary one end of a range, as with `mobility.maxspeed`. This gives the range's key and the end's index.
 _HALVES = {
     f"mobility.{name}": (f"mobility.{pair}", index) for pair, names in PAIRS.items() for index, name in enumerate(names)
@@ -142,24 +145,28 @@ def read_run(tables: RunTables) -> RunSummary | None:
 
 def summarize(tables: RunTables, marker: Mapping[str, Any]) -> RunSummary:
     """Return a run's summary, given the content of its commit marker."""
+    return replace(_summarize(tables.run_id, marker), tables=tables)
+
+
+def _summarize(run_id: str, marker: Mapping[str, Any]) -> RunSummary:
+    marker = migrations.upgrade_marker(marker)
     summary = marker["summary"]
     provenance = marker.get("provenance", {})
     files = marker.get("input_files", {})
     # Earlier keys are preferred for labels, and a file's name says more than the keys that were read from the file.
     leading = {key: value for key, value in provenance.items() if key in files or "." not in key}
     return RunSummary(
-        run_id=tables.run_id,
+        run_id=run_id,
         name=summary["scenario"],
         seed=summary["seed"],
         # A run that was cut short measured another window than its scenario asks for.
         keys=leading | flatten(marker["scenario"]) | {"run.window": summary["window"]} | provenance,
-        metrics={key: math.nan if value is None else value for key, value in summary["numbers"].items()},
+        metrics=stored_metrics(marker),
         setting=marker["setting"],
         title=summary["title"],
         version=f"{marker['version'] or 'unknown'} {(marker['commit'] or '')[:8]}".strip(),
-        diagnostics=tuple(map(Diagnostic.from_dict, summary["diagnostics"])),
+        diagnostics=(*map(Diagnostic.from_dict, summary["diagnostics"]), *earlier_runs.format_note(marker)),
         invalid_because=tuple(summary["invalid_because"]),
-        tables=tables,
         path=as_path(marker["path"]) if marker["path"] else None,
         files=files,
         study=marker.get("study", ""),
@@ -167,9 +174,15 @@ def summarize(tables: RunTables, marker: Mapping[str, Any]) -> RunSummary:
     )
 
 
+def stored_metrics(marker: Mapping[str, Any]) -> dict[str, float]:
+    """Return the metrics in a commit marker, with NaN where the run has no value."""
+    return {key: math.nan if value is None else value for key, value in marker["summary"]["numbers"].items()}
+
+
 def read_warehouse(root: AnyPath) -> list[RunSummary]:
     """Return the committed runs of a warehouse: each study's in its order, and then the others by name and seed."""
     warehouse = Warehouse(root)
+    warehouse.version()  # refuses a newer one
     stored = {run.run_id: run for run in map(read_run, warehouse.partitions()) if run}
     own_folder = str(warehouse.root.parent)
     by_study = defaultdict(list)
@@ -190,7 +203,7 @@ def read_warehouse(root: AnyPath) -> list[RunSummary]:
 
 
 def combine(sources: Iterable[Sequence[RunSummary]]) -> list[RunSummary]:
-    """Return the runs of several studies or warehouses, with a name of its own for each study, and comparable keys."""
+    """Return the runs of several studies or warehouses, with a name for each study, and comparable keys and metrics."""
     runs = [run for source in sources for run in source]
     folders = defaultdict(set)
     for run in runs:
@@ -208,7 +221,25 @@ def combine(sources: Iterable[Sequence[RunSummary]]) -> list[RunSummary]:
                 half = {key: values[index]}
                 run = replace(run, keys={**run.keys, **half}, study_values={**run.study_values, **half})
         combined.append(run)
-    return combined
+    return separate_definitions(combined)
+
+
+def separate_definitions(runs: Sequence[RunSummary]) -> list[RunSummary]:
+    """Return the runs such that no key stands for two definitions of a metric. The earlier one gets another key.
+
+    Runs of several formats also get FORMAT_KEY, so that they are never samples of one setting.
+    """
+    if len({migrations.version_of(run.marker) for run in runs}) < 2:
+        return list(runs)
+    renamed = earlier_runs.separate_keys([(run.marker, run.metrics) for run in runs])
+    separated = []
+    for run, keys in zip(runs, renamed, strict=True):
+        run = replace(run, keys={FORMAT_KEY: migrations.version_of(run.marker), **run.keys})
+        if keys:
+            metrics = {keys.get(key, key): value for key, value in run.metrics.items()}
+            run = replace(run, metrics=metrics, diagnostics=(*run.diagnostics, earlier_runs.separation_warning(keys)))
+        separated.append(run)
+    return separated
 
 
 def distinct(runs: Iterable[RunSummary]) -> list[RunSummary]:
@@ -240,7 +271,12 @@ def join_names(names: Iterable[str]) -> str:
 def read_study(folder: AnyPath) -> tuple[list[RunSummary], list[str]]:
     """Return the runs of a study in its order, and one line for each failed run. Raises AnalysisError."""
     warehouse = Warehouse(folder / study_table.WAREHOUSE)
+    warehouse.version()  # refuses a newer one
+    if not (folder / study_table.NAME).is_file() and warehouse.run_ids():
+        return _read_unfinished_study(folder), []
     table = study_table.read(folder)
+    name = table.study or folder.name
+    scenarios = earlier_runs.StoredScenarios(folder, table)
     runs = []
     failed = []
     for row in table.rows:
@@ -248,17 +284,61 @@ def read_study(folder: AnyPath) -> tuple[list[RunSummary], list[str]]:
         if row.failed:
             failed.append(f"{description}: {row.failed}")
         elif row.run_id and (run := read_run(warehouse.partition(row.run_id))):
-            is_kept = run.path is not None and run.path.name == row.run_id
-            path = folder / study_table.RUN_DIRECTORIES / row.run_id if is_kept else None
-            report = path / REPORT_FILE if path and (path / REPORT_FILE).is_file() else None
             member = Member(row.run_id, run.name, row.setting, row.values)
-            runs.append(replace(_as_member(run, member), path=path, report=report))
+            runs.append(_in_folder(_as_member(run, member), folder))
         else:
-            run = RunSummary(f"{folder}: {description}", folder.name, row.seed, row.values, row.numbers, row.setting)
-            warnings = [Diagnostic("recording-problem", "", line) for line in row.notes.splitlines()]
-            runs.append(replace(run, diagnostics=warnings))
-    runs = [replace(run, study=table.study or folder.name, study_folder=str(folder.resolve())) for run in runs]
+            run_id, scenario = scenarios.find(row) or (f"{folder}: {description}", {})
+            run = _summarize(run_id, _marker_of_row(row, folder.name, scenario, table.version))
+            runs.append(_as_member(run, Member(run_id, run.name, row.setting, row.values)))
+    runs = [replace(run, study=name, study_folder=str(folder.resolve())) for run in runs]
+    if table.missing:
+        runs = _note_unfinished(runs, f"it lacks {table.missing} of its runs")
     return _with_repetition_keys(runs), failed
+
+
+def _read_unfinished_study(folder: AnyPath) -> list[RunSummary]:
+    """Return the finished runs of a sweep that is in progress or was killed."""
+    runs = [_in_folder(run, folder) for run in read_warehouse(folder / study_table.WAREHOUSE) if run.study]
+    return _note_unfinished(runs, "it is in progress or was killed")
+
+
+def _note_unfinished(runs: Sequence[RunSummary], reason: str) -> list[RunSummary]:
+    warning = Diagnostic("excluded-runs", "", f"the sweep is not complete: {reason}", "let `roamcast sweep` finish")
+    return [replace(run, diagnostics=(*run.diagnostics, warning)) for run in runs]
+
+
+def _in_folder(run: RunSummary, folder: AnyPath) -> RunSummary:
+    """Return a study's run with the present paths of its directory and its report, since a study may have moved."""
+    is_kept = run.path is not None and run.path.name == run.run_id
+    path = folder / study_table.RUN_DIRECTORIES / run.run_id if is_kept else None
+    report = path / REPORT_FILE if path and (path / REPORT_FILE).is_file() else None
+    return replace(run, path=path, report=report)
+
+
+def _marker_of_row(row: study_table.Row, name: str, scenario: Mapping[str, Any], version: int) -> dict[str, Any]:
+    """Return what a study's table tells of the commit marker of a run without tables."""
+    settings = scenario.get("run", {})
+    warnings = [Diagnostic("recording-problem", "", line) for line in row.notes.splitlines()]
+    summary = {
+        "title": f"{name}, seed {row.seed}",
+        "scenario": name,
+        "world": settings.get("world"),
+        "seed": row.seed,
+        "window": settings.get("window"),
+        "correct": not any(row.numbers.get(key, 0) > 0 for key in SAFETY),
+        "numbers": {key: None if math.isnan(value) else value for key, value in row.numbers.items()},
+        "invalid_because": [],
+        "diagnostics": [warning.to_dict() for warning in warnings],
+    }
+    return {
+        "schema_version": version,
+        "path": None,
+        "setting": row.setting,
+        "scenario": scenario,
+        "version": row.version,
+        "commit": row.commit,
+        "summary": summary,
+    }
 
 
 def _as_member(run: RunSummary, member: Member) -> RunSummary:
@@ -291,11 +371,17 @@ def partitions(runs: Sequence[RunSummary], table: str) -> list[RunTables]:
     copies = best_copies(runs)
     for run in copies:
         if run.tables is None:
-            raise AnalysisError(f"{run.run_id}: has metrics but no tables; repeat `roamcast sweep` to create them")
-        if run.path is None and table not in TABLES:
+            remedy = "repeat `roamcast sweep` with another `out=` to create them"
+            raise AnalysisError(f"{run.study or run.name}: {run}: has metrics but no tables; {remedy}")
+        if run.path is None and is_record_kind(table):
             remedy = 'repeat its sweep with `keep="records"`'
             raise AnalysisError(f"{table}: the study {run.study or run.name} kept no records; {remedy}")
     return [run.tables for run in copies if run.tables]
+
+
+def table_names(runs: Sequence[RunSummary]) -> list[str]:
+    """Return all tables and kinds of records, including those that only runs of an earlier format have."""
+    return warehouse_tables({run.tables.root for run in runs if run.tables and migrations.is_earlier(run.marker)})
 
 
 def flatten(table: object, prefix: str = "") -> dict[str, Any]:

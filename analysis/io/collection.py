@@ -9,15 +9,21 @@ from __future__ import annotations
 
 import hashlib
 import json
+import shutil
 from collections import defaultdict
 from collections.abc import Collection, Sequence
+from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
-from roamcast.analysis.io import catalog, membership, records
+from roamcast.analysis.io import catalog, membership
 from roamcast.analysis.io.catalog import RunSummary
+from roamcast.analysis.io.earlier_runs import lacking_tables
+from roamcast.analysis.io.filesystem import remove_tree
 from roamcast.analysis.io.membership import Member, Membership
-from roamcast.analysis.io.schema import RUN_TABLES, TABLES, arrow_schema
-from roamcast.analysis.io.warehouse import RunTables, Warehouse, conform, table_folder
+from roamcast.analysis.io.schema import RUN_TABLES
+from roamcast.analysis.io.warehouse import RunTables, Warehouse, conform, table_folder, table_names
+from roamcast.migrations.tables import version_of
 
 UNUSED = "_unused"
 
@@ -28,7 +34,7 @@ def collect(warehouse: Warehouse, runs: Sequence[RunSummary]) -> set[tuple[str, 
     A study replaces its own earlier state. A run that the warehouse already has is stored once, unless another study
     has other results for it, as after a change of the code. Raises AnalysisError if a run has no tables.
     """
-    catalog.partitions(runs, "runs")
+    catalog.partitions([run for run in runs if "outcomes" not in lacking_tables(run.marker)], "outcomes")
     by_study = defaultdict(list)
     for run in runs:
         by_study[run.study, run.study_folder].append(run)
@@ -92,19 +98,24 @@ def _origin(run: RunSummary) -> str:
 
 def _store(warehouse: Warehouse, run: RunSummary, protected: Collection[str]) -> str:
     """Copy a run unless the warehouse has all of it, and return its id there. `protected` runs keep their results."""
-    assert run.tables is not None
+    run = replace(run, metrics=catalog.stored_metrics(run.marker))  # with the metrics' own keys
     target = warehouse.partition(run.run_id)
     stored = catalog.read_run(target)
     if stored and not stored.has_results_of(run) and run.run_id in protected:
         digest = hashlib.sha256(json.dumps(run.metrics).encode()).hexdigest()
         target = warehouse.partition(f"{run.run_id}-{digest[:8]}")
         stored = catalog.read_run(target)
+    if stored and version_of(stored.marker) > version_of(run.marker):  # a later analysis of the same records
+        return target.run_id
     if stored and stored.has_results_of(run):
         adds_metrics = not run.metrics.keys() <= stored.metrics.keys()
         adds_records = run.path is not None and stored.path is None
         if not adds_metrics and not adds_records:
             return target.run_id
-    _copy(run.tables, target, path=str(run.path.resolve()) if run.path else None, study="")
+    if run.tables is None:  # its format had no tables
+        target.commit(**run.marker)
+    else:
+        _copy(run.tables, target, path=str(run.path.resolve()) if run.path else None, study="")
     return target.run_id
 
 
@@ -128,12 +139,31 @@ def restore(warehouse: Warehouse, run_id: str) -> None:
         _move(unused, warehouse.partition(run_id))
 
 
+def stored_markers(warehouse: Warehouse) -> dict[str, dict[str, Any]]:
+    """Return the commit markers by run id, including those of the runs that are set aside."""
+    partitions = [*_unused(warehouse).partitions(), *warehouse.partitions()]
+    return {tables.run_id: marker for tables in partitions if (marker := tables.marker())}
+
+
 def _unused(warehouse: Warehouse) -> Warehouse:
     return Warehouse(warehouse.root / UNUSED)
 
 
 def _listed_runs(studies: Sequence[Membership]) -> set[str]:
     return {run_id for study in studies for run_id in study.run_ids}
+
+
+def adopt(source: RunTables, target: RunTables, **changes: object) -> None:
+    """Replace `target` with a run's own files on the same disk, and delete their warehouse. See `_copy`."""
+    marker = (source.marker() or {}) | changes
+    target.clear()
+    for table in table_names([source.root]):
+        folder = Path(str(source.folder(table)))
+        if table not in RUN_TABLES and folder.is_dir():
+            target.folder(table).parent.mkdir(parents=True, exist_ok=True)
+            shutil.move(folder, str(target.folder(table)))
+    target.commit(**marker)
+    remove_tree(source.root)
 
 
 def _move(source: RunTables, target: RunTables) -> None:
@@ -146,10 +176,11 @@ def _copy(source: RunTables, target: RunTables, **changes: object) -> None:
     marker = (source.marker() or {}) | changes
     marker.pop("merged", None)
     target.clear()
-    for table in (*TABLES, *records.schemas()):
+    for table in table_names([source.root]):
         if table in RUN_TABLES or not table_folder(source.root, table).is_dir() or not source.sources(table):
             continue
-        with target.writer(table, arrow_schema(table)) as append:
+        schema = source.schema(table)
+        with target.writer(table, schema) as append:
             for rows in source.batches(table):
-                append(conform(rows, table))
+                append(conform(rows, schema))
     target.commit(**marker)

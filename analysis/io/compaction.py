@@ -10,91 +10,74 @@ The columns of RUN_TABLES depend on all runs, so each of these tables is one fil
 
 from __future__ import annotations
 
-import fcntl
+import hashlib
 import io
 import os
 import secrets
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import IO, BinaryIO
+from typing import BinaryIO
 
 import pyarrow as pa
 import pyarrow.parquet as pq
 
-from roamcast.analysis.io import catalog, records, runs_table
+from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.io import catalog, locks, records, runs_table, unfinished
 from roamcast.analysis.io.comments import store_comments, table_comments
-from roamcast.analysis.io.filesystem import AnyPath, remove_tree, write_atomic
+from roamcast.analysis.io.filesystem import remove, remove_tree, write_atomic
 from roamcast.analysis.io.schema import RUN_TABLES, TABLES, arrow_schema
 from roamcast.analysis.io.warehouse import (
     ALL_RUNS_FILE,
     BATCH_ROWS,
     RUN_ID,
+    SCHEMA_VERSION,
     RunTables,
     Warehouse,
+    common_schema,
     conform,
     is_warehouse,
-    schema_digest,
     table_folder,
+    table_names,
 )
+from roamcast.migrations.tables import is_earlier
 from roamcast.util.stages import stage
 
 MAX_GENERATIONS = 4  # up to this number, extending a study rewrites none of its earlier runs
-LOCK_FILE = "_lock"
 _Slice = tuple[str, int, int, int]  # a warehouse.Slice with the file's name for its path
 
 
 @contextmanager
 def updating(warehouse: Warehouse) -> Iterator[None]:
-    """Let the caller change a warehouse, and compact it afterwards, also after an error or Ctrl-C. Raises OSError.
+    """Let the caller change a warehouse, and compact it afterwards, also after an error or Ctrl-C.
 
-    Several processes may add runs to a local warehouse at once. The last one to finish compacts it.
+    This waits for any other command that changes the warehouse. Other tools cannot read it until a compaction succeeds.
+    Raises OSError, NewerFormatError, or AnalysisError for a warehouse of an earlier format.
     """
-    with _lock_file(warehouse) as file:
-        _lock(file, fcntl.LOCK_SH)
+    if (version := warehouse.version()) < SCHEMA_VERSION:
+        raise AnalysisError(
+            f"{warehouse.root}: has version {version} of the format of tables, and this Roamcast writes version "
+            f"{SCHEMA_VERSION}, so it is left as it is; give a new warehouse, and add this one to the paths to copy it"
+        )
 
-        def finish() -> None:
-            _lock(file, fcntl.LOCK_UN)
-            if is_warehouse(warehouse.root) and _lock(file, fcntl.LOCK_EX | fcntl.LOCK_NB):
-                with stage("merge the runs' files"):
-                    compact(warehouse)
+    def finish() -> None:
+        locks.wait_for_workers(warehouse.root)
+        if is_warehouse(warehouse.root):
+            with stage("merge the runs' files"):
+                compact(warehouse)
+        warehouse.end_update()
 
+    with locks.exclusive(warehouse.root):
         try:
+            locks.wait_for_workers(warehouse.root)
+            warehouse.begin_update()
             yield
+            finish()
         except BaseException:
             with suppress(OSError):  # the first error says more
                 finish()
             raise
-        finish()
-
-
-@contextmanager
-def _lock_file(warehouse: Warehouse) -> Iterator[IO[bytes] | None]:
-    """Yield the open lock file, or None for an object store. A folder that stayed empty is removed again."""
-    if not isinstance(root := warehouse.root, Path):
-        yield None
-        return
-    is_new = not root.exists()
-    root.mkdir(parents=True, exist_ok=True)
-    with (root / LOCK_FILE).open("a+b") as file:
-        try:
-            yield file
-        finally:
-            if is_new and os.listdir(root) == [LOCK_FILE] and _lock(file, fcntl.LOCK_EX | fcntl.LOCK_NB):
-                remove_tree(root)
-
-
-def _lock(file: IO[bytes] | None, operation: int) -> bool:
-    """Apply an operation of flock(2), and return False if another process is in its way."""
-    try:
-        if file is not None:
-            fcntl.flock(file, operation)
-    except BlockingIOError:
-        return False
-    except OSError:  # a file system that has no locks
-        pass
-    return True
 
 
 def compact(warehouse: Warehouse) -> None:
@@ -116,56 +99,66 @@ def _write_run_tables(warehouse: Warehouse) -> None:
         path = folder / ALL_RUNS_FILE
         if not path.is_file() or path.read_bytes() != buffer.getvalue():
             write_atomic(path, buffer.getvalue())
-        others: list[AnyPath] = [*folder.iterdir()]
-        for other in others:
-            if other.name.startswith("run_id="):
-                remove_tree(other)
-            elif other.name.startswith("merged-"):
-                other.unlink()
+        for other in unfinished.contents(folder):
+            if other.name.startswith(("run_id=", "merged-")):
+                remove(other)
 
 
 def _merge(warehouse: Warehouse) -> None:
-    folders = {table: Path(str(table_folder(warehouse.root, table))) for table in (*TABLES, *records.schemas())}
+    folders = {table: Path(str(table_folder(warehouse.root, table))) for table in table_names([warehouse.root])}
     # A table that no run has still gets a file, so that other tools find it empty instead of missing.
-    tables = [table for table in TABLES if table not in RUN_TABLES]
-    tables += [kind for kind in records.schemas() if folders[kind].is_dir()]
+    tables = [table for table, folder in folders.items() if table in TABLES or unfinished.contents(folder)]
+    tables = [table for table in tables if table not in RUN_TABLES]
+    # Runs that were copied from an earlier format keep all their columns, and every file needs the same ones.
+    earlier = [run for run in warehouse.partitions() if is_earlier(run.marker() or {})]
+    schemas = {table: common_schema(earlier, table) for table in tables}
     try:
-        if runs := _runs_to_merge(warehouse):
+        digest = _digest(schemas)
+        if runs := _runs_to_merge(warehouse, digest):
             generation = secrets.token_hex(4)
             slices = {}
-            for table in tables:
-                slices[table] = _merge_table(runs, table, folders[table] / f"merged-{generation}-0.parquet")
+            for table, schema in schemas.items():
+                path = folders[table] / f"merged-{generation}-0.parquet"
+                slices[table] = _merge_table(runs, table, schema, path) if schema else {}
             for run in runs:
                 own = {table: by_run[run] for table, by_run in slices.items() if run in by_run}
-                merged = {"generation": generation, "runs": len(runs), "schema": schema_digest(), "slices": own}
+                merged = {"generation": generation, "runs": len(runs), "schema": digest, "slices": own}
                 run.commit(**(run.marker() or {}) | {"merged": merged})
     finally:
-        _remove_unused(warehouse, [folders[table] for table in tables if folders[table].is_dir()])
+        _remove_unused(warehouse, [folders[table] for table in tables])
 
 
-def _runs_to_merge(warehouse: Warehouse) -> list[RunTables]:
-    """Return the runs with files of their own, and those whose generation has superseded rows or an earlier schema."""
+def _digest(schemas: Mapping[str, pa.Schema]) -> str:
+    """Return a text that changes with the columns of any table, but not when a kind of record gets its first rows."""
+    current = {table: arrow_schema(table) for table in (*TABLES, *records.schemas())}
+    columns = sorted((table, str(list(schema))) for table, schema in (current | dict(schemas)).items())
+    return hashlib.sha256(str(columns).encode()).hexdigest()[:16]
+
+
+def _runs_to_merge(warehouse: Warehouse, schema_digest: str) -> list[RunTables]:
+    """Return the runs with files of their own, and those whose generation has superseded rows or other columns."""
     markers = {run: marker for run in warehouse.partitions() if (marker := run.marker())}
     merged = {run: marker["merged"] for run, marker in markers.items() if "merged" in marker}
     sizes = Counter(entry["generation"] for entry in merged.values())
     intact = {}
     for run, entry in merged.items():
-        if sizes[entry["generation"]] == entry["runs"] and entry.get("schema") == schema_digest():
+        if sizes[entry["generation"]] == entry["runs"] and entry.get("schema") == schema_digest:
             intact[run] = entry["generation"]
     pending = [run for run in markers if run not in intact]
     return list(markers) if pending and len(set(intact.values())) >= MAX_GENERATIONS else pending
 
 
-def _merge_table(runs: Sequence[RunTables], table: str, path: Path) -> dict[RunTables, list[_Slice]]:
+def _merge_table(runs: Sequence[RunTables], table: str, schema: pa.Schema, path: Path) -> dict[RunTables, list[_Slice]]:
     """Write the runs' rows of one table into a new file, and return the slices of each run that has the table."""
     slices: dict[RunTables, list[_Slice]] = {}
     path.parent.mkdir(exist_ok=True)
-    with path.open("xb") as file, pq.ParquetWriter(file, arrow_schema(table).append(RUN_ID)) as writer:
+    with path.open("xb") as file, pq.ParquetWriter(file, schema.append(RUN_ID)) as writer:
         store_comments(writer, table_comments(table, writer.schema.names))
         merged_file = _MergedFile(file, writer)
         for run in runs:
             if run.sources(table):
-                slices[run] = [merged_file.append(run.with_run_id(conform(rows, table))) for rows in run.batches(table)]
+                batches = (run.with_run_id(conform(rows, schema)) for rows in run.batches(table))
+                slices[run] = [merged_file.append(rows) for rows in batches]
                 slices[run] = slices[run] or [(path.name, 0, 0, 0)]  # tells an empty table from a deleted one
         merged_file.finish()
     return slices
@@ -210,8 +203,8 @@ def _remove_unused(warehouse: Warehouse, folders: Sequence[Path]) -> None:
     generations = {entry["generation"] for entry in merged.values() if entry}
     unmerged = {f"run_id={run_id}" for run_id, entry in merged.items() if not entry}
     for folder in folders:
-        for path in list(folder.iterdir()):
+        for path in unfinished.contents(folder):
             if path.name.startswith("run_id=") and path.name not in unmerged:
                 remove_tree(path)
-            elif path.match("merged-*-*.parquet") and path.name.split("-")[1] not in generations:
+            elif path.name.startswith("merged-") and path.name.split("-")[1] not in generations:
                 path.unlink()

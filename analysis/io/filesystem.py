@@ -228,6 +228,14 @@ def remove_tree(folder: AnyPath) -> None:
                 store.delete_dir(key)
 
 
+def remove(path: AnyPath) -> None:
+    """Delete a file, or a folder with its content."""
+    if path.is_dir():
+        remove_tree(path)
+    else:
+        path.unlink(missing_ok=True)
+
+
 @contextmanager
 def local_copy(path: AnyPath) -> Iterator[Path]:
     """Yield a local file with this name and content, for readers that need one. A missing file stays missing."""

@@ -20,12 +20,12 @@ from roamcast.analysis.io.schema import arrow_schema, column_name
 
 # In `run_settings`, this precedes a study's parameter, since a name such as `speed` also occurs in other tables.
 PARAMETER_PREFIX = "parameter_"
+CLEAN_OUTCOMES = ("complete", "interrupted")  # after which a run has all its records
 Row = dict[str, Any]
 
 
 def build(table: str, runs: Sequence[RunSummary]) -> pa.Table:
-    """Return a table of schema.RUN_TABLES, with `run_id` as its first column. Raises AnalysisError."""
-    catalog.partitions(runs, table)
+    """Return a table of schema.RUN_TABLES, with `run_id` as its first column."""
     if table == "study_runs":
         rows = [_study_row(run) for run in _once_per_study(runs) if run.study]
         return _to_table(rows, arrow_schema(table))
@@ -38,8 +38,7 @@ def build(table: str, runs: Sequence[RunSummary]) -> pa.Table:
 
 
 def by_study(runs: Sequence[RunSummary]) -> pa.Table:
-    """Return `runs` with a row for each study that has the run, and `study` for `studies`. Raises AnalysisError."""
-    catalog.partitions(runs, "runs")
+    """Return `runs` with a row for each study that has the run, and `study` for `studies`."""
     runs = _once_per_study(runs)
     table = _with_metrics([_runs_row([run]) for run in runs], runs)
     studies = pa.array([run.study for run in runs], pa.string())
@@ -77,6 +76,7 @@ def _runs_row(same: Sequence[RunSummary]) -> Row:
     for run in same:
         row |= _key_columns(run)
     run = same[-1]
+    outcome = run.marker.get("outcome", "complete")
     return {
         **row,
         **_names(same),
@@ -88,7 +88,8 @@ def _runs_row(same: Sequence[RunSummary]) -> Row:
         "version": run.marker["version"],
         "commit": run.marker["commit"],
         "correct": run.marker["summary"]["correct"],
-        "valid": not run.invalid_because,
+        "outcome": outcome,
+        "valid": not run.invalid_because and outcome in CLEAN_OUTCOMES,
     }
 
 

@@ -5,7 +5,8 @@
     columns.csv    the unit and meaning of each column
 
 A scenario key has the same column as in the warehouse, such as `churn_uptime`, and its dotted form in the metadata.
-Equal rows give equal bytes. The table also tells which runs of the study's warehouse belong to its latest sweep.
+Equal rows give equal bytes. The metrics are derived from the commit markers of the study's warehouse. The table also
+tells which of its runs belong to the latest sweep, and which have failed.
 """
 
 from __future__ import annotations
@@ -25,9 +26,13 @@ from roamcast.analysis.definitions.registry import UNITS, with_counters
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io.filesystem import AnyPath
 from roamcast.analysis.io.schema import column_name
+from roamcast.migrations import studies as migrations
+from roamcast.migrations.tables import TABLES
 from roamcast.util.atomic_write import write_atomic
 
 NAME = "runs.parquet"
+CSV_NAME = "runs.csv"
+_MISSING_KEY = b"roamcast.missing"  # in the metadata of the schema
 STUDY_FILE = "study"  # holds the study's name
 WAREHOUSE, RUN_DIRECTORIES = "tables", "runs"  # subfolders of a study
 
@@ -57,6 +62,8 @@ class Table(NamedTuple):
     keys: list[Column]  # the scenario keys that the study sets
     rows: list[Row]
     study: str = ""  # the name
+    missing: int = 0  # the runs that an interrupted sweep has not finished
+    version: int = TABLES.version  # of the format
 
 
 def label_of(setting: str) -> str:
@@ -94,30 +101,53 @@ def write(folder: Path, table: Table) -> None:
         metadata = dict(zip(("unit", "better", "says"), column[1:])) | {"key": key}
         fields.append(pa.field(name, array.type, metadata=metadata))
         descriptions.append(column._replace(name=name))
-    arrow = pa.table(list(arrays.values()), schema=pa.schema(fields))
+    about = {migrations.VERSION_KEY: str(table.version), _MISSING_KEY: str(table.missing)}
+    arrow = pa.table(list(arrays.values()), schema=pa.schema(fields, about))
     buffer = io.BytesIO()
     pq.write_table(arrow, buffer)
+    (folder / CSV_NAME).unlink(missing_ok=True)  # or a kill could leave it with other rows
     write_atomic(folder / NAME, buffer.getvalue())
-    write_atomic(folder / "runs.csv", _csv([arrow.column_names, *(row.values() for row in arrow.to_pylist())]))
+    write_atomic(folder / CSV_NAME, _csv([arrow.column_names, *(row.values() for row in arrow.to_pylist())]))
     write_atomic(folder / "columns.csv", _csv([("column", "unit", "better", "meaning"), *descriptions]))
 
 
+def remove(folder: Path) -> None:
+    """Delete the rows, because the study's runs are about to change. Raises OSError."""
+    for name in (CSV_NAME, NAME):
+        (folder / name).unlink(missing_ok=True)
+
+
+def version(folder: Path) -> int:
+    """Return the version of a study's format, or today's if its table is absent or damaged. Raises NewerFormatError."""
+    try:
+        found = migrations.version_of(pq.read_schema(folder / NAME))
+    except (OSError, pa.ArrowException):
+        is_earlier = (folder / STUDY_FILE).is_file() and any((folder / migrations.RESULTS).glob("*.json"))
+        return 0 if is_earlier and not (folder / WAREHOUSE).is_dir() else TABLES.version
+    TABLES.refuse_newer(found, folder)
+    return found
+
+
 def read(folder: AnyPath) -> Table:
-    """Return the table that a sweep wrote. Raises AnalysisError."""
+    """Return the table that a sweep wrote. Raises AnalysisError or NewerFormatError."""
     try:
         with (folder / NAME).open("rb") as file:
             # An Arrow thread that still holds a Python file would abort the process at exit.
             arrow = pq.ParquetFile(file, pre_buffer=False).read(use_threads=False)
-        keys = [
-            Column(*(field.metadata[name].decode() for name in (b"key", b"unit", b"better", b"says")))
+        found = migrations.version_of(arrow.schema)
+        TABLES.refuse_newer(found, folder)
+        missing = int((arrow.schema.metadata or {}).get(_MISSING_KEY, 0))
+        arrow = migrations.upgrade(arrow)
+        keys = {
+            field.name: Column(*(field.metadata[name].decode() for name in (b"key", b"unit", b"better", b"says")))
             for field in arrow.schema
             if (field.metadata or {}).get(b"key")
-        ]
+        }
         metrics = [metric.key for metric in with_counters(arrow.column_names) if metric.key in arrow.column_names]
         rows = [
             Row(
                 row["setting"],
-                {key.name: row[column_name(key.name)] for key in keys},
+                {key.name: row[name] for name, key in keys.items()},
                 row["seed"],
                 {key: math.nan if row[key] is None else row[key] for key in metrics},
                 row["failed"],
@@ -130,15 +160,13 @@ def read(folder: AnyPath) -> Table:
         ]
         study = arrow["study"][0].as_py()
     except FileNotFoundError:
-        raise AnalysisError(
-            f"{folder}: has no {NAME} yet; let `roamcast sweep` finish, or give {folder / WAREHOUSE} instead"
-        ) from None
+        raise AnalysisError(f"{folder}: has no {NAME} yet; let `roamcast sweep` finish") from None
     except (OSError, pa.ArrowException, KeyError) as error:
         reason = " ".join(str(error).split())[:200]
         raise AnalysisError(
             f"{folder / NAME}: cannot be read ({reason}); let `roamcast sweep` write it again"
         ) from None
-    return Table(keys, rows, study)
+    return Table(list(keys.values()), rows, study, missing, found)
 
 
 def _key_array(values: list[Any]) -> pa.Array:

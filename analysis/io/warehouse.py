@@ -6,10 +6,12 @@
     ROOT/TABLE/merged-NAME-N.parquet              the rows of many runs, in place of their folders (compaction.py)
     ROOT/TABLE/all.parquet                        the same for the tables in schema.RUN_TABLES
     ROOT/_studies/NAME.json                       the runs of a study (membership.py)
+    ROOT/_format                                  the version of this layout and of the tables
     ROOT/_unused/                                 the runs that a study no longer has (collection.py)
 
 An analysis deletes a run's marker first and writes it last, and readers list only runs with a marker. File names are
 fixed, so a retried task overwrites its own output. This needs no renames or locks, which object stores lack.
+Other tools read no markers; see unfinished.py.
 """
 
 from __future__ import annotations
@@ -17,8 +19,8 @@ from __future__ import annotations
 import hashlib
 import json
 import re
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from functools import cache, lru_cache
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -26,11 +28,13 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import pyarrow as pa
 import pyarrow.parquet as pq
 
-from roamcast.analysis.io import records
+from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.io import locks, records, unfinished
 from roamcast.analysis.io.comments import store_comments, table_comments
-from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path, remove_tree, write_atomic
+from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path, remove, remove_tree, write_atomic
 from roamcast.analysis.io.schema import TABLES, arrow_schema
-from roamcast.analysis.io.study_table import RUN_DIRECTORIES, STUDY_FILE
+from roamcast.analysis.io.study_table import RUN_DIRECTORIES, STUDY_FILE, WAREHOUSE
+from roamcast.migrations import table_rows
 from roamcast.migrations import tables as migrations
 from roamcast.node import schema as node_schema
 from roamcast.node.schema import plugins
@@ -44,6 +48,9 @@ if TYPE_CHECKING:
 SCHEMA_VERSION = migrations.TABLES.version
 BATCH_ROWS = 50_000
 COMMITS = "_commits"
+SWEEP = "sweep"  # the entry of a commit marker in which a sweep notes how it made the run
+FORMAT_FILE = "_format"
+FRAMES = "frames"  # a table with a marker of its own (captures/store.py)
 ALL_RUNS_FILE = "all.parquet"
 SUMMARY_FILE = "summary.json"  # in the run directory
 REPORT_FILE = "report.html"
@@ -70,6 +77,42 @@ class Warehouse:
     def run_ids(self) -> list[str]:
         """Return the sorted ids of the committed runs."""
         return sorted(path.stem for path in (self.root / COMMITS).glob("*.json"))
+
+    def version(self) -> int:
+        """Return the version of the warehouse's format. Raises NewerFormatError, AnalysisError or OSError."""
+        path = self.root / FORMAT_FILE
+        try:
+            version = int(path.read_bytes())
+        except FileNotFoundError:  # then its runs tell
+            markers = filter(None, (tables.marker() for tables in self.partitions()))
+            return min(map(migrations.version_of, markers), default=SCHEMA_VERSION)
+        except ValueError:
+            raise AnalysisError(f"{path}: has no version number; remove this file") from None
+        migrations.TABLES.refuse_newer(version, self.root)
+        return version
+
+    def begin_update(self) -> None:
+        """Keep other tools from reading the tables until `end_update`. Raises OSError."""
+        write_atomic(self.root / FORMAT_FILE, f"{SCHEMA_VERSION}\n")
+        unfinished.mark(self._folders())
+
+    def end_update(self) -> None:
+        """Declare that each table's folder has exactly the committed runs. Raises OSError."""
+        unfinished.unmark(self._folders())
+        unfinished.unmark([self.root / "records"])
+        if not is_warehouse(self.root):
+            (self.root / FORMAT_FILE).unlink(missing_ok=True)
+
+    def delete_runs(self) -> None:
+        """Delete all runs with their rows, also merged ones. Raises OSError."""
+        for tables in self.partitions():
+            tables.clear()
+        for folder in self._folders():
+            for path in unfinished.contents(folder):
+                remove(path)
+
+    def _folders(self) -> list[AnyPath]:
+        return [table_folder(self.root, table) for table in table_names([self.root])]
 
     def partition(self, run_id: str) -> RunTables:
         """Return the tables of one run, which need not exist yet."""
@@ -141,13 +184,30 @@ class RunTables:
 
     def batches(self, table: str, columns: Sequence[str] | None = None) -> Iterator[pa.Table]:
         """Yield a table in parts of at most BATCH_ROWS rows, without `run_id`."""
+        marker = self.marker() or {}
         for source in self.sources(table):
-            yield from read_batches(source, columns)
+            if not migrations.is_earlier(marker):
+                yield from read_batches(source, columns)
+                continue
+            for stored in read_batches(source):
+                rows = conform(table_rows.upgrade(table, stored, marker), self.schema(table))
+                yield rows.select(_select(rows.schema, columns))
+
+    def schema(self, table: str) -> pa.Schema:
+        """Return the table's columns without `run_id`, followed by any that only an earlier version stored."""
+        schema = arrow_schema(table) if is_current_table(table) else pa.schema([])
+        marker = self.marker() or {}
+        if not migrations.is_earlier(marker) or not (sources := self.sources(table)):
+            return schema
+        first = sources[0]
+        stored = _stored_schema(first.path if isinstance(first, Slice) else first)
+        upgraded = table_rows.upgrade(table, stored.empty_table(), marker).schema
+        return pa.schema([*schema, *(field for field in upgraded if field.name not in schema.names)])
 
     def read(self, table: str, columns: Sequence[str] | None = None) -> pa.Table:
         """Return a table without `run_id`. An absent table is empty."""
         batches = list(self.batches(table, columns))
-        return pa.concat_tables(batches) if batches else _empty_table(table, columns)
+        return pa.concat_tables(batches) if batches else _empty_table(self.schema(table), columns)
 
     @contextmanager
     def writer(
@@ -184,7 +244,7 @@ class RunTables:
         """Hide the run from readers, and then delete its own files."""
         self._marker_path.unlink(missing_ok=True)
         self.drop_records()
-        for folder in (self.staging, *map(self.folder, TABLES)):
+        for folder in (self.staging, *map(self.folder, _top_level_tables())):
             remove_tree(folder)
 
     def commit(self, **metadata: Any) -> None:
@@ -193,11 +253,13 @@ class RunTables:
         write_atomic(self._marker_path, json.dumps({"schema_version": SCHEMA_VERSION, **metadata}, default=str))
 
     def marker(self) -> dict[str, Any] | None:
-        """Return the content of the commit marker, or None if the run is not committed."""
+        """Return the content of the commit marker, or None if the run is not committed. Raises NewerFormatError."""
         try:
-            return dict(json.loads(self._marker_path.read_bytes()))
+            marker = dict(json.loads(self._marker_path.read_bytes()))
         except (FileNotFoundError, ValueError):
             return None
+        migrations.TABLES.refuse_newer(migrations.version_of(marker), self.root)
+        return marker
 
     def is_inside(self, run: Run) -> bool:
         """Return whether these are the tables in the run's own directory."""
@@ -219,7 +281,37 @@ class RunTables:
 
 def table_folder(root: AnyPath, table: str) -> AnyPath:
     """Return the folder of a table in the warehouse `root`."""
-    return root / (f"records/{table}" if table in records.schemas() else table)
+    return root / (f"records/{table}" if is_record_kind(table) else table)
+
+
+def is_record_kind(table: str) -> bool:
+    """Return whether a table of this or an earlier version holds records."""
+    return table != FRAMES and table not in _top_level_tables()
+
+
+@cache
+def _top_level_tables() -> tuple[str, ...]:
+    return tuple(dict.fromkeys([*TABLES, *migrations.table_names()]))
+
+
+def is_current_table(table: str) -> bool:
+    """Return whether this version writes the table, or the kind of record."""
+    return table in TABLES or table in records.schemas()
+
+
+def table_names(roots: Iterable[AnyPath]) -> list[str]:
+    """Return all tables and kinds of records, followed by those that only earlier versions stored in the warehouses."""
+    stored = []
+    for root in roots:
+        stored += [path.name for path in root.glob("*") if path.name in _top_level_tables()]
+        stored += [path.name for path in (root / "records").glob("*") if path.is_dir()]
+    return list(dict.fromkeys([*TABLES, *records.schemas(), *sorted(stored)]))
+
+
+def common_schema(partitions: Sequence[RunTables], table: str) -> pa.Schema:
+    """Return the columns that any of the runs has in a table; see `RunTables.schema`."""
+    current = arrow_schema(table) if is_current_table(table) else pa.schema([])
+    return pa.unify_schemas([current, *(tables.schema(table) for tables in partitions)])
 
 
 def is_warehouse(path: PathLike) -> bool:
@@ -244,16 +336,41 @@ def run_tables(run: Run) -> RunTables:
     return warehouse.partition(run_id(run))
 
 
+def find_tables(run: Run) -> RunTables:
+    """Return the tables to read for a run directory: its own, or else those of its study."""
+    own = run_tables(run)
+    path = run.path.resolve()
+    study = path.parent.parent
+    if own.is_current(run) or path.parent.name != RUN_DIRECTORIES or not (study / STUDY_FILE).is_file():
+        return own
+    shared = Warehouse(study / WAREHOUSE).partition(path.name)
+    return shared if shared.marker() else own
+
+
+@contextmanager
+def analysing(run: Run) -> Iterator[None]:
+    """Guard a run's own warehouse during its analysis, as `compaction.updating` guards the others. Raises OSError."""
+    own = Warehouse(run.tables)
+    own.version()  # refuses newer tables
+    with locks.exclusive(own.root):
+        own.begin_update()
+        try:
+            yield
+        except AnalysisError:
+            with suppress(OSError):
+                own.delete_runs()
+                own.end_update()
+            raise
+        own.end_update()
+
+
 def begin_analysis(run: Run, tables: RunTables) -> str:
     """Delete the output of earlier analyses, and return the fingerprint to commit. Raises OSError.
 
     The fingerprint is taken first, so that a run that grows during its analysis counts as changed.
     """
     if tables.is_inside(run):
-        for previous in Warehouse(tables.root).partitions():
-            previous.clear()
-        for table in (*TABLES, "records"):  # they may have been merged
-            remove_tree(tables.root / table)
+        Warehouse(tables.root).delete_runs()
         (run.path / SUMMARY_FILE).unlink(missing_ok=True)
     tables.clear()
     tables.report_path(run).unlink(missing_ok=True)
@@ -290,19 +407,25 @@ def _read_row_group(path: AnyPath, index: int, columns: tuple[str, ...] | None) 
         return parquet.read_row_group(index, _select(parquet.schema_arrow, columns), use_threads=False)
 
 
+def _stored_schema(path: AnyPath) -> pa.Schema:
+    with path.open("rb") as file:
+        stored = pq.read_schema(file)
+    return pa.schema([field.remove_metadata() for field in stored if field.name != "run_id"])
+
+
 def read_table(partitions: Sequence[RunTables], table: str, columns: Sequence[str] | None = None) -> pa.Table:
     """Return the rows of several runs, with `run_id` as the first column. For RUN_TABLES, use runs_table.py."""
     batches = [(tables.run_id, batch) for tables in partitions for batch in tables.batches(table, columns)]
+    batches = batches or [("", _empty_table(common_schema(partitions, table), columns))]
     parts = [
         pa.table([pa.repeat(run_id, len(batch)), *batch.columns], names=["run_id", *batch.column_names])
-        for run_id, batch in batches or [("", _empty_table(table, columns))]
+        for run_id, batch in batches
     ]
     return pa.concat_tables(parts, promote_options="permissive")
 
 
-def conform(rows: pa.Table, table: str) -> pa.Table:
-    """Return rows in the table's current schema. A column that an earlier version did not write is null."""
-    schema = arrow_schema(table)
+def conform(rows: pa.Table, schema: pa.Schema) -> pa.Table:
+    """Return the rows with exactly these columns. One that they lack is null."""
     columns = []
     for field in schema:
         is_present = field.name in rows.column_names
@@ -310,14 +433,7 @@ def conform(rows: pa.Table, table: str) -> pa.Table:
     return pa.table(columns, schema=schema)
 
 
-@cache
-def schema_digest() -> str:
-    """Return a digest of the columns of all tables and records."""
-    return _digest([str(list(arrow_schema(table))) for table in (*TABLES, *records.schemas())])[:16]
-
-
-def _empty_table(table: str, columns: Sequence[str] | None) -> pa.Table:
-    schema = arrow_schema(table)
+def _empty_table(schema: pa.Schema, columns: Sequence[str] | None) -> pa.Table:
     return schema.empty_table().select(_select(schema, columns))
 
 

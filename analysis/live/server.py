@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import shlex
 import sys
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from datetime import UTC, datetime
 from functools import lru_cache
 from http import HTTPStatus
@@ -16,12 +16,15 @@ from typing import Any, NamedTuple
 from urllib.parse import quote, unquote, urlsplit
 
 from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.io import study_table
 from roamcast.analysis.io.catalog import is_study
 from roamcast.analysis.io.run import Run, read
-from roamcast.analysis.io.warehouse import run_tables
+from roamcast.analysis.io.warehouse import find_tables, is_warehouse
 from roamcast.analysis.live.run import follow_run, is_running
 from roamcast.analysis.live.snapshot import LiveMap
 from roamcast.analysis.report.page import render_page
+from roamcast.errors import RoamcastError
+from roamcast.migrations.tables import is_earlier
 
 HOST = "127.0.0.1"
 _REPORT = "report.html"
@@ -65,7 +68,8 @@ class StudyEntry(NamedTuple):
 
     @classmethod
     def read(cls, folder: Path, name: str) -> StudyEntry:
-        written = datetime.fromtimestamp((folder / name / _REPORT).stat().st_mtime, UTC)
+        report = folder / name / _REPORT
+        written = datetime.fromtimestamp((report if report.is_file() else report.parent).stat().st_mtime, UTC)
         return cls(name, quote(f"/{name}/{_REPORT}"), f"{written:%Y-%m-%d %H:%M}")
 
 
@@ -73,12 +77,14 @@ class ReportServer(ThreadingTCPServer):
     """Serves a run, a study, a folder of these, or a live map on loopback. Raises AnalysisError.
 
     Port 0 selects a free port. HTTPServer is not the base class, because it makes a DNS query when it starts.
+    `render` returns the report of a study or a warehouse that has no report.html, as earlier versions left them.
     """
 
     allow_reuse_address = True
     daemon_threads = True
 
-    def __init__(self, content: Path | LiveMap, port: int) -> None:
+    def __init__(self, content: Path | LiveMap, port: int, render: Callable[[Path], bytes] | None = None) -> None:
+        self._render = render
         self.content = _open(content) if isinstance(content, Path) else content
         try:
             super().__init__((HOST, port), _Handler)
@@ -88,6 +94,14 @@ class ReportServer(ThreadingTCPServer):
                 "port"
             ) from None
         self.port = int(self.server_address[1])
+
+    def report_of(self, path: Path, folder: Path) -> bytes:
+        """Return the report of a run, a study or a warehouse in the served folder. Raises RoamcastError."""
+        if _is_servable(path / _REPORT, folder):
+            return (path / _REPORT).read_bytes()
+        if self._render is None or not _has_results(path, folder):
+            raise AnalysisError("There is no such report; the list of runs is at /")
+        return self._render(path)
 
     def handle_error(self, request: Any, client_address: Any) -> None:
         if not isinstance(sys.exception(), ConnectionError):
@@ -110,7 +124,7 @@ class _Handler(BaseHTTPRequestHandler):
                 self._serve_folder(content, path)
             else:
                 self._serve_live(content, path[1:] or _LIVE_PAGE)
-        except (AnalysisError, FileNotFoundError) as error:  # the run was deleted
+        except (RoamcastError, FileNotFoundError) as error:  # the run was deleted, or has a newer format
             self.send_error(HTTPStatus.NOT_FOUND, explain=str(error))
 
     def _serve_live(self, live: LiveMap, page: str) -> None:
@@ -127,15 +141,13 @@ class _Handler(BaseHTTPRequestHandler):
         if page in (_LIVE_PAGE, _LIVE_DATA) and run in find_runs(folder):
             self._serve_live(_live_map(folder / run, (folder / run / "scenario.toml").stat().st_mtime_ns), page)
         elif path in ("/", f"/{_REPORT}") and _has_own_report(folder):
-            self._send((folder / _REPORT).read_bytes())
+            self._send(self.server.report_of(folder, folder))
         elif path == "/":
             studies = [StudyEntry.read(folder, name) for name in find_studies(folder)]
             html = render_page("runs.html", folder=folder.resolve(), runs=list_runs(folder), studies=studies)
             self._send(html.encode(errors="replace"))
         elif page == _REPORT and run in [*find_runs(folder), *find_studies(folder)]:
-            if not _is_servable(folder / path[1:], folder):
-                raise AnalysisError("There is no such report; the list of runs is at /")
-            self._send((folder / path[1:]).read_bytes().replace(b"<header>", _LINK_BACK, 1))
+            self._send(self.server.report_of(folder / run, folder).replace(b"<header>", _LINK_BACK, 1))
         else:
             self.send_error(HTTPStatus.NOT_FOUND, explain="There is no such report; the list of runs is at /")
 
@@ -184,9 +196,9 @@ def find_runs(folder: Path) -> list[str]:
 
 
 def find_studies(folder: Path) -> list[str]:
-    """Return the relative paths of the studies with a report, in a folder and in its subfolders."""
-    candidates = [path.parent for pattern in ("*", "*/*") for path in sorted(folder.glob(f"{pattern}/{_REPORT}"))]
-    return [path.relative_to(folder).as_posix() for path in candidates if _is_finished_study(path, folder)]
+    """Return the relative paths of the finished studies and the warehouses in a folder and in its subfolders."""
+    candidates = [path for pattern in ("*/", "*/*/") for path in sorted(folder.glob(pattern))]
+    return [path.relative_to(folder).as_posix() for path in candidates if _has_results(path, folder)]
 
 
 def describe_content(folder: Path) -> str:
@@ -201,12 +213,17 @@ def describe_content(folder: Path) -> str:
 
 
 def _has_own_report(folder: Path) -> bool:
-    """Return whether the folder is itself a run or a study, and has its report."""
-    return ((folder / "scenario.toml").is_file() or is_study(folder)) and _is_servable(folder / _REPORT, folder)
+    """Return whether the folder is itself a run with a report, a finished study or a warehouse."""
+    is_run = (folder / "scenario.toml").is_file()
+    return _is_servable(folder / _REPORT, folder) if is_run else _has_results(folder, folder)
 
 
-def _is_finished_study(path: Path, folder: Path) -> bool:
-    return is_study(path) and _is_servable(path / _REPORT, folder)
+def _has_results(path: Path, folder: Path) -> bool:
+    """Return whether a path in the served folder is a finished study, or a warehouse of its own."""
+    if is_study(path):
+        return _is_servable(path / _REPORT, folder) or _is_servable(path / study_table.NAME, folder)
+    is_part = path != folder and (is_study(path.parent) or (path.parent / "scenario.toml").is_file())
+    return not is_part and is_warehouse(path) and path.resolve().is_relative_to(folder.resolve())
 
 
 def list_runs(folder: Path) -> list[RunEntry]:
@@ -223,11 +240,13 @@ def _read_entry(folder: Path, name: str) -> RunEntry:
     path = folder / name
     try:
         run = read(path)
-        tables = run_tables(run)
-        marker = tables.marker() if tables.is_current(run) else None
+        tables = find_tables(run)
+        marker = tables.marker()
+        if marker and not is_earlier(marker) and not tables.is_current(run):
+            marker = None
         started = run.manifest.get("started")
         date = f"{datetime.fromisoformat(started).astimezone(UTC):%Y-%m-%d %H:%M}" if started else ""
-    except (AnalysisError, OSError, OverflowError, ValueError) as error:
+    except (RoamcastError, OSError, OverflowError, ValueError) as error:
         return RunEntry(name, str(error))
     if is_running(run):
         link = quote(f"/{name}/{_LIVE_PAGE}")

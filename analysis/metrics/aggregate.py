@@ -135,7 +135,7 @@ def _indicators(outcomes: pa.Table, window: tuple[float, float]) -> pa.Table:
     bound = values("bound", math.inf)
     in_time = values("in_time")
     hops = values("hops", 0)
-    undecided = ~values("subscriber_up") & np.asarray(outcomes["reason"].is_valid())
+    undecided = ~values("subscriber_up", False) & np.asarray(outcomes["reason"].is_valid())
     summands = {
         "expected": np.ones_like(in_time),
         "undecided": undecided,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from functools import reduce
 
 import pyarrow as pa
@@ -12,9 +12,10 @@ from pyspark.sql.functions import col
 from pyspark.sql.pandas.types import from_arrow_schema
 
 from roamcast.analysis.io.filesystem import AnyPath, RemotePath, to_spark
-from roamcast.analysis.io.warehouse import RunTables, Slice, read_batches
+from roamcast.analysis.io.warehouse import RunTables, Slice, conform, read_batches
 from roamcast.analysis.spark import versions
 from roamcast.analysis.spark.session import parallelism
+from roamcast.migrations.tables import is_earlier
 
 
 def from_arrow(spark: SparkSession, table: pa.Table) -> DataFrame:
@@ -33,7 +34,32 @@ def read_parquet(
     Python's workers read the files with `through_arrow`, or if any is in an object store. Otherwise Java does.
     """
     schema = columns.insert(0, pa.field("run_id", pa.string()))
-    sources = [(tables.run_id, source) for tables in partitions for source in tables.sources(table)]
+    sources = []
+    earlier = []
+    for tables in partitions:
+        if is_earlier(tables.marker() or {}):
+            earlier.append(tables)
+        else:
+            sources += [(tables.run_id, source) for source in tables.sources(table)]
+    frame = _read_sources(spark, sources, schema, through_arrow)
+    return frame.union(_read_earlier(spark, earlier, table, schema)) if earlier else frame
+
+
+def _read_earlier(spark: SparkSession, partitions: Sequence[RunTables], table: str, schema: pa.Schema) -> DataFrame:
+    """Return the rows of runs that an earlier version analysed. Only Python can bring them up to date."""
+
+    def read(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
+        for tables in (partitions[index] for batch in batches for index in batch["id"].to_pylist()):
+            for rows in tables.batches(table):
+                yield from conform(tables.with_run_id(rows), schema).to_batches()
+
+    indices = spark.range(len(partitions), numPartitions=min(len(partitions), parallelism(spark)))
+    return indices.mapInArrow(read, from_arrow_schema(schema))
+
+
+def _read_sources(
+    spark: SparkSession, sources: Sequence[tuple[str, AnyPath | Slice]], schema: pa.Schema, through_arrow: bool
+) -> DataFrame:
     if not sources:
         return from_arrow(spark, schema.empty_table())
     paths = (source.path if isinstance(source, Slice) else source for _, source in sources)
@@ -43,7 +69,7 @@ def read_parquet(
     def read(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:  # PySpark ships no S3 connector
         for run_id, source in (sources[index] for batch in batches for index in batch["id"].to_pylist()):
             for rows in read_batches(source, schema.names):
-                yield from rows.add_column(0, "run_id", pa.repeat(run_id, len(rows))).cast(schema).to_batches()
+                yield from conform(rows.add_column(0, "run_id", pa.repeat(run_id, len(rows))), schema).to_batches()
 
     indices = spark.range(len(sources), numPartitions=min(len(sources), parallelism(spark)))
     return indices.mapInArrow(read, from_arrow_schema(schema))

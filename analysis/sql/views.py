@@ -11,9 +11,10 @@ from pyspark.errors import AnalysisException
 from pyspark.sql import DataFrame, SparkSession
 
 from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.io import catalog, records, runs_table
+from roamcast.analysis.io import catalog, runs_table
 from roamcast.analysis.io.filesystem import AnyPath
-from roamcast.analysis.io.schema import RUN_TABLES, TABLES, arrow_schema
+from roamcast.analysis.io.schema import RUN_TABLES, TABLES
+from roamcast.analysis.io.warehouse import common_schema, is_record_kind
 from roamcast.analysis.spark.parquet import from_arrow, read_parquet
 from roamcast.analysis.spark.session import is_connect
 from roamcast.analysis.sql import VIEWS, functions
@@ -30,6 +31,7 @@ class Views:
     def __init__(self, spark: SparkSession, runs: Sequence[catalog.RunSummary], custom: Mapping[str, str] = {}) -> None:
         self.spark = spark
         self._runs = runs
+        self._stored = catalog.table_names(runs)
         self._frames: dict[str, DataFrame] = {}
         self._custom = {name.lower(): query for name, query in custom.items()}
         self._has_comments = False  # they add a step to each plan, so only DESCRIBE gets them
@@ -52,7 +54,7 @@ class Views:
     def sql(self, query: str) -> DataFrame:
         """Return the result of a query, which stays bound to these runs. Raises AnalysisError or Spark's errors."""
         query = query.strip().rstrip(";")
-        known = list(dict.fromkeys([*NAMES, *records.schemas(), *self._custom]))
+        known = list(dict.fromkeys([*NAMES, *self._stored, *self._custom]))
         code = _COMMENT_OR_STRING.sub(" ", query).replace("`", "").lower().strip()
         if code.split() == ["show", "tables"]:
             return from_arrow(self.spark, self._listing())
@@ -89,7 +91,9 @@ class Views:
 
     def _listing(self) -> pa.Table:
         """Return each name with its kind. The many kinds of records come first, or the rest would scroll away."""
-        kinds = dict.fromkeys(sorted(set(records.schemas()) - set(NAMES)), "records")
+        others = sorted(set(self._stored) - set(NAMES))
+        kinds = dict.fromkeys(filter(is_record_kind, others), "records")
+        kinds |= {name: "table" for name in others if name not in kinds}
         kinds |= {name: "table" if name in TABLES else "view" for name in (*NAMES, *self._custom)}
         return pa.table({"name": list(kinds), "kind": list(kinds.values())})
 
@@ -117,8 +121,9 @@ class Views:
                     remedy = 'repeat its sweep with `keep="captures"`, or select other runs with `where=`'
                     raise AnalysisError(f"{name}: a run has no captures ({run}); {remedy}")
             return capture_tables.view(self.spark, name, folders)
-        if name in TABLES or name in records.schemas():
-            return read_parquet(self.spark, catalog.partitions(self._runs, name), name, arrow_schema(name))
+        if name in self._stored:
+            partitions = catalog.partitions(self._runs, name)
+            return read_parquet(self.spark, partitions, name, common_schema(partitions, name))
         raise AnalysisError(f"{name}: no such table; give a kind of record, or one of {', '.join(NAMES)}")
 
 

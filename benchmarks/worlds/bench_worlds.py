@@ -15,7 +15,6 @@ import roamcast
 from benchmarks import measured
 from benchmarks.measured import ROOT
 from roamcast.analysis.report import figures
-from roamcast.experiments.studies import store
 from roamcast.experiments.studies.study import SweepResults
 
 PAGE = ROOT / "docs/results/worlds.md"
@@ -72,13 +71,13 @@ def sweep(folder: str, **tables) -> SweepResults:
 
 def table(results: SweepResults) -> str:
     """Return a row of means for each setting, with the delivery of every seed."""
-    cpu = {path.stem[:12]: store.read(path)["cpu"] for path in results.folder.glob("results/*.json")}
+    cpu = {run.run_id: run.marker["sweep"]["cpu"] for run in results.runs}
     settings = defaultdict(list)
     for row in results.outcome.table.rows:
         name, _, varied = row.setting.partition(":")
         if "uptime" in varied:
             name += ", no churn" if "uptime=inf" in varied else ", churn"
-        settings[name, row.values["run.world"]].append(row.numbers | {"cpu": cpu[row.run_id.partition("-")[2]]})
+        settings[name, row.values["run.world"]].append(row.numbers | {"cpu": cpu[row.run_id]})
     header = ["", "world", "delivered, %", *(title for title, *_ in COLUMNS)]
     rows = [header, ["---"] * len(header)]
     for (name, world), runs in settings.items():

@@ -6,6 +6,8 @@ import argparse
 import os
 import shutil
 import sys
+import tempfile
+import threading
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
@@ -24,6 +26,7 @@ HELP = "show runs, a study, a live map or the tutorial notebook in a local brows
 PORT = 8470
 TUTORIAL = Path(__file__).parents[2] / "analysis" / "tutorial.ipynb"
 COPY = Path("roamcast-tutorial.ipynb")
+_RENDERING = threading.Lock()  # Matplotlib is not thread-safe
 
 
 class Arguments(argparse.Namespace):
@@ -65,7 +68,7 @@ def run(args: Arguments) -> int:
     with ExitStack() as resources:
         is_fleet = args.folder.suffix == ".toml" and not args.folder.is_dir()
         content = resources.enter_context(_watch_fleet(args.folder)) if is_fleet else args.folder
-        httpd = resources.enter_context(ReportServer(content, args.port))
+        httpd = resources.enter_context(ReportServer(content, args.port, render_report))
         try:
             shown = describe_content(args.folder) if isinstance(httpd.content, Path) else "live map of"
             print(f"{shown} {args.folder}: http://{HOST}:{httpd.port}/ (Ctrl-C to stop)", flush=True)
@@ -75,6 +78,16 @@ def run(args: Arguments) -> int:
         except OSError as error:
             raise UserError(f"{args.folder}: cannot be read: {error.strerror}") from None
     return 0
+
+
+def render_report(folder: Path) -> bytes:
+    """Return the report of a study or a warehouse, and leave its folder as it is. Raises RoamcastError."""
+    from roamcast.analysis import load
+
+    with _RENDERING, tempfile.TemporaryDirectory(prefix="roamcast-") as scratch:
+        report = Path(scratch, "report.html")
+        load(folder).write_report(report)
+        return report.read_bytes()
 
 
 def _default_folder() -> Path:

@@ -44,7 +44,8 @@ def reproduce(
     if seeds is not None and not 1 <= seeds <= MAX_SEEDS:
         raise AnalysisError(f"seeds: found {seeds}; give 1 to {MAX_SEEDS}, at least 2 for confidence intervals")
     try:
-        with locked_folder(out, "evaluation", evaluation.name, "page") as folder:
+        with locked_folder(out, "evaluation", evaluation.name, "page"):
+            folder = store.results_folder(out)
             pending, misses = pending_runs(folder, evaluation.required_runs(seeds), reuse_old)
             if pending:
                 with stage("runs"):

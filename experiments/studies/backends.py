@@ -150,9 +150,9 @@ def tables_of(values: dict[str, Any]) -> dict[str, Any]:
 def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
     """Record and analyse params["scenario"]. Return the metrics as `numbers` (None for NaN), and warnings as `notes`.
 
-    With params["folder"], the run directory and all tables are written to that study. Otherwise `files` returns the
-    derived tables by their path in a warehouse, so that the worker needs no shared disk. `cpu` is the time in s that
-    the run took without its analysis. If the world fails, `failed` has the reason, and `logs` the text of each log.
+    With params["folder"], the run directory is written to that study, with all tables in its own warehouse. Otherwise
+    `files` returns that warehouse without records, by path, so that the worker needs no shared disk. `cpu` is the time
+    in s that the run took without its analysis. If the world fails, `failed` has the reason, and `logs` their texts.
     """
     from roamcast.analysis.io.study_table import RUN_DIRECTORIES, WAREHOUSE
     from roamcast.analysis.io.warehouse import Warehouse
@@ -167,8 +167,7 @@ def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
     folder = params["folder"]
     with _scratch_folder() as scratch:
         path = Path(folder, RUN_DIRECTORIES, run_id) if folder else scratch / "run"
-        tables = Warehouse(Path(folder or scratch, WAREHOUSE)).partition(run_id)
-        tables.clear()
+        warehouse = path / WAREHOUSE
         start = _cpu_time()
         try:
             notes = _record(scenario, path, params.get("virtual_time", False), root)
@@ -178,20 +177,18 @@ def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
         cpu = _cpu_time() - start
         result = analyse_run(
             path,
-            tables,
+            Warehouse(warehouse).partition(run_id),
             study=params.get("study", ""),
             setting=params["setting"],
             keep_records=bool(folder),
             report=params.get("report", False),
         )
-        files = [file for file in (scratch / WAREHOUSE).rglob("*") if file.is_file()]
+        files = [] if folder else [file for file in warehouse.rglob("*") if file.is_file()]
         return {
             "numbers": {key: None if math.isnan(value) else value for key, value in result.numbers.items()},
             "notes": notes + [str(item) for item in result.diagnostics if item.level == "warning"],
             "cpu": round(cpu, 3),
-            "version": result.run.manifest.get("roamcast"),
-            "commit": result.run.manifest.get("commit"),
-            "files": {str(file.relative_to(scratch / WAREHOUSE)): file.read_bytes() for file in files},
+            "files": {str(file.relative_to(warehouse)): file.read_bytes() for file in files},
         }
 
 

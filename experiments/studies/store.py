@@ -1,4 +1,4 @@
-"""Result files, and the folder that holds them.
+"""The result files of evaluations, and the lock on the folder of an evaluation or a study.
 
 Each run has one file, written atomically: the line `roamcast-overlay 1 SHA256`, then the result as JSON. The digest
 covers the JSON, so a truncated or edited file is detected and its run is repeated.
@@ -86,21 +86,18 @@ def lookup(path: Path, code: str | None) -> dict[str, Any] | Miss:
 
 
 @contextmanager
-def locked_folder(out: Path, kind: str, name: str, product: str) -> Iterator[Path]:
-    """Create and lock `out`, and yield its results folder.
+def locked_folder(out: Path, kind: str, name: str, product: str) -> Iterator[None]:
+    """Create and lock `out`.
 
     `kind` is "study" or "evaluation", and names the lock file, which holds `name`. `product` names the main output in
     error messages. Raises AnalysisError if the folder is in use or belongs to another name.
     """
-    folder = out / "results"
     for other in {"evaluation", "study"} - {kind}:
         if (out / other).exists():
             raise AnalysisError(f"{out}: holds the results of another command (its file {other}); give another `out=`")
     try:
-        if folder.is_symlink():
-            check_destination(folder)
         sudo.declare_output(out / "runs")
-        folder.mkdir(parents=True, exist_ok=True)
+        out.mkdir(parents=True, exist_ok=True)
         check_destination(out / kind)
         file = (out / kind).open("a+", encoding="utf-8", errors="replace")
     except OSError as error:
@@ -122,5 +119,15 @@ def locked_folder(out: Path, kind: str, name: str, product: str) -> Iterator[Pat
             )
         if not owner:
             print(name, file=file, flush=True)
-        remove_temporary_files(folder)
-        yield folder.resolve()
+        remove_temporary_files(out)
+        yield
+
+
+def results_folder(out: Path) -> Path:
+    """Return the folder of an evaluation's result files, and create it. `out` must be locked. Raises OSError."""
+    folder = out / "results"
+    if folder.is_symlink():
+        check_destination(folder)
+    folder.mkdir(exist_ok=True)
+    remove_temporary_files(folder)
+    return folder.resolve()

@@ -67,6 +67,7 @@ ANALYSIS_CODES: dict[str, str] = {
     "dropped-records": "A node dropped records to stay within its disk space or rate limit.",
     "duplicate-identity": "Two running nodes used the same id.",
     "duplicate-lines": "A record file repeats lines, as after a bad copy.",
+    "earlier-format": "An earlier Roamcast stored the results, with fewer tables or other definitions of metrics.",
     "excluded-runs": "Runs are left out of a result, because they failed or have no partner in a comparison.",
     "healing-problem": "A corruption healed late or never, had no effect, or could not be evaluated.",
     "incomplete-run": "The run failed, was killed, or ended early.",

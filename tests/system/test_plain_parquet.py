@@ -22,6 +22,7 @@ from roamcast.experiments.studies import study
 from roamcast.topologies.scenario import study as studies
 from tests.support.command import ENVIRONMENT
 from tests.support.command import roamcast as command
+from tests.support.inputs.study import run_in_turn
 
 pytestmark = pytest.mark.expensive
 
@@ -111,11 +112,6 @@ class History:
         roamcast.analyse([self.folder / name for name in names], self.folder / out, reports=False)
 
 
-def run_in_turn(execute, runs, on_result, *_) -> None:
-    for params in runs:
-        on_result(params, execute(params))
-
-
 def interrupt(done: int, *_) -> None:
     if done:
         raise KeyboardInterrupt
@@ -128,7 +124,7 @@ def history(tmp_path_factory, spark):
     (folder / "walk.movements").write_text("0 0 0 12 5 5\n0 9 9 12 2 2\n0 20 0 12 0 20\n")
     by_uptime = "[grid]\nchurn.uptime = [60, 30]"
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(study.engine, "run_all", run_in_turn)  # only to save the time of a Spark job for each run
+        patch.setattr(study.engine, "run_all", run_in_turn)
         history.sweep("by-uptime", by_uptime, "1")
         history.keep("swept", "by-uptime/tables")
         with pytest.raises(KeyboardInterrupt):

@@ -156,7 +156,7 @@ def test_a_sweep_that_loses_one_of_two_workers_gives_the_local_results(home, tmp
     with servers.master(tmp_path) as url, worker("doomed") as doomed, worker("survivor"):
         sweep = with_plugins(start, "sweep", "study.toml", "--out", "cluster", "--master", url, cwd=home)
         try:
-            wait_until(lambda: any(home.glob("cluster/results/*.json")), sweep)
+            wait_until(lambda: any(home.glob("cluster/tables/_commits/*.json")), sweep)
             assert any(map(shows_jobs, range(4040, 4057)))
             os.killpg(doomed.pid, signal.SIGKILL)
             output, errors = sweep.communicate(timeout=600)
@@ -220,4 +220,4 @@ def test_a_worker_with_other_sources_is_refused_by_name(home, tmp_path):
     message = done.stderr.splitlines()[-1]
     assert message.startswith(f"roamcast: the Spark worker {socket.gethostname()} has Roamcast ")
     assert f" in {other}/roamcast, but this machine has {shipping.version()};" in message
-    assert not any(home.glob("refused/results/*"))
+    assert not any(home.glob("refused/tables/_commits/*"))

@@ -161,7 +161,7 @@ def test_a_killed_sweep_leaves_no_guest_and_resumes(tmp_path):
     def stop_during_the_long_run(signal_number: int) -> None:
         with subprocess.Popen([*guest.CLI, *command], cwd=tmp_path, env=guest.environment()) as sweep:
             try:
-                until(lambda: kernels_of(sweep) and any(tmp_path.glob("out/results/*.json")))
+                until(lambda: kernels_of(sweep) and any(tmp_path.glob("out/tables/_commits/*.json")))
                 [kernel] = kernels_of(sweep)
                 scratch = Path(f"/proc/{kernel}/cwd").readlink()
             finally:

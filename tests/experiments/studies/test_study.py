@@ -2,21 +2,23 @@
 
 from __future__ import annotations
 
+import json
 import signal
 import time
 from pathlib import Path
 
 import pytest
 
-from roamcast import api, topologies
+from roamcast import __version__, api, topologies
 from roamcast.analysis import AnalysisError, analyse
 from roamcast.analysis.definitions.registry import METRICS
 from roamcast.analysis.io import study_table
 from roamcast.cli.commands import sweep as sweep_command
 from roamcast.emulation import runner
-from roamcast.experiments.studies import backends, store, study
+from roamcast.experiments.studies import backends, study
 from roamcast.mobility import plugins
 from roamcast.topologies.scenario import study as studies
+from tests.analysis.support.summaries import marker
 from tests.support.command import here, roamcast, start
 from tests.support.inputs.study import BASE, STUDY, write_study
 
@@ -64,17 +66,16 @@ def test_a_sweep_has_every_metric_and_is_repeatable_and_resumable(tmp_path):
     }
     assert set(rows[1].numbers) == {metric.key for metric in METRICS}
 
-    files = sorted((out / "results").iterdir())
-    times = {file: file.stat().st_mtime_ns for file in files}
+    markers = sorted(out.glob("tables/_commits/*.json"))
     assert (study.sweep(given, out).done, contents(out)) == (0, original)
-    files[0].unlink()
-    files[1].write_bytes(files[1].read_bytes()[:-30])  # torn
-    old = store.read(files[2]) | {"code": "older"}
-    store.write(files[2], old)
+    markers[0].unlink()
+    markers[1].write_bytes(markers[1].read_bytes()[:-30])  # torn
+    old = json.loads(markers[2].read_text())
+    old["sweep"]["code"] = "older"
+    markers[2].write_text(json.dumps(old))
     again = study.sweep(given, out, jobs=1)
     assert (again.done, again.reused, again.other_code) == (3, 1, 1)
     assert contents(out) == original
-    assert files[3].stat().st_mtime_ns == times[files[3]]
     assert study.sweep(write_study(tmp_path), tmp_path / "second").done == 4
     assert contents(tmp_path / "second") == original
 
@@ -103,15 +104,15 @@ def test_a_run_made_by_a_worker_with_different_code_is_reported(tmp_path, monkey
 
 def test_runs_are_not_kept_if_their_log_was_changed_during_the_sweep(tmp_path, monkeypatch):
     def work(run, pending, ended, *_):
-        ended(pending[0], {"numbers": {}})
+        ended(pending[0], run(pending[0]))
         log.write_text("time,host,kind\n5,0,k00\n6,1,k01\n")
-        ended(pending[1], {"numbers": {}})
+        ended(pending[1], run(pending[1]))
 
     monkeypatch.setattr(study.engine, "run_all", work)
     (log := tmp_path / "log.csv").write_text("time,host,kind\n5,0,k00\n")
     with pytest.raises(AnalysisError, match="log.csv: changed during the sweep"):
         study.sweep(write_study(tmp_path, base=BASE + 'log = "log.csv"'), tmp_path / "out")
-    assert len(list((tmp_path / "out" / "results").iterdir())) == 1
+    assert len(study_table.read(tmp_path / "out").rows) == 1
 
 
 def test_settings_with_the_same_numbers_are_noted(tmp_path, monkeypatch, capsys):
@@ -120,7 +121,9 @@ def test_settings_with_the_same_numbers_are_noted(tmp_path, monkeypatch, capsys)
             node = given["scenario"]["node"]
             seed = given["scenario"]["run"]["seed"]
             ratio = node["hello_interval"] * (1 if seed == 1 or node["digest"] else 0.5)
-            ended(given, {"numbers": {"ratio": ratio, "latency_median": None}})
+            stored = marker(given["scenario"], {"ratio": ratio, "latency_median": None})
+            stored["summary"]["seed"] = seed
+            ended(given, {"files": {f"_commits/{given['run_id']}.json": json.dumps(stored | {"version": __version__})}})
 
     monkeypatch.setattr(study.engine, "run_all", work)
     grid = "node.hello_interval = [0.5, 1]\nnode.digest = [true, false]\n"
@@ -226,20 +229,20 @@ def test_a_sweep_warns_that_it_keeps_no_journal(tmp_path):
 def test_a_killed_sweep_keeps_its_finished_runs(tmp_path, number):
     write_study(tmp_path, STUDY.replace("1-2", "1-5"))
     process = start("sweep", "mine.toml", "-j", "2", cwd=tmp_path, start_new_session=True)
-    folder = tmp_path / "studies" / "mine" / "results"
+    folder = tmp_path / "studies" / "mine" / "tables" / "_commits"
     until = time.monotonic() + 300
     while time.monotonic() < until and len(list(folder.glob("*.json"))) < 3:
         time.sleep(0.02)
     process.send_signal(number)
     process.communicate(timeout=120)
-    kept = {path: path.stat().st_mtime_ns for path in folder.glob("*.json")}
+    kept = {path: json.loads(path.read_text())["inputs"] for path in folder.glob("*.json")}
     assert 3 <= len(kept) < 10
     done = roamcast("sweep", "mine.toml", "-j", "2", cwd=tmp_path)
     assert done.returncode == 0, done.stderr
     assert f"{10 - len(kept)} runs done; {len(kept)} results reused" in done.stdout
     assert "s left" in done.stderr
-    assert all(path.stat().st_mtime_ns == at for path, at in kept.items())
-    assert len(list(folder.iterdir())) == 10
+    assert all(json.loads(path.read_text())["inputs"] == inputs for path, inputs in kept.items())
+    assert len(list(folder.glob("*.json"))) == 10
 
 
 def test_a_study_is_refused_as_a_scenario(tmp_path):

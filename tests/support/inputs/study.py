@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from pathlib import Path
+from unittest.mock import patch
 
+from roamcast.experiments.studies import study
 from roamcast.topologies.scenario import study as studies
 
 BASE = """
@@ -30,3 +32,14 @@ def write_study(folder: Path, text: str = STUDY, base: str = BASE) -> studies.St
     (folder / "base.toml").write_text(base)
     (folder / "mine.toml").write_text(text)
     return studies.load(folder / "mine.toml")
+
+
+def run_in_turn(execute, runs, on_result, *_) -> None:
+    """Execute runs as `engine.run_all` does, but in this process, which saves the time of a Spark job for each."""
+    for params in runs:
+        on_result(params, execute(params))
+
+
+def sweep_in_turn(path: Path, out: Path, **options) -> study.Outcome:
+    with patch.object(study.engine, "run_all", run_in_turn):
+        return study.sweep(studies.load(path), out, **options)
