@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from roamcast.field.clocks.bounds import IncarnationId
+from roamcast.migrations import fleet as fleet_format
 from roamcast.node import schema
 from roamcast.node.host.recording.log_compaction import ESSENTIAL_KINDS
 from roamcast.node.host.recording.logs import STATE_RECORDS, rotated_files
@@ -258,6 +259,7 @@ def _parse_record(raw: bytes) -> Record | None:
         return None
     if not isinstance(record, dict) or not isinstance(record.get("kind"), str):
         return None
+    record = fleet_format.upgrade_record(record, raw)
     t = record.get("t", math.inf)
     node = record.get("node")
     if type(t) not in (int, float) or abs(t) > MAX_UPTIME or type(node) is not int or not 0 <= node <= ID[1]:

@@ -13,7 +13,7 @@ from roamcast.node.link.auth import signing
 from tests.migrations.writers.fleet import COMMAND_FOLDER, EVENTS, RUN
 from tests.support.stored import archives, name_of, unpack
 
-FIRST, *LATER = archives("fleet")  # the first release had no commands, and its runs began with the first node
+WITH_COMMANDS = archives("fleet")[1:]
 
 
 def load(archive, folder):
@@ -24,15 +24,17 @@ def collect(fleet):
     return download.merge(Session(fleet), RUN, fleet.path.with_name("run"), [], None, None)
 
 
-@pytest.mark.parametrize("archive", [FIRST, *LATER], ids=name_of)
-def test_a_run_is_collected_whole_and_with_its_start(archive, tmp_path):
+@pytest.mark.parametrize("archive", archives("fleet"), ids=name_of)
+def test_a_run_is_collected_whole_with_its_own_scenario_and_start(archive, tmp_path):
     result = collect(load(archive, tmp_path))
     records = [json.loads(line) for path in result.path.rglob("0.jsonl") for line in path.read_text().splitlines()]
     is_in_scenario = [record["t"] > 0 for record in records if record["kind"] == "delivered"]
-    assert is_in_scenario == [archive == FIRST] + [True] * EVENTS
+    assert is_in_scenario == [False] + [True] * EVENTS
+    assert result.skipped_lines == 0
+    assert [note for note in result.notes if "does not load" in note] == []
 
 
-@pytest.mark.parametrize("archive", LATER, ids=name_of)
+@pytest.mark.parametrize("archive", WITH_COMMANDS, ids=name_of)
 def test_the_started_run_and_the_last_command_are_remembered(archive, tmp_path):
     fleet = load(archive, tmp_path)
     public_key = signing.public_key(bundle.command_key(fleet))

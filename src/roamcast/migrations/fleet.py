@@ -7,11 +7,14 @@ Version 0 names none, and its early runs lack `starts.json`.
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Callable, Mapping
+from functools import cache
 from pathlib import Path
 from typing import Any
 
 from roamcast.migrations.formats import Format
+from roamcast.migrations.runs import RunUpgrade
 
 FORMAT = Format("a fleet's state", 1)
 
@@ -26,6 +29,19 @@ def read_run(path: Path) -> dict[str, Any]:
     run = dict(json.loads(path.read_bytes()))
     FORMAT.refuse_newer(run.pop("format", 0), path)
     return run
+
+
+def upgrade_record(record: dict[str, Any], line: bytes) -> dict[str, Any]:
+    """Give a record of a field node, which was parsed from `line`, the names of today.
+
+    One file can hold the records of several versions, so it gets the renames of all.
+    """
+    return dict(json.loads(RunUpgrade(0).line(line))) if _old_names().search(line) else record
+
+
+@cache
+def _old_names() -> re.Pattern[bytes]:
+    return re.compile(RunUpgrade(0).outdated_line or b"")
 
 
 def read_starts(path: Path, first_epoch: Callable[[], int | None]) -> dict[str, Any]:
