@@ -51,6 +51,7 @@ from roamcast.analysis.definitions.facts import (
 )
 from roamcast.analysis.definitions.reasons import REASONS
 from roamcast.analysis.errors import AnalysisError
+from roamcast.migrations import metrics as earlier_metrics
 from roamcast.node.schema import messages, plugins, records
 from roamcast.util.metric_plugins import METRIC_PLUGINS
 
@@ -584,14 +585,36 @@ UNITS = {
 
 
 def find_metric(key: str) -> Metric | None:
-    """Return the metric with this key, which may be a strategy's counter, or None."""
-    if key in BY_KEY or not key.startswith(COUNTER_PREFIX):
-        return BY_KEY.get(key)
+    """Return the metric with this key, which may be a strategy's counter or that of an earlier version, or None."""
+    if key in BY_KEY:
+        return BY_KEY[key]
+    if not key.startswith(COUNTER_PREFIX):
+        return _earlier_metric(key)
     name = key.removeprefix(COUNTER_PREFIX)
     formula = of(Counters, lambda f: f.totals[name])
     description = "counted by the strategy, on all hosts"
     return Metric(
         key, "Counters", name.replace("_", " "), "number", NEITHER, formula, description, compared=True, plain=True
+    )
+
+
+def _earlier_metric(key: str) -> Metric | None:
+    """Return a metric that only stored results have: a retired one, or an earlier definition such as `bytes_v13`."""
+    if retired := earlier_metrics.RETIRED.get(key):
+        unknown = of(Counters, lambda _: math.nan)
+        return Metric(key, retired.section, retired.label, retired.form, NEITHER, unknown, retired.description, "known")
+    parts = earlier_metrics.split_key(key)
+    if parts is None or (metric := find_metric(parts[0])) is None:
+        return None
+    version = parts[1]
+    return replace(
+        metric,
+        key=key,
+        label=f"{metric.label} (until format {version})",
+        description=f"as defined until version {version} of the tables",
+        shown="known",
+        compared=False,
+        by_seed=False,
     )
 
 
@@ -604,7 +627,7 @@ def require_metric(key: str) -> Metric:
 
 
 def with_counters(keys: Iterable[str]) -> list[Metric]:
-    """Return METRICS, followed by the strategies' counters among `keys`."""
+    """Return METRICS, followed by the strategies' counters and the earlier metrics among `keys`."""
     return [*METRICS, *filter(None, map(find_metric, sorted(set(keys) - BY_KEY.keys())))]
 
 

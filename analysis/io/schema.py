@@ -87,7 +87,18 @@ TABLES = {
             Column("version", "string", "", "the version of Roamcast that made the run"),
             Column("commit", "string", "", "the Git commit of that version; null if it did not run from a checkout"),
             Column("correct", "bool", "", "no safety property was violated"),
-            Column("valid", "bool", "", "the machine kept up with real time, as far as the world needs that"),
+            Column(
+                "outcome",
+                "string",
+                "",
+                "how the run ended: `complete`, `interrupted`, `disk_full`, `failed` or `killed`",
+            ),
+            Column(
+                "valid",
+                "bool",
+                "",
+                "it was complete or interrupted, and the machine kept up with real time where the world needs that",
+            ),
         ),
     ),
     "run_settings": Table(

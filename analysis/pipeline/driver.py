@@ -100,6 +100,7 @@ def commit_result(
         "provenance": provenance(run),
         "version": run.manifest.get("roamcast"),
         "commit": run.manifest.get("commit"),
+        "outcome": run.manifest.get("outcome", "running").replace("running", "killed"),
         "summary": summary,
     }
     for table in RUN_TABLES:

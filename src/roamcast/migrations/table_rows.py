@@ -6,6 +6,7 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from roamcast.migrations.metrics import LOSS_REASONS
+from roamcast.migrations.renames import RENAMES
 from roamcast.migrations.tables import Marker
 
 _INTERVAL_TABLES = ("uptime", "radio_links", "contacts", "tree_links")
@@ -20,6 +21,9 @@ def upgrade(table: str, rows: pa.Table, marker: Marker) -> pa.Table:
     """Return all stored columns of a run's rows with today's values, and the later columns that follow from them."""
     renamed = _RENAMED_COLUMNS.get(table, {})
     rows = rows.rename_columns([renamed.get(name, name) for name in rows.column_names])
+    for old, new in _renamed_fields(table).items():  # the stored column stays, for the queries that name it
+        if old in rows.column_names and new not in rows.column_names:
+            rows = rows.append_column(new, rows[old])
     if table in _RENAMED_VALUES:
         rows = _rename_values(rows, *_RENAMED_VALUES[table])
     if table == "outcomes" and "subscriber_up" not in rows.column_names:
@@ -30,6 +34,12 @@ def upgrade(table: str, rows: pa.Table, marker: Marker) -> pa.Table:
         if flags is not None:
             rows = rows.append_column("in_window", flags)
     return rows
+
+
+def _renamed_fields(kind: str) -> dict[str, str]:
+    """Return today's names of a record kind's fields, by their earlier ones."""
+    entries = [entry for renames in RENAMES.values() for entry in renames.fields.items()]
+    return {old: new for kinds, names in entries if kind in kinds.split() for old, new in names.items()}
 
 
 def _rename_values(rows: pa.Table, name: str, renamed: dict[str, str]) -> pa.Table:
