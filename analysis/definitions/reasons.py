@@ -18,6 +18,7 @@ REASONS = {
     "overflow": "a queue on the way was full, or the client read too slowly",
     "radio": "sent over a link and not received",
     "node_down": "the host holding the event went down, or the next host on its route was down",
+    "withheld": "the subscriber's node had a copy, and dated it before the subscription or the node's restart",
     "late": "delivered after the deadline",
     "handoff": "a roaming client had no broker, or moved too soon",
     "rejected": "a host on the way found no valid signature, and dropped it",

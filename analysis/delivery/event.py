@@ -21,6 +21,7 @@ EVENT_FIELDS = {
     "event_received": ["t", "node"],
     "delivered": ["t", "node", "client", "hops", "recovered", "published"],
     "undelivered": ["t", "node", "client"],
+    "delivery_withheld": ["t", "node", "client", "precedes"],
     "duplicate": ["t", "node", "link"],
     "event_dropped": ["t", "node", "link", "reason"],
     "event_withheld": ["t", "node"],

@@ -36,7 +36,7 @@ class EventTrace:
         for kind in ("event_recovered", "event_carried"):
             recovered.update(record.node for record in event.records(kind))
         sightings = [(record.t, record.node) for kind in _SIGHTINGS for record in event.records(kind)]
-        for kind in ("delivered", "undelivered"):
+        for kind in ("delivered", "undelivered", "delivery_withheld"):
             sightings += [(record.t, record.node) for record in event.records(kind) if record.node not in recovered]
 
         # Each table is filled from the latest record to the earliest, which thus remains.

@@ -188,6 +188,9 @@ class LossClassifier:
             return "late", f"delivered after the deadline, {how}"
         if client in self._trace.slow_clients:
             return SLOW_CLIENT
+        for record in self._event.records("delivery_withheld"):
+            if (record.node, record.client) == client:
+                return "withheld", f"the subscriber's node had a copy, and dated it before the {record.precedes}"
         if source_down and self._only_at_source and not self._trace.queued and not self._was_broadcast:
             return "node_down", "the publisher's host went down before anything took the event over"
         return None

@@ -41,6 +41,7 @@ _ACTION_FIELDS = {
     "event_rejected": ["t", "node", "reason"],
     "event_evicted": ["t", "node"],
     "event_withheld": ["t", "node"],
+    "delivery_withheld": ["t", "node", "client", "precedes"],
 } | {kind: node_records.FIELDS[kind] for kind in ("delivered", "undelivered", "forwarded", "event_sent")}
 # By the reason in `event_dropped` and in `radio_dropped`.
 _LINK_DROPS = {
@@ -228,6 +229,8 @@ def _recorded_actions(records: Records) -> Iterator[Action]:
         yield Action(t, host, "dropped", "the host is selfish")
     for t, host, client in records["undelivered"]:
         yield Action(t, host, "dropped", f"the queue of the client {client} was full")
+    for t, host, client, precedes in records["delivery_withheld"]:
+        yield Action(t, host, "dropped", f"withheld from the client {client}, as older than the {precedes}")
 
 
 def _unsent_copies(records: Records, transmissions: list[Transmission]) -> Iterator[Action]:

@@ -20,15 +20,15 @@ class Database:
 
     Attributes:
         error: The reason why changes cannot be committed at present, or None.
-        has_run_before: Whether the storage was found with this node's header.
         on_open: Called at the start, and again after damage, which drops all uncommitted changes.
+        on_close: Called before the last commit.
     """
 
     def __init__(self, env: Environment, node: NodeId) -> None:
         self.error: StorageError | None = None
         self.is_open = False
-        self.has_run_before = False
         self.on_open: list[Callable[[Opened], None]] = []
+        self.on_close: list[Callable[[], None]] = []
         self._env = env
         self._node = node
         self._clock_offset = 0.0  # s
@@ -60,7 +60,6 @@ class Database:
         for row in storage.read(HEADER, 0, 1):
             owner = node_log.owner(row.data)
             if owner == self._node:
-                self.has_run_before = True
                 return opened
             if owner is None:
                 opened = storage.set_aside("found a damaged header")._replace(was_damaged=True)
@@ -71,6 +70,8 @@ class Database:
 
     def close(self) -> None:
         """Commit the remaining changes at once."""
+        for callback in self.on_close:
+            callback()
         self._env.storage.close(list(self._pending.values()) if self.is_open else [])
         self.is_open = False
 

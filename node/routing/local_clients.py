@@ -30,7 +30,8 @@ from roamcast.node.filters.location.locator import Locator
 from roamcast.node.link.auth.signatures import Signatures
 from roamcast.node.routing import hop_limit
 from roamcast.node.routing.duplicates import SeenEvents
-from roamcast.node.types import AGE_ERROR, DEVICE_PREFIX, EventId
+from roamcast.node.routing.restart_filter import RestartFilter
+from roamcast.node.types import DEVICE_PREFIX, EventId
 from roamcast.node.wire.events import AnyEvent, id_text, key_of, record_fields, untagged
 from roamcast.node.wire.options import NO_OPTIONS, EventOptions, default_key, is_best_effort, options_of
 
@@ -102,16 +103,12 @@ class LocalClients:
         self._delivered = SeenEvents(self._env.now, endpoint.config.signatures, endpoint.limiter)
         self._quota = capacity.FilterQuota(capacity.CLIENT_FILTERS)
         self._sequence = 0
-        self._restarted_at = -math.inf  # s
+        self.restart_filter: RestartFilter | None = None
         self.next_revision: Callable[[str], int] = lambda key: 0  # of a retained value
         self.log_event: Callable[[wire.Event], wire.Event] = lambda event: event  # returns the event to route
 
     def __contains__(self, client: str) -> bool:
         return client in self._clients
-
-    def note_restart(self) -> None:
-        """Note that the node has just started, and that an earlier incarnation may have delivered events."""
-        self._restarted_at = self._env.now()
 
     def attach(self, client: str, deliver: Deliver, recovered: Deliver | None = None) -> None:
         """Register a client, whose `deliver` is called once for each matching event.
@@ -296,9 +293,14 @@ class LocalClients:
 
     def was_subscribed(self, client: str, attributes: Attributes, published_at: float) -> bool:
         """Return whether a matching subscription of the client existed at `published_at` (s), in the event's area."""
+        if not self._has_subscription(client, attributes, published_at):
+            return False
+        return self.locator.is_addressed(attributes, published_at)
+
+    def _has_subscription(self, client: str, attributes: Attributes, at: float) -> bool:
         for since in self._clients[client].time_index.match(attributes):
-            if cast(float, since) <= published_at:
-                return self.locator.is_addressed(attributes, published_at)
+            if cast(float, since) <= at:
+                return True
         return False
 
     def has_subscriber(self, attributes: Attributes, published_at: float) -> bool:
@@ -324,8 +326,7 @@ class LocalClients:
         """Pass a matching event to the client's callback and record the outcome. Return False if it is not due.
 
         An event is due once, within its area, if the client had subscribed by its publication. A retained value is due
-        to later subscribers too. A late event that seems up to AGE_ERROR newer than a restart is not due, because the
-        previous incarnation may have delivered it.
+        to later subscribers too. A copy that is withheld as too old leaves a record.
 
         Args:
             published_at: The estimated publication time (s) of a late event.
@@ -335,22 +336,24 @@ class LocalClients:
         state = self._clients[client]
         if state.durable is not None and not is_best_effort(event) and state.durable.offer(event, published_at):
             return True
-        if (
-            published_at is not None
-            and not options_of(event).is_value
-            and (
-                published_at <= self._restarted_at + AGE_ERROR
-                or not self.was_subscribed(client, event.attributes, published_at)
-            )
-        ):
-            self.report_tombstone(client, event)
-            return False
+        estimate = self._env.now() if published_at is None else published_at
+        if self.restart_filter is not None and self.restart_filter.precedes_start(event, estimate):
+            if not options_of(event).is_value:
+                return self._withhold(client, event, "restart")
+        if published_at is not None and not options_of(event).is_value:
+            if not self._has_subscription(client, event.attributes, published_at):
+                return self._withhold(client, event, "subscription")
+            if not self.locator.is_addressed(event.attributes, published_at):
+                self.report_tombstone(client, event)
+                return False
         if not self.locator.is_addressed(event.attributes):
             return False
         # Below the filter's window, only a late event may be a repeat. Any other has just passed the routing's filter.
         dated = math.inf if published_at is None else published_at
         if not self._delivered.add_if_new(*key_of(event), dated, state.number) and not known_new:
             return False
+        if self.restart_filter is not None:
+            self.restart_filter.note_delivery(event, estimate)
         is_late = overtaken or published_at is not None
         callback = state.on_late_event if is_late else state.on_event
         if callback(event) is False:
@@ -365,6 +368,11 @@ class LocalClients:
             recovered=is_late,
         )
         return True
+
+    def _withhold(self, client: str, event: wire.Event, precedes: str) -> bool:
+        self._env.record("delivery_withheld", client=client, **record_fields(event), precedes=precedes)
+        self.report_tombstone(client, event)
+        return False
 
     def watch_tombstones(self, client: str, callback: Deliver) -> None:
         """Report the deletions that predate the client's subscriptions. They are not recorded as deliveries."""

@@ -14,8 +14,9 @@ EPOCHS = "epochs"  # the node's incarnations
 TRUNCATION = "truncation"  # the end of the part that the log no longer has
 EXPIRY = "expiry"  # the lifetimes (ms) of the log's payloads, under the same keys
 CARRIED = "carried"  # carried events and retained values
+DELIVERED = "delivered"  # the latest event that local clients got from each publisher
 HEADER = "header"  # the format of the rows, and the node that owns them
-TABLES = LOG, EPOCHS, TRUNCATION, EXPIRY, CARRIED, HEADER
+TABLES = LOG, EPOCHS, TRUNCATION, EXPIRY, CARRIED, DELIVERED, HEADER
 MAX_KEY = 2**63 - 1
 ROW_OVERHEAD = 32  # Bytes that a row takes beside its data.
 

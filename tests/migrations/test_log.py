@@ -16,6 +16,7 @@ from roamcast.node.recovery.carry.persistence import COPIES_BYTES
 from roamcast.node.storage import Row
 from tests.migrations.databases import query
 from tests.migrations.writers import log
+from tests.node.support.client_world import subscriber
 from tests.node.support.host.field_hosts import PATIENCE
 from tests.node.support.host.loopback_node import node, nodes, roamcast
 from tests.node.support.radio_world import RadioWorld
@@ -71,6 +72,13 @@ def test_the_log_on_a_copied_card_is_set_aside(archive, nodes, tmp_path):
     with Client(clone.socket) as client:
         assert client.status()["log"]["bytes"] == 0
     assert "found the events of node 1" in clone.said.read_text()
+
+
+def test_the_rows_for_other_publishers_which_a_single_node_lacks_are_unchanged():
+    world, broker = subscriber()
+    broker.deliver("c", wire.Event(7, 9, 1, 0.5, 1, {"n": 1}, b""))
+    world.stop(0)
+    assert world.disks[0].tables["delivered"] == [Row(0x1_C000_000A, 4.0, bytes.fromhex("3fe0000000000000"))]
 
 
 def test_a_later_format_is_refused_and_left_untouched(nodes, tmp_path):

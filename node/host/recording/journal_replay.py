@@ -167,7 +167,6 @@ class _Incarnation:
 
     def read_input(self, where: str, line: dict[str, Any]) -> None:
         self._where = where
-        self._stopped = line["in"] in ("stop", "flush")
         if (number := line["n"]) != self._next_input:
             self._warn(f"found input {number} in place of {self._next_input}: lines are missing, {_MAY_DIFFER}")
         self._next_input = number + 1
@@ -180,6 +179,7 @@ class _Incarnation:
             self._env.storage.add_result(line)
             return
         self._env.time = float(line["t"])
+        self._stopped = line["in"] in ("stop", "flush")
         self._pending = self._action(line)
 
     def run_pending(self) -> list[Record]:

@@ -80,6 +80,14 @@ def test_an_event_that_reached_the_host_was_lost_to_a_slow_client_or_for_no_know
     assert "why it was not delivered (None, None)" in cause(**ARRIVED)
 
 
+def test_a_withheld_copy_explains_the_loss_at_its_own_client():
+    for precedes in ("restart", "subscription"):
+        found = cause(delivery_withheld=[(12, 2, "other", "never"), (12, 2, "app", precedes)])
+        assert found.startswith("withheld")
+        assert f"dated it before the {precedes}" in found
+    assert "withheld" not in cause(delivery_withheld=[(12, 2, "other", "restart")])
+
+
 @pytest.mark.parametrize(("at", "rejected"), [(9.9, False), (10, True), (12, True), (12.1, False)])
 def test_an_event_was_rejected_if_others_were_within_a_second(at, rejected):
     rejections = {(2, 1): Rejections(frozenset(), [at])}

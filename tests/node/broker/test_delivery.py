@@ -9,7 +9,7 @@ from roamcast.node.base import capacity
 from roamcast.node.filters import parse
 from roamcast.node.roaming.session import Session
 from roamcast.node.routing.duplicates import WINDOW
-from roamcast.node.types import AGE_ERROR, Peer
+from roamcast.node.types import Peer
 from roamcast.node.wire.options import EventOptions
 from tests.node.support.client_world import ClientWorld, subscriber
 from tests.node.support.lossy_air import event
@@ -42,26 +42,14 @@ def test_a_late_event_must_be_unexpired_and_retained_or_newer_than_the_subscript
     assert [record["recovered"] for record in world.of_kind("delivered")] == [published_at is not None] * delivered
 
 
-@pytest.mark.parametrize(
-    ("restarts", "options", "after_start", "delivered"),
-    [
-        (True, {}, AGE_ERROR - 0.01, False),
-        (True, {}, AGE_ERROR + 0.01, True),
-        (True, {}, None, True),
-        (True, {"retain": "a"}, 0.5, True),
-        (False, {}, 0.01, True),
-    ],
-)
-def test_a_late_event_must_be_clearly_newer_than_a_restart(restarts, options, after_start, delivered):
-    world = ClientWorld(1)
-    if restarts:
-        world.run(5)
-        world.crash(0)
-        world.boot(0)
-    published_at = None if after_start is None else world.time + after_start
+@pytest.mark.parametrize(("options", "delivered"), [({}, False), ({"retain": "a"}, True)])
+def test_only_a_retained_value_comes_again_after_a_restart(options, delivered):
+    world, broker = subscriber()
+    assert broker.deliver("c", with_options(**options))
+    world.stop(0)
+    world.boot(0)
     world.subscribe(0)
-    world.run(0.1 if published_at is None else 2)
-    assert world.brokers[0].deliver("c", with_options(**options), published_at) == delivered
+    assert world.brokers[0].deliver("c", with_options(**options)) == delivered
 
 
 def test_backfill_that_understates_its_age_is_not_delivered_again_after_a_restart():
@@ -76,8 +64,8 @@ def test_backfill_that_understates_its_age_is_not_delivered_again_after_a_restar
     world.run(8)
     [stored] = world.brokers[0].store
     # The first event is 8.1 s old, but an age leaves out the time in queues.
-    newer = stored.event._replace(sequence=2, attributes={"n": 2})
-    send_on_link(world, 0, 1, wire.Late(7500, stored.event), wire.Late(6000, newer))
+    newer = stored.event._replace(sequence=2, published=stored.event.published + 0.2, attributes={"n": 2})
+    send_on_link(world, 0, 1, wire.Late(7500, stored.event), wire.Late(7900, newer))
     world.run(1)
     assert world.numbers(1) == [1, 2]
 

@@ -13,7 +13,6 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.link.endpoint import MAX_DATAGRAMS
 from roamcast.node.roaming.buffer import Entry
 from roamcast.node.roaming.session import MAX_RECENT, Phase, Session
-from roamcast.node.types import AGE_ERROR
 from roamcast.node.wire.events import BufferedEvent
 from tests.node.support.roaming_world import APP, DEVICE, broker_of, last_record, published, world_with_device
 
@@ -294,17 +293,22 @@ def test_a_restarted_device_gets_a_new_session(place):
     assert set(map(str, waiting)) <= dropped <= set(map(str, first + waiting))  # the last may not be acknowledged
 
 
-def test_a_restarted_device_refuses_a_late_event_that_may_precede_its_restart():
+def test_a_restarted_device_refuses_only_the_late_events_that_precede_its_restart():
+    def send(sequence, stamp, seems_published_at):
+        event = wire.Event(3, 1, sequence, stamp, 1, {"kind": "a"}, b"")
+        world.sim.brokers[broker_of(world)].sessions.by_device[DEVICE].deliver(event, seems_published_at)
+
     world = world_with_device()
+    send(1, 1000.0, world.clock.now())
+    world.run(1.0)
     world.crash(DEVICE)
     world.start(DEVICE)
     restarted_at = world.clock.now()
     world.run(4.0)
-    for sequence, after_restart in enumerate([AGE_ERROR / 2, AGE_ERROR * 2], 1):
-        event = wire.Event(3, 1, sequence, 0.0, 1, {"kind": "a"}, b"")
-        world.sim.brokers[broker_of(world)].sessions.by_device[DEVICE].deliver(event, restarted_at + after_restart)
+    for sequence, stamp in enumerate([1000.0, 1000.9, 1001.1], 1):
+        send(sequence, stamp, restarted_at + 0.5)
     world.run(1.0)
-    assert [event.sequence for event in world.got(DEVICE)] == [2]
+    assert [event.sequence for event in world.got(DEVICE)] == [1, 3]
 
 
 def test_a_stopping_broker_resets_its_devices():

@@ -272,7 +272,7 @@ def test_late_tree_copy_is_forwarded_but_not_delivered(unfiltered_clients):
 def test_oracle_detects_events_from_before_the_subscription():
     def make(node, epoch, config, env, decode):
         broker = Broker(node, epoch, config, env, decode)
-        broker.clients.was_subscribed = lambda client, attributes, published_at: True
+        broker.clients._has_subscription = lambda client, attributes, published_at: True
         return broker
 
     world = RecoveryWorld(3, "push", make=make, seed=1)

@@ -124,7 +124,13 @@ def test_a_node_on_the_tree_ignores_the_messages_of_shortest_path():
     assert (network.delivered[1], network.modes()) == ([], "tt")
 
 
-def test_an_overtaken_event_that_looks_fresh_is_not_delivered_again_after_a_restart():
+def following(event, n):
+    """Return the publisher's n-th event after this one, at intervals of 0.2 s."""
+    attributes = {"n": n, "kind": 0}
+    return event._replace(sequence=event.sequence + n, published=event.published + 0.2 * n, attributes=attributes)
+
+
+def test_an_overtaken_event_that_looks_fresh_is_delivered_after_a_restart_only_if_it_is_new():
     network = AdaptiveChain(2)
     network.publish(0)
     network.run(0.1)
@@ -132,12 +138,12 @@ def test_an_overtaken_event_that_looks_fresh_is_not_delivered_again_after_a_rest
     network.crash(1)
     network.unlink(0, 1)
     leave_tree(network.boot(1))
-    network.run(0.2)
-    later = stored.event._replace(sequence=stored.event.sequence + 1, attributes={"n": 1, "kind": 0})
+    network.run(0.4)
     header = message_codec.encode(Header(False, (1,)))
-    for event in (later, stored.event):  # an age leaves out the time in the radios' queues, so both have none
+    # An age leaves out the time in the radios' queues, so these have none.
+    for event in (following(stored.event, 2), stored.event, following(stored.event, 1)):
         network.brokers[1].routing.routed_handlers[wire.StrategyEvent]((0, 1), wire.StrategyEvent(header, 0, event))
-    assert network.delivered[1] == [0, 1]
+    assert network.delivered[1] == [0, 2, 1]
 
 
 def test_a_subscription_keeps_its_start_when_its_node_leaves_the_tree():
