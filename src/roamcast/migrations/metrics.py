@@ -48,7 +48,7 @@ REDEFINITIONS = (
     Redefinition(
         21,
         (
-            *("outage_*", "roam_away", "broadcast_share", "node_down"),
+            *("lost_*", "outage_*", "roam_away", "broadcast_share", "node_down"),
             *("bytes_reconcile", "bytes_subscriptions", "messages_reconcile", "messages_subscriptions"),
         ),
     ),
