@@ -89,6 +89,7 @@ nav:
           - concepts/guarantees.md
       - Experiments:
           - concepts/delivery.md
+          - concepts/disruptions.md
           - concepts/worlds.md
           - concepts/radio.md
           - concepts/mobility.md

@@ -15,10 +15,10 @@ MAIN_METRICS = (
     "bytes_per_delivery",
 )
 # These metrics matter whenever hosts go down.
-CHURN_METRICS = ("ratio_all", "availability")
+CHURN_METRICS = ("ratio_all", "latency_all_p95", "availability")
 # A comparison gets these metrics if its settings differ in a key that begins with one of these prefixes.
 METRICS_BY_PREFIX = {
-    ("node.reconcile", "node.preset"): ("normalized_cost", "misrouted_share"),
+    ("node.reconcile", "node.preset"): ("reconciled_median", "reconciliation_bytes", "misrouted_share"),
     ("node.tree", "node.hello_"): ("outage_median",),
     ("node.recovery", "node.backfill", "node.gossip", "node.carry"): ("recovered_in_time", "recovery_share"),
     ("node.handoff", "node.roam_", "workload.roam"): ("roam_away", "roam_first"),

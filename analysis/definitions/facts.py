@@ -45,7 +45,7 @@ class Excluded(NamedTuple):
 
     local_expected: int  # pairs at the publisher's own host
     local_delivered: int
-    node_down: int  # pairs whose subscriber's host was down
+    node_down: int  # of AllPairs, those whose subscriber's host was down
     unrecorded: int  # publications without a record
 
 
@@ -55,6 +55,12 @@ class AllPairs(NamedTuple):
     pairs: int
     delivered: int  # in time
     reachable: float  # within the physical bound; NaN if the radio links are unknown
+
+
+class AllDelays(NamedTuple):
+    """The latencies of AllPairs."""
+
+    latency: np.ndarray | None  # as in Delivered
 
 
 class Gaps(NamedTuple):
@@ -244,7 +250,7 @@ class Protocol(NamedTuple):
 
 
 class Modes(NamedTuple):
-    """How the strategy `adaptive` forwarded events. Times are in host seconds within the measurement window."""
+    """How the strategy `adaptive` forwarded events. Times are in the brokers' seconds within the measurement window."""
 
     broadcast: float
     uptime: float
@@ -266,8 +272,23 @@ class Tree(NamedTuple):
     seeking: np.ndarray  # percentiles 0, 1, .. 100 of the seconds until joined; empty if there are none
 
 
+class Disruptions(NamedTuple):
+    """The episodes in which service was cut."""
+
+    rows: pd.DataFrame  # of the table `disruptions`, in the window and without start-ups
+    deliveries: float  # as in Sent
+
+    def median_wait(self, start: str, end: str) -> float:
+        """Return the median time (s) between two columns, over the rows that have both."""
+        return float((self.rows[end] - self.rows[start]).dropna().median())
+
+    def total(self, column: str) -> float:
+        """Return the sum of a column, or NaN if a value is unknown."""
+        return float(self.rows[column].sum(skipna=False))
+
+
 class Outages(NamedTuple):
-    """Outages whose ends still had a radio path (network/outages.py).
+    """The disruptions that split the tree although a radio path existed, by their `outage_seconds`.
 
     Times are in s, or NaN without outages. `median` and `p95` are also NaN if too many outages were censored.
     """
@@ -277,10 +298,10 @@ class Outages(NamedTuple):
     median: float
     p95: float
     worst: float  # the longest seen, censored or not
-    prompt: float  # share that ended within outages.PROMPT
+    prompt: float  # share that ended within disruptions.PROMPT
     noticed: float  # median from the loss until the first end closed its link
     censored: int  # of `counted`, those that did not end in one tree
-    no_path: int  # not in `counted`: the ends were not connected by radio either
+    no_path: int  # lost links whose parts had no radio path for some time
     returned: int  # not in `counted`: the radio came back before anyone closed the link
 
 

@@ -10,17 +10,20 @@ import difflib
 import math
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
 
 import numpy as np
 
 from roamcast.analysis.definitions.facts import (
     Airtime,
+    AllDelays,
     AllPairs,
     Churn,
     Cost,
     Counters,
     Delivered,
+    Disruptions,
     Energy,
     Exchanges,
     Excluded,
@@ -140,7 +143,9 @@ class Metric:
         return f"lost, {self.label}" if self.section == "Lost" else self.label.rstrip(".")
 
 
-FAMILIES = (*dict.fromkeys(message.family for message in messages().values()), "other")
+# A reconciler's own messages count as subscriptions, since its cost lies mostly in the SUBs and UNSUBs that it causes.
+MERGED_FAMILIES = {"reconcile": "subscriptions"}
+FAMILIES = (*dict.fromkeys(MERGED_FAMILIES.get(one.family, one.family) for one in messages().values()), "other")
 
 
 def _loss_metric(reason: str, description: str) -> Metric:
@@ -177,6 +182,10 @@ def _messages_per_delivery(sent: Sent) -> float:
 
 def _bytes_per_delivery(sent: Sent) -> float:
     return share(sent.bytes, sent.deliveries)
+
+
+def _latency(percent: int, delays: AllDelays) -> float:
+    return percentile(delays.latency, percent)
 
 
 def _level(signals: Signals, percent: int) -> float:
@@ -224,7 +233,7 @@ METRICS: list[Metric] = [
            of(Excluded, lambda f: share(f.local_delivered, f.local_expected)),
            "clients at the publisher's own host, not counted above"),
     Metric("node_down", "Delivery", "not counted: host down", "count", NEITHER,
-           of(Excluded, lambda f: f.node_down), "pairs whose subscriber's host was down"),
+           of(Excluded, lambda f: f.node_down), "the rest of all pairs: the subscriber's host was down"),
     Metric("unrecorded", "Delivery", "not counted: no record", "count", NEITHER,
            of(Excluded, lambda f: f.unrecorded), "publications known only by their sequence numbers", shown="some"),
 
@@ -247,6 +256,31 @@ METRICS: list[Metric] = [
     Metric("return_ratio", "Churn", "ratio after a return", "share", HIGHER,
            of(Returns, lambda f: share(f.first_delivered, f.first_pairs)),
            "of the events published in a host's first second back", shown="known", compared=True),
+    Metric("latency_all_median", "Churn", "latency over all pairs, median", "seconds", LOWER,
+           of(AllDelays, lambda f: percentile(f.latency, 50)), "includes subscribers whose host was down",
+           shown="known", compared=True),
+    *(Metric(f"latency_all_p{percent}", "Churn", f"latency over all pairs, {percent}th perc.", "seconds", LOWER,
+             of(AllDelays, partial(_latency, percent)), "the same time, at this percentile", shown="known",
+             compared=True, plain=True) for percent in (95, 99)),
+
+    Metric("disruptions", "Disruptions", "disruptions", "count", NEITHER, of(Disruptions, lambda f: len(f.rows)),
+           "times a tree link, a client's broker or a host was lost, or the network split", shown="known",
+           compared=True),
+    Metric("disruption_worst", "Disruptions", "longest", "seconds", LOWER,
+           of(Disruptions, lambda f: float(f.rows["seconds"].max())),
+           "from the break until the join, with the time without a radio path", shown="known"),
+    Metric("reconciled_median", "Disruptions", "routes right again, median", "seconds", LOWER,
+           of(Disruptions, lambda f: f.median_wait("joined", "reconciled")),
+           "time from the join until no route was missing", shown="known", compared=True),
+    Metric("cleaned_median", "Disruptions", "stale routes gone, median", "seconds", LOWER,
+           of(Disruptions, lambda f: f.median_wait("joined", "cleaned")),
+           "time from the join until the stale routes were gone too", shown="known", compared=True),
+    Metric("reconciliation_messages", "Disruptions", "reconciliation, messages", "number", LOWER,
+           of(Disruptions, lambda f: share(f.total("reconciliation_messages"), len(f.rows))),
+           "per disruption, with the subscriptions and withdrawals that it caused", shown="known", compared=True),
+    Metric("reconciliation_bytes", "Disruptions", "reconciliation, bytes", "bytes", LOWER,
+           of(Disruptions, lambda f: share(f.total("reconciliation_bytes"), len(f.rows))),
+           "the size of those messages, per disruption", shown="known", compared=True, plain=True),
 
     Metric("latency_mean", "Latency", "mean end-to-end delay", "seconds", LOWER, of(Flows, lambda f: f.delay),
            "time from publication to delivery, for deliveries in time", compared=True),
@@ -306,6 +340,12 @@ METRICS: list[Metric] = [
            "bytes sent per delivery in time to a host other than the publisher's", compared=True),
     *(_family_metric(family, "messages", "number", _messages_per_delivery) for family in FAMILIES),
     *(_family_metric(family, "bytes", "bytes", _bytes_per_delivery) for family in FAMILIES),
+    Metric("messages_reconcile", "Overhead", "messages, reconciliation", "number", LOWER,
+           of(Disruptions, lambda f: share(f.total("reconciliation_messages"), f.deliveries)),
+           "`reconciliation_messages` per delivery; a part of `messages_subscriptions`", shown="never", compared=True),
+    Metric("bytes_reconcile", "Overhead", "bytes, reconciliation", "bytes", LOWER,
+           of(Disruptions, lambda f: share(f.total("reconciliation_bytes"), f.deliveries)),
+           "`reconciliation_bytes` per delivery; a part of `bytes_subscriptions`", shown="never", compared=True),
     Metric("normalized_cost", "Overhead", "normalized cost", "number", LOWER,
            of(Cost, lambda f: f.normalized),
            "subscriptions, reconciliation and misrouted events, with Cugola et al.'s weights", shown="known"),
@@ -360,7 +400,7 @@ METRICS: list[Metric] = [
            "times a roaming client moved from one broker to another", shown="known"),
     Metric("roam_away", "Roaming", "without a broker, median", "seconds", LOWER,
            of(Roaming, lambda f: float(f.attachments["detached_seconds"].dropna().median())),
-           "time detached before each attachment except the first", shown="known"),
+           "time from the loss of a broker until the next attachment, with detection", shown="known"),
     Metric("roam_let_in", "Roaming", "let in, median", "seconds", LOWER,
            of(Roaming, lambda f: float(f.moves["admission_delay"].dropna().median())),
            "time from a move until the former brokers have handed over", shown="known"),
@@ -421,7 +461,7 @@ METRICS: list[Metric] = [
 
     Metric("broadcast_share", "Forwarding", "without the tree", "share", NEITHER,
            of(Modes, lambda f: share(f.broadcast, f.uptime)),
-           "share of the hosts' time; otherwise they used the tree", shown="known"),
+           "share of the brokers' time; otherwise they used the tree", shown="known"),
     Metric("suspensions", "Forwarding", "tree departures", "count", NEITHER, of(Modes, lambda f: f.suspensions),
            "hosts that left the tree during the measured window", shown="some"),
 
@@ -434,26 +474,27 @@ METRICS: list[Metric] = [
            of(Tree, lambda f: percentile(f.seeking, 95)), "the same time, at this percentile", shown="known",
            compared=True, plain=True),
     Metric("outage_count", "Tree", "outages", "count", NEITHER,
-           of(Outages, lambda f: f.counted), "gaps in the tree whose ends another radio path still connected",
+           of(Outages, lambda f: f.counted), "disruptions that split the tree while a radio path joined its parts",
            shown="known", compared=True),
     Metric("outage_departures", "Tree", "outages after departures", "count", NEITHER,
-           of(Outages, lambda f: f.departures), "those that a host left by going down; the others are radio losses",
+           of(Outages, lambda f: f.departures), "those that a host caused by going down",
            shown="some"),
     Metric("outage_noticed", "Tree", "noticed, median", "seconds", LOWER, of(Outages, lambda f: f.noticed),
            "time from the loss until an end closed its link", shown="known", compared=True),
     Metric("outage_median", "Tree", "one tree again, median", "seconds", LOWER, of(Outages, lambda f: f.median),
-           "time from the loss until the ends share a tree", shown="known", compared=True),
+           "time for which the tree was split although a radio path existed", shown="known", compared=True),
     Metric("outage_p95", "Tree", "one tree again, 95th perc.", "seconds", LOWER, of(Outages, lambda f: f.p95),
-           "95th percentile of the time until the ends share a tree", shown="known", compared=True, plain=True),
+           "the same time, at this percentile", shown="known", compared=True, plain=True),
     Metric("outage_worst", "Tree", "one tree again, worst", "seconds", LOWER, of(Outages, lambda f: f.worst),
            "including waits that were cut short", shown="known"),
     Metric("outage_prompt", "Tree", "one tree again within 2 s", "share", HIGHER,
            of(Outages, lambda f: f.prompt), "share of the outages that ended within 2 s", shown="known",
            compared=True, plain=True),
     Metric("outage_cut_short", "Tree", "waits cut short", "count", NEITHER, of(Outages, lambda f: f.censored),
-           "the ends lost their last radio path, or the run ended", shown="some"),
+           "hosts went down or left the tree, or the run ended", shown="some"),
     Metric("outage_disconnected", "Tree", "losses that parted the ends", "count", NEITHER,
-           of(Outages, lambda f: f.no_path), "no other radio path existed; excluded from the waits", shown="some"),
+           of(Outages, lambda f: f.no_path), "no radio path was left for some time, which the waits exclude",
+           shown="some"),
     Metric("outage_returned", "Tree", "losses that went by", "count", NEITHER,
            of(Outages, lambda f: f.returned), "radio contact returned before an end closed the link", shown="some"),
     Metric("merges", "Tree", "merges", "count", NEITHER, of(Tree, lambda f: f.merges),

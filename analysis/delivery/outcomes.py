@@ -43,6 +43,7 @@ if TYPE_CHECKING:
 OUTCOMES = arrow_schema("outcomes")
 BATCH_ROWS = 20_000  # outcomes that are held as Python objects
 _COMPUTED_AT_ONCE = (
+    "disruption",
     "speed",
     "since_change",
     "since_subscriber_start",
@@ -237,6 +238,7 @@ def _to_table(state: NetworkState, rows: list[tuple[object, ...]]) -> pa.Table:
     columns["since_subscriber_start"] = pa.array(history.since_start(hosts, published), from_pandas=True)
     columns["since_publisher_start"] = pa.array(history.since_start(sources, published), from_pandas=True)
     columns["hosts_down"] = pa.array(history.hosts_down(published))
+    columns["disruption"] = pa.nulls(len(rows), pa.string())  # see disruptions/pairs.py
     columns["in_window"] = pa.repeat(True, len(rows))
     return pa.table(columns, schema=OUTCOMES)
 

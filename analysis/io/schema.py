@@ -35,7 +35,7 @@ def _in_window(condition: str) -> Column:
 
 
 def _traffic(control: str) -> tuple[Column, ...]:
-    """Return the columns that count the messages of a repair or a handoff."""
+    """Return the columns that count the messages of a disruption, a repair or a handoff."""
     contents = {
         "control": control,
         "reconciliation": "messages that updated the routing tables",
@@ -59,6 +59,17 @@ def _interval(*ends: Column) -> tuple[Column, ...]:
 
 _I, _J = Column("i", "int64", "", "the host with the lower id"), Column("j", "int64", "", "the other host")
 _LINK = Column("link", "string", "", "the tree link, `low-high.nonce`")
+_DISRUPTION = Column("disruption", "string", "", "its `id` in `disruptions`; null if the network stayed connected")
+_ROUTES = (
+    Column(
+        "reconciled",
+        "double",
+        "s",
+        "when no broker of the joined tree lacked a route any more; null if the new link ended first, off the tree, "
+        "and without complete `routes_changed` records",
+    ),
+    Column("cleaned", "double", "s", "when the routes that were stale at that time were gone too; null likewise"),
+)
 _NAMES = (
     Column(
         "setting",
@@ -180,6 +191,12 @@ TABLES = {
                 "why it was lost; null if delivered in time. Without `subscriber_up`, it is null or `unknown`",
             ),
             Column("detail", "string", "", "the evidence in the records"),
+            Column(
+                "disruption",
+                "string",
+                "",
+                "the `id` of the disruption that parted the two hosts while the event was lost or delayed, or null",
+            ),
             Column("near", "int64", "", "the near host of the hop where the event was lost"),
             Column("far", "int64", "", "the far host of that hop"),
             Column("speed", "double", "m/s", "the subscriber's speed at publication; null if unknown"),
@@ -214,39 +231,69 @@ TABLES = {
         _interval(_I, _J),
     ),
     "tree_links": Table("tree links that both ends held", _interval(_LINK, _I, _J)),
-    "outages": Table(
-        "one row per gap in the tree. A tree link that loses radio contact leaves one gap. A host that goes down "
-        "leaves one between its tree neighbor with the lowest id and each of the others",
+    "disruptions": Table(
+        "one row per episode in which service was cut, whatever followed; see "
+        "[Disruptions](../concepts/disruptions.md). A time is null if that step did not happen",
         (
-            Column("link", "string", "", "the tree link that broke; after a departure, the one that led to `j`"),
-            Column("i", "int64", "", "the end of the gap with the lower id"),
-            Column("j", "int64", "", "the other end"),
-            Column("cause", "string", "", "`radio`, or a host's `crash` or orderly `stop`"),
-            Column("departed", "int64", "", "the host that went down; null for `radio`"),
-            Column("lost", "double", "s", "when radio contact was lost, or the host went down"),
+            Column("id", "string", "", "the name for `roamcast explain`; `disruption-0` is the start-up"),
             Column(
-                "noticed",
-                "double",
-                "s",
-                "when the first end closed its link; null: never, or an end went down before that",
+                "kind",
+                "string",
+                "",
+                "what was lost: a tree `link`, a `client`'s broker, a `host`, or without the tree the last contact "
+                "across a `partition`. In a `startup`, hosts have yet to join for the first time",
             ),
             Column(
-                "seconds",
+                "cause",
+                "string",
+                "",
+                "`radio` contact ended, an end `closed` a link that had contact, a planned `exchange`, a host's "
+                "`crash` or orderly `stop`, `broker_down` for its client, or `start`",
+            ),
+            Column(
+                "outcome",
+                "string",
+                "",
+                "`repair`, `merge` after an election, `exchange`, `handoff`, `return` to the same broker, `restart`, "
+                "`formed` after a start-up, `contact` came back, `left_tree`, `host_down` for the last broker or the "
+                "client that was cut off, or still `open`",
+            ),
+            Column("host", "int64", "", "the end in the smaller part, the client, or the host that went down"),
+            Column("peer", "int64", "", "the other end of the lost link"),
+            Column("cut_off", "list<int64>", "", "the hosts that the break cut off from the largest part"),
+            Column("links", "list<string>", "", "the lost tree links, as in `tree_links`"),
+            Column("new_links", "list<string>", "", "the tree links that joined the parts"),
+            Column("new_host", "int64", "", "of the link that ended the episode, the end that had been cut off"),
+            Column("new_peer", "int64", "", "its other end"),
+            Column("broke", "double", "s", "when service was cut"),
+            Column("noticed", "double", "s", "when the first node recorded the loss"),
+            Column("bypassed", "double", "s", "when the parts that a fallen host had connected were joined again"),
+            Column("joined", "double", "s", "when all that was cut off had a link again"),
+            *_ROUTES,
+            Column("resumed", "double", "s", "the first delivery between the joined parts, within one deadline"),
+            Column("seconds", "double", "s", "from `broke` until `joined`, `host_down` or the run's end"),
+            Column("no_path_seconds", "double", "s", "the part without any radio path; null if the links are unknown"),
+            Column("protocol_seconds", "double", "s", "the rest, in which a protocol could have joined the parts"),
+            Column(
+                "outage_seconds",
                 "double",
                 "s",
-                "time from the loss until the ends were in one tree again, or the wait ended for another reason; "
-                "null if no radio path was left",
+                "the part of that in which the tree of the running brokers was split; null if there was none, and for "
+                "the outcomes `contact` and `exchange`",
             ),
-            Column("outcome", "string", "", "how the outage ended, as counted by the `outage_...` metrics"),
-            _in_window("`lost` is in"),
+            Column("lost_pairs", "int64", "", "its `outcomes` that missed the deadline, also at hosts that were down"),
+            Column("lost_expected_pairs", "int64", "", "those of them that count in the delivery ratio"),
+            Column("delayed_pairs", "int64", "", "its `outcomes` that met the deadline"),
+            *_traffic("messages that tested the old links, and found and opened the new ones"),
+            _in_window("it has pairs, or overlaps"),
         ),
     ),
     "repairs": Table(
         "one row per repair, in which a host lost its parent and joined a tree again. "
-        "[Repairs and their cost](../concepts/delivery.md#repairs-and-their-cost) says which messages count. To find "
-        "the `outages` of the same event, join on `lost`, since a departure breaks several links at once",
+        "[Disruptions](../concepts/disruptions.md#messages-and-bytes) says which messages count",
         (
             Column("id", "string", "", "the name for `roamcast explain`, such as `repair-3`; null outside the window"),
+            _DISRUPTION,
             Column("node", "int64", "", "the host that lost its parent"),
             Column("old_parent", "int64", "", "that parent; null for a search after an interrupted merge"),
             Column("link", "string", "", "the lost link, as in `tree_links`; null likewise"),
@@ -261,6 +308,7 @@ TABLES = {
             Column("lost", "double", "s", "when the link broke; null if no record shows that"),
             Column("noticed", "double", "s", "when the host began to seek a parent"),
             Column("joined", "double", "s", "when it had one again"),
+            *_ROUTES,
             Column("seconds", "double", "s", "the duration, from `lost` or else `noticed` until `joined`"),
             *_traffic("messages that tested the old link, and found and opened the new one"),
             _in_window("`noticed` is in"),
@@ -270,14 +318,17 @@ TABLES = {
         "one row per move of a roaming client from one broker to another. Its messages count as in `repairs`",
         (
             Column("id", "string", "", "the name for `roamcast explain`, such as `handoff-3`; null outside the window"),
+            _DISRUPTION,
             Column("device", "int64", "", "the client's host"),
             Column("old_broker", "int64", "", "the broker that it left"),
             Column("new_broker", "int64", "", "the broker that it attached to"),
             Column("cause", "string", "", "why it left: the `reason` of its record `device_detached`, or null"),
             Column("lost", "double", "s", "when its link to the old broker broke; null if no record shows that"),
             Column("noticed", "double", "s", "when it gave up the old broker"),
-            Column("attached", "double", "s", "when it attached to the new broker; `at` in `moves`"),
+            Column("attached", "double", "s", "when it attached to the new broker"),
+            Column("speed", "double", "m/s", "its speed at that time; null if unknown"),
             Column("served", "double", "s", "when the handoff finished; null if the client left first"),
+            Column("first_event", "double", "s", "when it got an event of another host there; null if none arrived"),
             Column("seconds", "double", "s", "the duration, from `lost` or else `noticed` until `served`"),
             Column("timed_out", "bool", "", "a former broker did not hand over in time"),
             Column("fetched_events", "int64", "", "events from former brokers"),
@@ -298,23 +349,6 @@ TABLES = {
             Column("z", "double", "m", "the height; null in two dimensions"),
             Column("speed", "double", "m/s", "the host's speed; null if unknown"),
             _in_window("`t` is in"),
-        ),
-    ),
-    "moves": Table(
-        "one row per attachment of a roaming client; only in runs with roaming clients",
-        (
-            Column("device", "int64", "", "the client's host"),
-            Column("broker", "int64", "", "the broker that it attached to"),
-            Column("at", "double", "s", "time of the attachment"),
-            Column("moved", "bool", "", "the client came from another broker"),
-            Column("detached_seconds", "double", "s", "time since it was last attached; null for the first attachment"),
-            Column("speed", "double", "m/s", "the client's speed at that time; null if unknown"),
-            Column("admission_delay", "double", "s", "time until the handoff finished; null if the client left first"),
-            Column("timed_out", "bool", "", "a former broker did not hand over in time"),
-            Column("first", "double", "s", "time until the first event of another host; null if none arrived"),
-            Column("fetched", "int64", "", "events from former brokers"),
-            Column("duplicates", "int64", "", "events that arrived more than once"),
-            _in_window("`at` is in"),
         ),
     ),
     "misordered": Table(
@@ -398,7 +432,7 @@ def arrow_schema(table: str) -> pa.Schema:
 
 
 def _arrow_type(name: str) -> pa.DataType:
-    return pa.list_(pa.string()) if name == "list<string>" else pa.type_for_alias(name)
+    return pa.list_(pa.type_for_alias(name[5:-1])) if name.startswith("list<") else pa.type_for_alias(name)
 
 
 @cache

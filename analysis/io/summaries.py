@@ -34,6 +34,8 @@ _STATE_KINDS = (
     "radio_time",
     "battery_empty",
     "unheard",
+    "neighbor_down",
+    "routes_changed",
     "link_gained",
     "link_lost",
     "link_activated",

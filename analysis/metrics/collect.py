@@ -8,13 +8,13 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcast.analysis.definitions import facts, registry
 from roamcast.analysis.io.ingest import to_frame
-from roamcast.analysis.metrics import aggregate, energy, overhead, recovery, returns
-from roamcast.analysis.network import modes, outages, roaming, tree, uptime
+from roamcast.analysis.metrics import aggregate, disruptions, energy, overhead, recovery, returns
+from roamcast.analysis.network import modes, roaming, tree, uptime
 from roamcast.analysis.network.timeline import within
 
 if TYPE_CHECKING:
@@ -35,6 +35,7 @@ class Measurements(NamedTuple):
     node: Mapping[str, Any]  # this and the next: the scenario's tables
     radio: Mapping[str, Any]
     hosts: int
+    clients: Collection[int]  # the hosts that roam, and run no broker
     host_seconds: float  # the uptime of the hosts with records, within the window
     records: Tables  # of the kinds in summaries.KEPT
     uptime: pd.DataFrame  # this and the next: intervals.build_intervals
@@ -69,6 +70,7 @@ def _measurements(result: RunResult) -> Measurements:
         node=run.scenario.get("node", {}),
         radio=run.scenario.get("radio", {}),
         hosts=len({*run.hosts, *result.uptime["node"]}),
+        clients={*run.roaming, *result.ingest.tables["device_attached"]["node"]},
         host_seconds=_host_seconds(result),
         records=result.ingest.tables,
         uptime=result.uptime,
@@ -95,6 +97,7 @@ def _delivery(measured: Measurements) -> Iterator[object]:
     radio_known = measured.config.radio_known
     yield aggregate.delivery_facts(aggregate.class_totals(measured.classes, "counted"), radio_known)
     yield aggregate.all_pairs(measured.classes, radio_known)
+    yield facts.AllDelays(facts.percentiles(measured.arrivals["latency"].drop_null().to_numpy()))
     yield facts.Gaps(len(measured.records["gap"]))
     yield measured.flows
     yield returns.return_facts(measured.arrivals, measured.uptime, measured.config.window)
@@ -116,7 +119,8 @@ def _overhead(measured: Measurements) -> Iterator[object]:
 
     sent = total(by_type)._replace(control=traffic["control_datagrams_sent"])
     yield sent
-    yield facts.Families({family: total(by_type[by_type["family"] == family]) for family in registry.FAMILIES})
+    families = by_type["family"].replace(registry.MERGED_FAMILIES)
+    yield facts.Families({family: total(by_type[families == family]) for family in registry.FAMILIES})
     yield facts.Cost(
         normalized=overhead.cost(by_type, config.treeless),
         lost_links=tree.link_changes(measured.records, config.window).broken,
@@ -146,7 +150,8 @@ def _network(measured: Measurements) -> Iterator[object]:
     if config.treeless:
         return
     if measured.node.get("strategy") == "adaptive":
-        yield modes.mode_facts(records, measured.uptime, config.window)
+        brokers = measured.uptime[~measured.uptime["node"].isin(measured.clients)]
+        yield modes.mode_facts(records, brokers, config.window)
     if measured.node.get("tree") != "colored":  # which records no repairs
         repairs = tree.repairs(records, config.window)
         links = tree.link_changes(records, config.window)
@@ -167,13 +172,11 @@ FACTS = (_delivery, _overhead, _network, _records)
 
 
 def _losses(result: RunResult) -> Iterator[object]:
-    local, down, local_down = (
-        aggregate.class_totals(result.breakdown.classes, name) for name in ("local", "node_down", "local_down")
-    )
+    local, down = (aggregate.class_totals(result.breakdown.classes, name) for name in ("local", "node_down"))
     yield facts.Excluded(
         local_expected=local["expected"],
         local_delivered=local["delivered"],
-        node_down=down["expected"] + local_down["expected"],
+        node_down=down["expected"] - down["undecided"],
         unrecorded=int(result.unrecorded["missing"].sum()),
     )
     yield facts.Lost(result.breakdown.reasons.groupby("reason")["expected"].sum().to_dict())
@@ -181,8 +184,11 @@ def _losses(result: RunResult) -> Iterator[object]:
 
 def _connectivity(result: RunResult) -> Iterator[object]:
     run = result.run
+    rows = result.disruptions
+    rows = rows[rows["in_window"] & (rows["kind"] != "startup")]
+    yield facts.Disruptions(rows, result.totals["remote"])
     if run.radio_known and not run.treeless and not result.outsiders.brokers:
-        yield outages.outage_facts(within(result.outages, run.window, "lost"))
+        yield disruptions.outage_facts(rows)
         shape = within(result.shape, run.window)
         yield facts.Shape(shape["radio_pairs"].to_numpy(), shape["tree_pairs"].to_numpy())
 

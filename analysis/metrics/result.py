@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Mapping
 from dataclasses import dataclass
+from typing import Any
 
 import numpy as np
 import pandas as pd
@@ -38,7 +40,6 @@ class RunResult:
     contacts: pd.DataFrame
     tree_links: pd.DataFrame
     tree_ends: pd.DataFrame
-    departures: dict[tuple[int, float], str]  # uptime.departures, of the brokers
     truncated: pd.DataFrame  # uptime.truncated_incarnations
     outsiders: Outsiders
     moves: pd.DataFrame | None  # roaming.moves; None without roaming clients
@@ -50,7 +51,10 @@ class RunResult:
     links: tree.LinkChanges
     repairs: pd.DataFrame  # tree.repairs
     seeking_times: np.ndarray  # s
-    outages: pd.DataFrame  # outages.find_outages
+
+    # Disruptions
+    disruptions: pd.DataFrame  # disruptions.table.build_table, with the traffic
+    activities: Mapping[Any, Any]  # sequences.activities.find_activities, of the whole run
 
     # Delivery
     breakdown: Breakdown

@@ -112,9 +112,17 @@ def as_links(attachments: pd.DataFrame) -> pd.DataFrame:
 
 
 def moves(
-    movement: Movement | None, tables: Tables, attachments: pd.DataFrame, arrivals: Mapping[int, tuple[float, int]]
+    movement: Movement | None,
+    tables: Tables,
+    attachments: pd.DataFrame,
+    arrivals: Mapping[int, tuple[float, int]],
+    disruptions: pd.DataFrame,
 ) -> pd.DataFrame:
-    """Return the table `moves`, with one row per attachment. `arrivals` is `EventTotals.attachments`."""
+    """Return a row for each attachment, with the columns listed below. `arrivals` is `EventTotals.attachments`.
+
+    `detached_seconds` is the length of the disruption that it ended. `admission_delay` and `first`, the first event of
+    another host, count from `at`. All are in s, and NaN for what did not happen.
+    """
     arrived = pd.DataFrame(list(arrivals.values()), list(arrivals), ["first", "duplicates"], float)
     frame = attachments.join(arrived.replace(math.inf, math.nan)).rename(columns={"up": "at"})
     frame["first"] -= frame["at"]
@@ -127,6 +135,9 @@ def moves(
     )
     same_incarnation = frame["device"].eq(frame["device"].shift()) & frame["detached_seconds"].notna()
     frame["moved"] = same_incarnation & frame["broker"].ne(frame["broker"].shift())
+    absences = disruptions[disruptions["kind"] == "client"]
+    away = {(host, joined): seconds for host, joined, seconds in iter_rows(absences, "host", "joined", "seconds")}
+    frame["detached_seconds"] = [away.get(key, math.nan) for key in iter_rows(frame, "device", "at")]
 
     # Turns restart in each incarnation of a device, so the time must match as well.
     admitted = tables["device_admitted"].rename(columns={"node": "device", "seconds": "admission_delay"})

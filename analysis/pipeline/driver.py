@@ -23,10 +23,6 @@ from roamcast.analysis.network import uptime
 from roamcast.analysis.network.timeline import mark_times
 from roamcast.analysis.pipeline import stages
 from roamcast.analysis.report.text import Summary
-from roamcast.analysis.sequences.diagram import Activities, find_activities
-from roamcast.analysis.sequences.replacements import History, all_replacements
-from roamcast.analysis.sequences.tables import replacement_tables
-from roamcast.util.garbage_collection import paused_gc
 
 
 def analyse_run(
@@ -78,15 +74,9 @@ def commit_result(
     run = result.run
     tables = result.tables
     summary = _summary(result)
-    # A partition would count as an instant repair in a plain mean.
-    seconds = result.outages["seconds"].mask(result.outages["outcome"] == "no_path")
-    tables.write("outages", mark_times(result.outages.assign(seconds=seconds), run.window, "lost"))
     tables.write("messages", result.sent)
-    if result.moves is not None:
-        tables.write("moves", mark_times(result.moves, run.window, "at"))
     if result.order is not None:
         tables.write("misordered", mark_times(result.order.violations, run.window))
-    activities = _write_replacements(result)
     tables.write("warnings", pa.Table.from_pylist(summary["diagnostics"], arrow_schema("warnings")))
     marker = {
         "path": str(run.path.resolve()) if keep_records else None,
@@ -108,23 +98,12 @@ def commit_result(
     if report:
         from roamcast.analysis.report import html  # slow to import
 
-        write_atomic(tables.report_path(run), html.render(result, activities))
+        write_atomic(tables.report_path(run), html.render(result, result.activities))
     if tables.owns(run):
         write_atomic(run.path / warehouse.SUMMARY_FILE, json.dumps(summary, indent=1) + "\n")
     if not keep_records:
         tables.drop_records()
     tables.commit(**marker)
-
-
-@paused_gc()
-def _write_replacements(result: RunResult) -> Activities:
-    """Write the tables `repairs` and `handoffs`, which need `outages` and `moves`. The report reuses the result."""
-    history = History(result.run, result.tables, result.run.window)
-    replacements = [*all_replacements(history, "repair"), *all_replacements(history, "handoff")]
-    activities = find_activities(history, replacements)
-    for name, rows in replacement_tables(history, activities, result.departures).items():
-        result.tables.write(name, rows)
-    return activities
 
 
 def _summary(result: RunResult) -> dict[str, Any]:

@@ -25,20 +25,30 @@ from roamcast.analysis.delivery import ordering, unrecorded
 from roamcast.analysis.delivery.event import EVENT_FIELDS, event_columns
 from roamcast.analysis.delivery.outcomes import EventTotals, evaluate_events
 from roamcast.analysis.delivery.state import NetworkState, build_state
+from roamcast.analysis.disruptions import routes
+from roamcast.analysis.disruptions.history import run_episodes
+from roamcast.analysis.disruptions.pairs import assign_pairs
+from roamcast.analysis.disruptions.replay import Episode
+from roamcast.analysis.disruptions.table import build_table, watch_routes
 from roamcast.analysis.io.filesystem import AnyPath, local_copy
 from roamcast.analysis.io.ingest import RecordSummary
 from roamcast.analysis.io.run import Run, with_end
+from roamcast.analysis.io.schema import arrow_schema
 from roamcast.analysis.io.warehouse import RunTables, read_batches
 from roamcast.analysis.metrics import aggregate, energy, overhead, recovery
 from roamcast.analysis.metrics.collect import run_metrics
 from roamcast.analysis.metrics.result import RunResult
 from roamcast.analysis.metrics.window import SUMMED_KINDS, WindowSums
-from roamcast.analysis.network import modes, outages, positions, roaming, tree, uptime
+from roamcast.analysis.network import modes, positions, roaming, tree, uptime
 from roamcast.analysis.network.intervals import Intervals, build_intervals
 from roamcast.analysis.network.outsiders import Outsiders, outsiders
 from roamcast.analysis.network.timeline import mark_intervals, mark_times
 from roamcast.analysis.quality.checks import check_run
+from roamcast.analysis.sequences.activities import Activities, find_activities
+from roamcast.analysis.sequences.replacements import History
+from roamcast.analysis.sequences.tables import write_tables
 from roamcast.analysis.stabilization import recovery_time
+from roamcast.util.garbage_collection import paused_gc
 
 BUCKET_RECORDS = 200_000  # evaluated together, as Python objects
 
@@ -58,6 +68,7 @@ class Network(NamedTuple):
     audit: recovery_time.Audit
     movement: mobility.Movement | None
     state: NetworkState
+    disruptions: list[Episode]
 
 
 class BucketResult(NamedTuple):
@@ -65,6 +76,7 @@ class BucketResult(NamedTuple):
 
     totals: EventTotals
     counts: dict[str, pa.Table]
+    disrupted: np.ndarray  # the counts of `assign_pairs`
 
 
 def build_network(run: Run, ingest: RecordSummary, tables: RunTables) -> Network:
@@ -95,9 +107,11 @@ def build_network(run: Run, ingest: RecordSummary, tables: RunTables) -> Network
     else:
         places = positions.recorded_positions(records["position"])
     tables.write("positions", mark_times(places, run.window))
+    episodes = run_episodes(run, records, spans, attachments, {*run.roaming, *devices}, outside)
     return Network(
-        run, ingest, spans, truncated, end, host_count, non_brokers, attachments, outside, audit, movement, state
-    )
+        run, ingest, spans, truncated, end, host_count, non_brokers, attachments, outside, audit, movement, state,
+        episodes,
+    )  # fmt: skip
 
 
 def count_buckets(ingest: RecordSummary, bucket_records: int = BUCKET_RECORDS) -> int:
@@ -122,8 +136,9 @@ def evaluate_bucket(
 ) -> BucketResult:
     """Evaluate a bucket's events from all their records, given with their kinds. Write a file of `outcomes`."""
     results = evaluate_events(network.state, records)
-    tables.write("outcomes", results.outcomes, part=bucket)
-    return BucketResult(results.totals, aggregate.partial_counts(results.outcomes, network.run.window))
+    outcomes, disrupted = assign_pairs(results.outcomes, network.disruptions, network.run, network.host_count)
+    tables.write("outcomes", outcomes, part=bucket)
+    return BucketResult(results.totals, aggregate.partial_counts(outcomes, network.run.window), disrupted)
 
 
 def build_result(
@@ -140,19 +155,14 @@ def build_result(
     broker_uptime = spans.uptime[~spans.uptime["node"].isin(network.non_brokers)]
     broker_contacts = spans.contacts[~spans.contacts[["i", "j"]].isin(network.non_brokers).any(axis=1)]
     episodes = recovery_time.evaluate_faults(run, records["corrupted"], network.audit, list(totals.error_times))
-    order = moves = None
+    order = None
     if run.order is not None:
         history = {kind: tables.read(kind, ordering.FIELDS) for kind in ordering.KINDS}
         order = ordering.check(run.order, ordering.steps(history))
-    if network.attachments is not None:
-        moves = roaming.moves(network.movement, records, network.attachments, totals.attachments)
     host_energy = energy.by_host(run.scenario.get("radio", {}), records, run.window)
     tables.write("energy", host_energy)
     suspended = modes.suspensions(records, spans.uptime)
-    departures = uptime.departures(broker_uptime, records["node_stopped"], run.ended)
-    tree_outages = outages.find_outages(
-        spans.tree_links, broker_contacts, broker_uptime, network.end, departures, records["link_lost"]
-    )
+    disruptions, moves, activities = _disruptions(network, buckets, totals, suspended, tables)
     result = RunResult(
         run=run,
         tables=tables,
@@ -165,13 +175,13 @@ def build_result(
         sent=overhead.by_type(sums, totals.counts["misrouted"]),
         repairs=tree.repairs(records, run.window),
         seeking_times=tree.seeking_times(records, run.window),
-        outages=outages.censor_at_suspensions(tree_outages, suspended),
+        disruptions=disruptions,
+        activities=activities,
         links=tree.link_changes(records, run.window),
         shape=tree.sample_shape(
             broker_uptime, broker_contacts, spans.tree_links, run.ended, network.host_count, suspended
         ),
         uptime=spans.uptime,
-        departures=departures,
         contacts=spans.contacts,
         tree_links=spans.tree_links,
         tree_ends=spans.tree_ends,
@@ -191,6 +201,30 @@ def build_result(
     result.numbers = run_metrics(result)
     result.diagnostics = check_run(result)
     return result
+
+
+@paused_gc()
+def _disruptions(
+    network: Network, buckets: Sequence[BucketResult], totals: EventTotals, suspended: pd.DataFrame, tables: RunTables
+) -> tuple[pd.DataFrame, pd.DataFrame | None, Activities]:
+    """Write `disruptions`, `repairs` and `handoffs`. Return the first, `roaming.moves`, and what the report reuses."""
+    run, ingest, spans = network.run, network.ingest, network.intervals
+    records = ingest.tables
+    watches = watch_routes(network.disruptions, records, modes.BroadcastTimes(suspended))
+    lacks_records = ingest.malformed or ingest.counts.keys() & {"records_lost", "records_thinned"}
+    if not lacks_records and not network.outsiders.brokers:
+        routes.answer(watches.values(), records["routes_changed"], spans.tree_links, spans.uptime)
+    counts = np.sum([bucket.disrupted for bucket in buckets], axis=0)
+    disruptions = build_table(run, network.disruptions, watches, counts, records, tables)
+    moves = None
+    if network.attachments is not None:
+        moves = roaming.moves(network.movement, records, network.attachments, totals.attachments, disruptions)
+
+    tables.write("disruptions", disruptions.reindex(columns=arrow_schema("disruptions").names))  # for History
+    history = History(run, tables, run.window)
+    activities = find_activities(history, history.replacements)
+    by_link = {gap.link.id: watch for gap, watch in watches.items() if gap.link and gap.link.id}
+    return write_tables(history, activities, disruptions, by_link, moves), moves, activities
 
 
 def _sum_window(run: Run, ingest: RecordSummary, tables: RunTables) -> WindowSums:

@@ -1,6 +1,6 @@
 """Computes the main metrics of a simulation from records in memory, for `roamcast run --measure`.
 
-The kernels are those of the full analysis. Loss causes, outages, moves, ordering and stabilization are skipped.
+The kernels are those of the full analysis. Loss causes, disruptions, ordering and stabilization are skipped.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 import pandas as pd
 import pyarrow as pa
 
-from roamcast.analysis.definitions.facts import LatencyParts, Modes, Repairs, Tree
+from roamcast.analysis.definitions.facts import Disruptions, LatencyParts, Modes, Repairs, Tree
 from roamcast.analysis.definitions.registry import RECORD_KINDS, compute_metrics
 from roamcast.analysis.delivery.event import EVENT_FIELDS, Records
 from roamcast.analysis.delivery.outcomes import EventResults, evaluate_grouped
@@ -147,6 +147,7 @@ class MetricsCollector:
             node=dict(scenario.node),
             radio=dict(scenario.radio),
             hosts=len(scenario.names),
+            clients=scenario.workload.roam,
             host_seconds=total_uptime(self._intervals.uptime, *window),
             records=self._tables,
             uptime=self._intervals.uptime,
@@ -164,4 +165,4 @@ class MetricsCollector:
         pairs = outcomes.select(["in_time", "local", "node_down", "published", "bound", "delivered"]).to_pandas()
         timely = pairs[pairs["in_time"] & ~pairs["local"] & ~pairs["node_down"]]
         parts = LatencyParts(timely["bound"] - timely["published"], timely["delivered"] - timely["bound"])
-        return compute_metrics(*collect_facts(measured), parts, unknown=(Modes, Repairs, Tree))
+        return compute_metrics(*collect_facts(measured), parts, unknown=(Disruptions, Modes, Repairs, Tree))

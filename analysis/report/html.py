@@ -12,8 +12,8 @@ from roamcast.analysis.definitions.facts import Sent, share
 from roamcast.analysis.definitions.registry import METRICS, compute_metrics
 from roamcast.analysis.metrics import flows, overhead, recovery
 from roamcast.analysis.metrics.aggregate import delivery_facts
+from roamcast.analysis.metrics.survival import survival
 from roamcast.analysis.network import access_points, roaming
-from roamcast.analysis.network.outages import REPAIRABLE, survival
 from roamcast.analysis.network.timeline import within
 from roamcast.analysis.report import charts, flow_table, run_details
 from roamcast.analysis.report.channel import channel_series
@@ -30,7 +30,7 @@ from roamcast.node.schema import record_values
 if TYPE_CHECKING:
     from roamcast.analysis.io.run import Run
     from roamcast.analysis.metrics.result import RunResult
-    from roamcast.analysis.sequences.diagram import Activities
+    from roamcast.analysis.sequences.activities import Activities
 
 MAX_ROWS = 200  # The report lists this many gap notices, links, changes of access point, and hosts by energy.
 MAX_DETAILS = 10  # The report lists this many details of each loss cause.
@@ -147,11 +147,10 @@ def _draw_charts(
         drawn["shape"] = charts.fragments(result.shape, run.radio_known)
     if len(result.seeking_times):
         drawn["seeking"] = charts.seeking_times(result.seeking_times)
-    outages = within(result.outages, run.window, "lost")
-    outages = outages[outages["outcome"].isin(REPAIRABLE)].sort_values("seconds")
+    outages = result.disruptions.query("in_window").dropna(subset="outage_seconds").sort_values("outage_seconds")
     if len(outages):
-        durations = outages["seconds"].to_numpy(float)
-        drawn["outages"] = charts.outages(durations, survival(durations, (outages["outcome"] == "joined").to_numpy()))
+        durations = outages["outage_seconds"].to_numpy(float)
+        drawn["outages"] = charts.outages(durations, survival(durations, outages["reunited"].to_numpy()))
     return drawn
 
 

@@ -30,7 +30,7 @@ from roamcast.mobility.io.trace import MOVEMENTS
 if TYPE_CHECKING:
     from roamcast.analysis.io.run import Run
     from roamcast.analysis.metrics.result import RunResult
-    from roamcast.analysis.sequences.diagram import Activities
+    from roamcast.analysis.sequences.activities import Activities
 
 MAX_INTERVALS = 300_000  # per layer
 MAX_WAYPOINTS = 1_000_000

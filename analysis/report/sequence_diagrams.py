@@ -13,7 +13,8 @@ from typing import TYPE_CHECKING, Any
 from roamcast.analysis.report import sequence_text
 from roamcast.analysis.report.event_traces import TICK
 from roamcast.analysis.report.trace_text import Names
-from roamcast.analysis.sequences.diagram import Activities, Arrow, Diagram, build_diagrams
+from roamcast.analysis.sequences.activities import Activities
+from roamcast.analysis.sequences.diagram import Arrow, Diagram, build_diagrams
 from roamcast.analysis.sequences.notes import Note
 from roamcast.analysis.sequences.replacements import KINDS, History, Replacement, find_replacements
 from roamcast.analysis.tracing.sample import even_order

@@ -5,12 +5,14 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from operator import itemgetter
+from typing import TYPE_CHECKING, Any
 
 from roamcast import validity
 from roamcast.analysis.comparison.confidence import Estimate, estimate
 from roamcast.analysis.definitions.reasons import WITHOUT_RADIO
 from roamcast.analysis.definitions.registry import BUILTIN_METRICS, FORMS, METRICS, SAFETY, Metric, with_counters
+from roamcast.analysis.disruptions.text import describe
 from roamcast.analysis.io.catalog import flatten
 from roamcast.analysis.report.setup_labels import setup_labels
 from roamcast.diagnostics import Diagnostic
@@ -30,7 +32,10 @@ HEADLINE = {
 # These rows are added where they are not zero.
 OCCASIONAL = ("delivered_late", "broadcast_share", "repairs", "roam_moves")
 # If hosts went down, the table starts with these rows.
-CHURN_HEADLINE = ("host_churn", "link_churn", "return_wait_median", "return_ratio", "ratio", "ratio_all")
+CHURN_HEADLINE = (
+    *("host_churn", "link_churn", "return_wait_median", "return_ratio", "latency_all_p95"),
+    *("ratio", "ratio_all"),
+)
 MAX_LOSS_ROWS = 3
 MAX_BRIEF_FLOWS = 5  # The brief table leaves a longer list of flows to the full one.
 OBSERVED_BOUND = "observed bound"
@@ -52,10 +57,12 @@ class Summary(Mapping[str, float]):
         invalid: Sequence[str] = (),
         setup: Sequence[str] = (),
         flows: Sequence[Sequence[str]] = (),
+        disruption: str = "",
     ) -> None:
         self.title = title
         self.setup = list(setup)  # protocol, payload and churn
         self.flows = flows  # `flow_table.cells` of a single run with workload.flows
+        self.disruption = disruption  # `costliest_disruption` of a single run
         self.notes = list(map(str, diagnostics))
         self.reports = list(reports)
         self.diagnostics = list(diagnostics)
@@ -76,6 +83,7 @@ class Summary(Mapping[str, float]):
             seeds=[run.seed],
             invalid=run.invalid_because,
             setup=setup,
+            disruption=costliest_disruption(result.disruptions.to_dict("records"), run.hosts),
         )
 
     def __getitem__(self, key: str) -> float:
@@ -197,6 +205,7 @@ class Summary(Mapping[str, float]):
         has_few_flows = len(self.flows[1:]) <= MAX_BRIEF_FLOWS
         if self.flows and (has_few_flows or not brief):
             lines += _under_heading("By flow", align(self.flows))
+        lines += _under_heading("Costliest", self.disruption.splitlines())
         lines += _under_heading("Routing", self.routing)
         lines.append(f"{'Verdict':<12} {SAFETY_HOLDS if self.correct else SAFETY_VIOLATED}")
         if misordered := [n["misordered"] for n in self.numbers if not math.isnan(n.get("misordered", math.nan))]:
@@ -216,6 +225,23 @@ def align(rows: Sequence[Sequence[str]], gap: str = "  ") -> list[str]:
     """Return a line for each row of cells. The first column is flush left, and the others are flush right."""
     first, *others = (max(map(len, column)) for column in zip(*rows, strict=True))
     return [gap.join([label.ljust(first), *map(str.rjust, cells, others)]).rstrip() for label, *cells in rows]
+
+
+def costliest_disruption(rows: Sequence[Mapping[str, Any]], names: Mapping[int, str]) -> str:
+    """Return two lines on the row of `disruptions` that lost, or else delayed, the most pairs. Empty if none did."""
+    row = max(rows, key=itemgetter("lost_pairs", "delayed_pairs"), default=None)
+    if row is None or not row["lost_pairs"] + row["delayed_pairs"]:
+        return ""
+    duration = format_seconds(row["seconds"])
+    if (row["no_path_seconds"] or 0) > 0:
+        duration += f" ({format_seconds(row['no_path_seconds'])} without a radio path)"
+    lost = f"{row['lost_pairs']:,} lost"
+    if down := row["lost_pairs"] - row["lost_expected_pairs"]:
+        lost += f" ({down:,} at hosts that were down)"
+    return (
+        f"{row['id']}: {describe(row, names)} at {row['broke']:.1f} s, for {duration}\n"
+        f"pairs: {lost}, {row['delayed_pairs']:,} delayed"
+    )
 
 
 def has_observed_bound(diagnostics: Sequence[Diagnostic]) -> bool:

@@ -1,4 +1,4 @@
-"""Selects the messages that belong to one repair or handoff.
+"""Selects the messages that belong to one replacement of a link.
 
 Most of them name the lost link, a request or the client. Routing updates and backfill name no cause, so they count if
 they promptly follow a record or a message that belongs to it. The updates of simultaneous changes at one host may
@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import math
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 
 from roamcast.analysis.sequences.messages import Message
 from roamcast.analysis.sequences.notes import ADD, ANY_UPDATE, REMOVE, Note
@@ -41,10 +41,13 @@ _SOLICITATION = {"SOLICIT", "AVAILABLE"}
 _ATTACHMENT = {"ATTACH", "ATTACHED", "WANT", "DENIED", "MOVE_IN", "READY", "SETTLED"}
 _TRANSFER = {"STOP", "HANDED", "FETCH"}
 _CLIENT_EVENTS = {"HAND_OUT", "PUBLISH"}
-TYPES = {
-    "repair": _ROUTING_UPDATES | _BACKFILL | _LINK_TESTS | _REQUESTS | _REPLIES | _RECONCILIATION,
-    "handoff": _ROUTING_UPDATES | _BACKFILL | _DEPARTURE | _SOLICITATION | _ATTACHMENT | _TRANSFER | _CLIENT_EVENTS,
-}
+_TREE_TYPES = _ROUTING_UPDATES | _BACKFILL | _LINK_TESTS | _REQUESTS | _REPLIES | _RECONCILIATION
+_CLIENT_TYPES = _ROUTING_UPDATES | _BACKFILL | _DEPARTURE | _SOLICITATION | _ATTACHMENT | _TRANSFER | _CLIENT_EVENTS
+
+
+def types_of(replacement: Replacement) -> set[str]:
+    """Return the types of the messages that can belong to it."""
+    return _CLIENT_TYPES if replacement.is_client else _TREE_TYPES
 
 
 def purpose(message: Message) -> str:
@@ -59,19 +62,16 @@ def purpose(message: Message) -> str:
 
 
 def attribute(
-    history: History,
-    replacement: Replacement,
-    messages: Iterable[Message],
-    notes: Sequence[Note],
-    delayed_events: Collection[str],
+    history: History, replacement: Replacement, messages: Iterable[Message], notes: Sequence[Note]
 ) -> list[Message]:
     """Return those of the messages that belong to the replacement. They must be in order of time."""
-    own = _Repair(replacement) if replacement.kind == "repair" else _Handoff(replacement, delayed_events)
+    own = _Handoff(replacement, history) if replacement.is_client else _Repair(replacement)
+    types = types_of(replacement)
     consequences = _Consequences(history, notes)
     selected = []
     originals = set()
     for message in messages:
-        if message.type not in TYPES[replacement.kind]:
+        if message.type not in types:
             continue
         original = message.sender, message.type, message.first_sent
         if message.first_sent < message.t:
@@ -117,9 +117,9 @@ class _Repair:
 class _Handoff:
     """Recognizes the messages that name a handoff's client, or that it exchanges with its two brokers."""
 
-    def __init__(self, handoff: Replacement, delayed_events: Collection[str]) -> None:
+    def __init__(self, handoff: Replacement, history: History) -> None:
         self._handoff = handoff
-        self._delayed_events = delayed_events
+        self._history = history
         self._requests: set[int] = set()
 
     def names(self, message: Message) -> bool:
@@ -142,7 +142,7 @@ class _Handoff:
         if message.type in _ATTACHMENT:
             return is_current and (message.t <= handoff.end or message.type == "SETTLED")
         is_replay = message.type in _CLIENT_EVENTS and is_current and ends == set(handoff.new_link or ())
-        return is_replay and message.event in self._delayed_events
+        return is_replay and self._history.publication_times.get(message.event, math.inf) < handoff.end
 
 
 class _Consequences:

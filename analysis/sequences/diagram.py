@@ -2,18 +2,15 @@
 
 from __future__ import annotations
 
-from bisect import bisect_left
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import NamedTuple
 
-from roamcast.analysis.sequences import attribution
+from roamcast.analysis.sequences.activities import Activities, find_activities
 from roamcast.analysis.sequences.affected import Pair, affected_pairs
-from roamcast.analysis.sequences.messages import Message, read_messages
-from roamcast.analysis.sequences.notes import Note, counted, notes_of
+from roamcast.analysis.sequences.messages import Message
+from roamcast.analysis.sequences.notes import Note, counted
 from roamcast.analysis.sequences.replacements import History, Replacement
 
-# Messages are looked for until this many seconds after the last note.
-AFTERMATH = 3.0
 # Messages of these types often alternate on a few links, so each link's share becomes one arrow.
 _BULK = ("BACKFILL_OFFER", "EVENT_REQUEST", "LATE", "HAND_OUT", "PUBLISH")
 
@@ -66,41 +63,6 @@ class Diagram(NamedTuple):
     steps: list[Note | Arrow]  # in order of time
     messages: list[Message] | None  # None if the run has no captures
     pairs: list[Pair]  # delayed or lost
-
-
-class Activity(NamedTuple):
-    """What the hosts recorded and sent for one repair or handoff."""
-
-    notes: list[Note]
-    messages: list[Message] | None  # None if the run has no captures
-
-
-Activities = Mapping[Replacement, Activity]
-
-
-def find_activities(history: History, replacements: Sequence[Replacement]) -> Activities:
-    """Return the activity of each replacement. The captures are read once for all. Raises OSError."""
-    if not replacements:
-        return {}
-    notes = [notes_of(history, one) for one in replacements]
-    aftermath = AFTERMATH * history.time_scale
-    spans = [
-        (one.since, max([one.end, *(note.t for note in own)]) + aftermath)
-        for one, own in zip(replacements, notes, strict=True)
-    ]
-    types = set().union(*(attribution.TYPES[one.kind] for one in replacements))
-    captured = read_messages(history.run, types, spans)
-    if captured is None:
-        return {one: Activity(own, None) for one, own in zip(replacements, notes, strict=True)}
-    times = [message.t for message in captured]
-    handoffs = [one for one in replacements if one.kind == "handoff"]
-    delayed = dict(zip(handoffs, affected_pairs(history, handoffs), strict=True))
-    activities = {}
-    for one, own, (start, end) in zip(replacements, notes, spans, strict=True):
-        candidates = captured[bisect_left(times, start) : bisect_left(times, end)]
-        events = {pair["event"] for pair in delayed.get(one, ())}
-        activities[one] = Activity(own, attribution.attribute(history, one, candidates, own, events))
-    return activities
 
 
 def build_diagrams(

@@ -1,4 +1,4 @@
-"""What the hosts recorded during a repair or a handoff, as the notes of its diagram."""
+"""What the hosts recorded while a link was replaced, as the notes of a diagram."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ class Note(NamedTuple):
 
 def notes_of(history: History, replacement: Replacement) -> list[Note]:
     """Return the notes in order of time. Raises OSError."""
-    recorded = _repair_notes if replacement.kind == "repair" else _handoff_notes
+    recorded = _handoff_notes if replacement.is_client else _repair_notes
     return sorted([*_loss_notes(history, replacement), *recorded(history, replacement)], key=lambda note: note.t)
 
 
@@ -64,10 +64,12 @@ def _repair_notes(history: History, repair: Replacement) -> Iterator[Note]:
         yield Note(record["t"], record["node"], text, REMOVE)
     for record in history.rows("link_gained", "link", new):
         yield Note(record["t"], record["node"], f"opens a link to {history.name(record['neighbor'])}", ANY_UPDATE)
-    if old is None:
+    if old is None and repair.kind != "link":
         yield Note(repair.noticed, repair.host, "searches for a parent")
-    if new is None:
+    if new is None and repair.outcome == "joined":
         yield Note(repair.end, repair.host, "has a parent again", ANY_UPDATE)
+    elif new is None and repair.kind == "search":
+        yield Note(repair.end, repair.host, "becomes the leader" if repair.outcome == "elected" else "stops searching")
     for kind, (template, causes) in _RECONCILIATION.items():
         for record in history.rows(kind, "reconfiguration_id", old):
             counts = {key: counted(value, "filter") for key, value in record.items() if key.endswith("filters")}

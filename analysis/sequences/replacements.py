@@ -1,4 +1,13 @@
-"""The repairs and handoffs of a run. Both replace a host's link: that to its parent, or that to its broker."""
+"""What the protocols did about the disruptions of a run. Each step replaces a host's link to its parent or broker.
+
+The kinds are:
+
+    repair    a search for a parent after a loss, which found one
+    search    any other search: one that ended in an election, or a merge of two trees
+    link      the closing or opening of a tree link for which nobody searched, such as that of a fallen leaf
+    handoff   a client's move to another broker
+    return    any other time that a client spent without a broker
+"""
 
 from __future__ import annotations
 
@@ -6,12 +15,12 @@ import math
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Iterator
-from itertools import count
+from functools import cached_property
+from itertools import count, pairwise
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.network import tree
 from roamcast.analysis.network.timeline import Window, in_window
 from roamcast.analysis.tracing.node_records import other_end
 
@@ -19,20 +28,22 @@ if TYPE_CHECKING:
     from roamcast.analysis.io.run import Run
     from roamcast.analysis.io.warehouse import RunTables
 
-KINDS = ("repair", "handoff")
+KINDS = ("repair", "handoff")  # those that have a number and a table
 # An event or a probe that left this many seconds before a link broke may still have been under way.
 IN_FLIGHT = 0.1
 # If no record shows when a link broke, it may have been failing for this many seconds before a host noticed.
 DETECTION_TIME = 2.0
+# A merge opens its link within this many seconds of its end at the leader.
+ACTIVATION_TIME = 0.5
 
 Row = dict[str, Any]
 
 
 class Replacement(NamedTuple):
-    """A repair or a handoff. Times are in s."""
+    """A repair, a handoff or another step. Times are in s."""
 
-    kind: str  # one of KINDS
-    number: int  # among those of its kind, from 1 and in order of time; 0 outside the measured window
+    kind: str
+    number: int  # among those of its kind, from 1 and in order of time; 0 outside the measured window and KINDS
     host: int  # the one that lost its parent, or the roaming client
     old_peer: int | None  # its former parent or broker; None for a search after an interrupted merge
     new_link: tuple[int, int] | None  # with the end on the host's side first; None if another search gave it a parent
@@ -42,6 +53,12 @@ class Replacement(NamedTuple):
     since: float  # No earlier message or event was affected.
     until: float  # The client left its new broker at this time. It is infinite for a repair.
     link_ids: tuple[str | None, str | None] = (None, None)  # of a repair's old and new link
+    disruption: str | None = None  # its id; None if the network stayed connected, or no record tells
+    outcome: str | None = "joined"  # of a search, as in `repair_ended`
+
+    @property
+    def is_client(self) -> bool:
+        return self.kind in ("handoff", "return")
 
     @property
     def id(self) -> str:
@@ -71,14 +88,15 @@ class History:
         return self.run.hosts.get(host, str(host))
 
     def rows(self, table: str, column: str, value: object) -> list[Row]:
-        """Return the rows with this value in `column`. Records are in order of time."""
+        """Return the rows with this value in `column`, or among its items. Records are in order of time."""
         if (table, column) not in self._indexes:
             content = self.tables.read(table)
             if "t" in content.column_names:
                 content = content.sort_by("t")
             index = self._indexes[table, column] = defaultdict(list)
             for row in content.to_pylist():
-                index[row[column]].append(row)
+                for key in row[column] if isinstance(row[column], list) else [row[column]]:
+                    index[key].append(row)
         return self._indexes[table, column].get(value, [])
 
     def between(self, kind: str, column: str, value: object, start: float, end: float) -> list[Row]:
@@ -87,18 +105,39 @@ class History:
         time = itemgetter("t")
         return records[bisect_left(records, start, key=time) : bisect_right(records, end, key=time)]
 
+    def disruption(self, column: str, value: object, at: float) -> Row | None:
+        """Return the latest disruption with this value in `column` that had begun by `at` (s)."""
+        rows = self.rows("disruptions", column, value)
+        index = bisect_right(rows, at, key=itemgetter("broke"))
+        return rows[index - 1] if index else None
+
+    @cached_property
+    def publication_times(self) -> dict[str | None, float]:
+        """The time (s) of each event's publication, by its id."""
+        records = self.tables.read("published", ["event", "t"]).to_pydict()
+        return dict(zip(records["event"], records["t"], strict=True))
+
+    @cached_property
+    def replacements(self) -> list[Replacement]:
+        """The steps of the whole run, in order of time."""
+        searches = list(_searches(self))
+        found = [*searches, *_other_links(self, searches), *_attachments(self), *_absences(self)]
+        found.sort(key=lambda item: (item[0].start, item[0].host))
+        numbers = {kind: count(1) for kind in KINDS}
+        return [
+            one._replace(number=next(numbers[one.kind])) if one.kind in KINDS and in_window(t, self.window) else one
+            for one, t in found
+        ]
+
 
 def find_replacements(history: History, kind: str) -> list[Replacement]:
     """Return the repairs or the handoffs that the metrics `repairs` and `roam_moves` count. Raises OSError."""
-    return [one for one in all_replacements(history, kind) if one.number]
+    return [one for one in history.replacements if one.kind == kind and one.number]
 
 
-def all_replacements(history: History, kind: str) -> list[Replacement]:
-    """Return the repairs or the handoffs of the whole run, in order of time. Raises OSError."""
-    found = list(_repairs(history) if kind == "repair" else _handoffs(history))
-    found.sort(key=lambda item: (item[0].start, item[0].host))
-    numbers = count(1)
-    return [one._replace(number=next(numbers)) if in_window(t, history.window) else one for one, t in found]
+def of_disruption(history: History, disruption: str) -> list[Replacement]:
+    """Return the steps of the disruption with this id, in order of time. Raises OSError."""
+    return [one for one in history.replacements if one.disruption == disruption]
 
 
 def find_replacement(history: History, name: str) -> Replacement:
@@ -111,22 +150,28 @@ def find_replacement(history: History, name: str) -> Replacement:
     raise AnalysisError(f"{name}: no such {kind} happened in {history.run.path}; {advice}")
 
 
-def _repairs(history: History) -> Iterator[tuple[Replacement, float]]:
-    """Yield each repair with the time (s) that decides whether it is in the window."""
-    if not len(ended := history.tables.read("repair_ended")):
-        return
-    for record in tree.completed_repairs(ended.to_pandas(), (-math.inf, math.inf)).to_dict("records"):
-        host = record["node"]
-        noticed = round(record["t"] - record["seconds"], 6)
-        old_id = record["reconfiguration_id"] if isinstance(record["reconfiguration_id"], str) else None
+_Timed = tuple[Replacement, float]  # with the time (s) that decides whether it is in the window
+
+
+def _searches(history: History) -> Iterator[_Timed]:
+    openings = history.tables.read("tree_links", ["link", "i", "j", "up"]).sort_by("up").to_pylist()
+    for record in history.tables.read("repair_ended").to_pylist():
+        host, end, old_id, outcome = (record[key] for key in ("node", "t", "reconfiguration_id", "outcome"))
+        noticed = round(end - record["seconds"], 6)
+        kind = "repair" if record["cause"] == "repair" and outcome == "joined" else "search"
+        new_id, new_link = _new_link(history, old_id) if kind == "repair" else (None, None)
+        row = history.disruption("links", old_id, end)
+        lost = _lost(row, noticed)
+        if old_id is None and outcome == "joined" and (opened := _opened_about(history, openings, end)):
+            row = history.disruption("new_links", opened["link"], math.inf)
+            if kind == "search":
+                new_id = opened["link"]
+                new_link = (opened["j"], opened["i"]) if opened["j"] == host else (opened["i"], opened["j"])
+        elif old_id is None and (row := history.disruption("cut_off", host, end)):
+            row = row if end <= row["broke"] + row["seconds"] else None
         old_peer = None if old_id is None else other_end(old_id, host)
-        new_id, new_link = _new_link(history, old_id)
-        lost = None if old_peer is None else _contact_lost(history, old_id, old_peer, noticed)
-        since = _since(history, lost, noticed)
-        repair = Replacement(
-            "repair", 0, host, old_peer, new_link, lost, noticed, record["t"], since, math.inf, (old_id, new_id)
-        )
-        yield repair, noticed
+        times = lost, noticed, end, _since(history, lost, noticed), math.inf
+        yield Replacement(kind, 0, host, old_peer, new_link, *times, (old_id, new_id), _id(row), outcome), noticed
 
 
 def _new_link(history: History, old_id: str | None) -> tuple[str | None, tuple[int, int] | None]:
@@ -136,52 +181,74 @@ def _new_link(history: History, old_id: str | None) -> tuple[str | None, tuple[i
     return None, None
 
 
-def _contact_lost(history: History, link: str | None, peer: int, noticed: float) -> float | None:
-    """Return when a tree link lost radio contact for good, or its other end went down."""
-    times = [row["lost"] for row in history.rows("outages", "link", link) if row["outcome"] != "returned"]
-    for opened in history.rows("tree_links", "link", link):
-        times += [row["down"] for row in history.rows("uptime", "node", peer) if row["down"] >= opened["up"]]
-    return min((t for t in times if t <= noticed), default=None)
+def _opened_about(history: History, openings: list[Row], t: float) -> Row | None:
+    """Return the tree link that opened nearest to `t` (s), within ACTIVATION_TIME. `openings` are in order of time."""
+    index = bisect_left(openings, t, key=itemgetter("up"))
+    nearest = min(openings[max(index - 1, 0) : index + 1], key=lambda link: abs(link["up"] - t), default=None)
+    return nearest if nearest and abs(nearest["up"] - t) <= ACTIVATION_TIME * history.time_scale else None
 
 
-def _handoffs(history: History) -> Iterator[tuple[Replacement, float]]:
-    """Yield each handoff with the time (s) that decides whether it is in the window."""
-    for move in history.rows("moves", "moved", True):
-        device = move["device"]
-        attachments = [row for row in history.rows("moves", "device", device) if row["at"] < move["at"]]
-        previous = max(attachments, key=itemgetter("at"))
-        departures = history.between("device_detached", "node", device, previous["at"], move["at"])
-        noticed = departures[-1]["t"] if departures else move["at"]
-        lost = _attachment_lost(history, previous, noticed)
-        is_planned = bool(departures) and departures[-1]["announced"]
-        since = _since(history, noticed if is_planned and lost is None else lost, noticed)
-        later = history.between("device_detached", "node", device, math.nextafter(move["at"], math.inf), math.inf)
-        delay = move["admission_delay"]
-        handoff = Replacement(
-            kind="handoff",
-            number=0,
-            host=device,
-            old_peer=previous["broker"],
-            new_link=(device, move["broker"]),
-            lost=lost,
-            noticed=noticed,
-            restored=None if delay is None else round(move["at"] + delay, 6),
-            since=max(since, previous["at"] + (previous["admission_delay"] or 0.0)),
-            until=later[0]["t"] if later else max(history.window[1], move["at"]) + history.run.deadline,
-        )
-        yield handoff, move["at"]
+def _other_links(history: History, searches: list[_Timed]) -> Iterator[_Timed]:
+    replaced = {search.link_ids[0] for search, _ in searches}
+    found = {search.link_ids[1] for search, _ in searches}
+    for link in history.tables.read("tree_links", ["link", "i", "j", "up"]).to_pylist():
+        name = link["link"]
+        row = history.disruption("new_links", name, math.inf)
+        if name not in found and row and name not in row["links"]:
+            ends = link["i"], link["j"]
+            opened = None, link["up"], link["up"], _since(history, link["up"], link["up"]), math.inf
+            yield Replacement("link", 0, ends[0], None, ends, *opened, (None, name), row["id"], None), link["up"]
+        row = history.disruption("links", name, math.inf)
+        closings = history.rows("link_lost", "link", name)
+        if name not in replaced and row and closings and name not in row["new_links"]:
+            host, peer, noticed = (closings[0][key] for key in ("node", "neighbor", "t"))
+            lost = _lost(row, noticed)
+            times = lost, noticed, noticed, _since(history, lost, noticed), math.inf
+            yield Replacement("link", 0, host, peer, None, *times, (name, None), row["id"], None), noticed
 
 
-def _attachment_lost(history: History, attachment: Row, noticed: float) -> float | None:
-    """Return when a client left its access point, or else lost radio contact with its broker for good."""
-    device = attachment["device"]
-    for change in reversed(history.between("host_association", "host", device, attachment["at"], noticed)):
-        if change["access_point"] is None:
-            return float(change["t"])
-    low, high = sorted((device, attachment["broker"]))
-    ends = [row["down"] for row in history.rows("contacts", "i", low) if row["j"] == high and row["up"] <= noticed]
-    last = max(ends, default=math.inf)
-    return last if attachment["at"] <= last <= noticed else None
+def _attachments(history: History) -> Iterator[_Timed]:
+    for device in set(history.tables.read("device_attached", ["node"])["node"].to_pylist()):
+        served = -math.inf  # by the previous broker
+        records = history.rows("device_attached", "node", device)
+        for previous, record in pairwise([records[0], *records]):
+            at, broker = record["t"], record["broker"]
+            old_peer = None if record is previous or record["detached_seconds"] is None else previous["broker"]
+            row = history.disruption("host", device, at) or history.disruption("kind", "startup", 0.0)
+            departures = history.between("device_detached", "node", device, previous["t"], at)
+            noticed = departures[-1]["t"] if departures else at
+            lost = None if old_peer is None else _lost(row, noticed)
+            is_planned = bool(departures) and departures[-1]["announced"]
+            since = max(_since(history, noticed if is_planned and lost is None else lost, noticed), served)
+            later = history.between("device_detached", "node", device, math.nextafter(at, math.inf), math.inf)
+            until = later[0]["t"] if later else max(history.window[1], at) + history.run.deadline
+            admissions = history.between("device_admitted", "node", device, at, until)
+            times_served = [one["t"] for one in admissions if one["attach_sequence"] == record["attach_sequence"]]
+            restored = min(times_served, default=None)
+            served = at if restored is None else restored
+            kind = "return" if old_peer in (None, broker) else "handoff"
+            times = lost, noticed, restored, since, until
+            yield Replacement(kind, 0, device, old_peer, (device, broker), *times, disruption=_id(row)), at
+
+
+def _absences(history: History) -> Iterator[_Timed]:
+    """Yield the clients that found no broker again."""
+    for row in history.rows("disruptions", "kind", "client"):
+        if row["joined"] is None and (noticed := row["noticed"]) is not None:
+            lost = _lost(row, noticed)
+            times = lost, noticed, None, _since(history, lost, noticed), row["broke"] + row["seconds"]
+            yield Replacement("return", 0, row["host"], row["peer"], None, *times, disruption=row["id"]), noticed
+
+
+def _lost(disruption: Row | None, noticed: float) -> float | None:
+    """Return when the link broke, or None if it still worked when the host gave it up."""
+    if disruption is None or disruption["cause"] in ("closed", "exchange", "start"):
+        return None
+    return disruption["broke"] if disruption["broke"] <= noticed and disruption["outcome"] != "contact" else None
+
+
+def _id(disruption: Row | None) -> str | None:
+    return None if disruption is None else str(disruption["id"])
 
 
 def _since(history: History, lost: float | None, noticed: float) -> float:

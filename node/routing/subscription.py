@@ -28,6 +28,7 @@ from roamcast.node.routing.announcements.simple import OwnerAdapter, with_owners
 from roamcast.node.routing.overrides import ALL_FILTERS, AllFilters, Overrides
 from roamcast.node.routing.propagation import PropagatingStrategy
 from roamcast.node.routing.resync import Resync
+from roamcast.node.routing.route_log import RouteLog, is_replayable
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.table import FilterHash, Hop, batches
 from roamcast.node.types import LinkId, NodeId
@@ -49,6 +50,8 @@ class SubscriptionForwarding(PropagatingStrategy):
         self._merging = forwarding == "merging"
         if self._covering:
             self.table.cover = CoverIndex()
+        is_logged = ctx.record_events and is_replayable(config)
+        self._route_log = RouteLog(self._env, self.table, self._covering) if is_logged else None
         self._announcers: dict[LinkId, Announcer] = {}
         self._lagging: dict[LinkId, Announcer] = {}  # links whose SUBs wait for the work queue or flow control
         self._barrier = barrier.Barrier(self._env, self._end_waiting)
@@ -330,6 +333,8 @@ class SubscriptionForwarding(PropagatingStrategy):
         before = len(hops)
         only = next(iter(hops)) if before == 1 else None
         self.table.add(hop, subscription)
+        if self._route_log is not None:
+            self._route_log.note(hop, key)
         if self._recovery is not None and type(hop) is LinkId:
             self._recovery.link_subscribed(hop, key)
         elif self._recovery is not None:
@@ -353,6 +358,8 @@ class SubscriptionForwarding(PropagatingStrategy):
         removed = self.table.remove(hop, key)
         if removed is None:
             return False
+        if self._route_log is not None:
+            self._route_log.note(hop, key)
         if self._recovery is not None and type(hop) is LinkId:
             self._recovery.link_unsubscribed(removed)
         elif self._recovery is not None and not self.table.is_local(key):
@@ -369,6 +376,14 @@ class SubscriptionForwarding(PropagatingStrategy):
     def _remove_all(self, hop: Hop, keys: Iterable[FilterHash]) -> None:
         for key in keys:
             self.remove_entry(hop, key)
+
+    def restore(self, hop: Hop, filters: Mapping[FilterHash, Filter]) -> None:
+        changed = sorted(set(filters) ^ set(self.table.filters_of(hop)))
+        super().restore(hop, filters)
+        if self._route_log is not None:
+            for key in changed:
+                self._route_log.note(hop, key)
+            self._route_log.write(self.links)
 
     def add_snapshot_entries(self, link: LinkId, filters: Iterable[Filter]) -> int:
         """Add a snapshot's filters and return the number of new entries."""
@@ -428,6 +443,8 @@ class SubscriptionForwarding(PropagatingStrategy):
     # ---- sending changes
     def flush(self) -> None:
         """Send the queued changes of all links."""
+        if self._route_log is not None:
+            self._route_log.write(self.links)
         if self._lagging and (self.reconfiguring or not self._may_wait):
             self._enable_wildcards()
         if self.unsent:

@@ -41,7 +41,7 @@ def test_pandas_reads_a_table_folder_directly(tmp_path):
     assert list(pd.read_parquet(tmp_path / "uptime")["run_id"]) == ["a", "b"]
 
 
-@pytest.mark.parametrize("table", ["moves", "delivered"])
+@pytest.mark.parametrize("table", ["misordered", "delivered"])
 def test_an_absent_table_is_empty_with_its_schema(tmp_path, table):
     assert Warehouse(tmp_path).read(table).drop_columns("run_id") == arrow_schema(table).empty_table()
 

@@ -7,12 +7,11 @@ import tracemalloc
 import pandas as pd
 import pytest
 
+from roamcast.analysis.disruptions.service import service_links
 from roamcast.analysis.io.summaries import KEPT
 from roamcast.analysis.network.intervals import build_intervals
-from roamcast.analysis.network.outages import find_outages
+from roamcast.analysis.network.uptime import departures
 from tests.analysis.support.rundirs import Log
-
-NO_CLOSINGS = pd.DataFrame(columns=["node", "link", "t"])
 
 
 def intervals_of(log: Log):
@@ -57,15 +56,18 @@ def test_a_subscription_lapses_if_an_incarnation_does_not_renew_it(subscribed, r
     assert intervals_of(log).requested[["up", "down"]].to_numpy().tolist() == requested
 
 
-def test_a_link_that_is_cut_and_restored_in_one_instant_is_one_outage():
+def test_a_link_that_is_cut_and_restored_in_one_instant_is_two_contacts():
     log = Log(2, 60.0)
     log.up(0, 1)
     log.contact(0, 1, 0.0, 20.0)
     log.contact(0, 1, 20.0)
-    log.link(0, 1, 1.0)
-    intervals = intervals_of(log)
-    outages = find_outages(intervals.tree_links, intervals.contacts, intervals.uptime, 60.0, {}, NO_CLOSINGS)
-    assert outages["outcome"].tolist() == ["returned"]
+    assert intervals_of(log).contacts[["up", "down"]].to_numpy().tolist() == [[0.0, 20.0], [20.0, 60.0]]
+
+
+def test_a_departure_is_orderly_if_its_own_incarnation_recorded_a_stop_before_the_end():
+    uptime = pd.DataFrame([(0, 0.0, 10.0), (0, 10.0, 20.0), (0, 30.0, 100.0)], columns=["node", "up", "down"])
+    stops = pd.DataFrame([(0, 10.0), (0, 100.0)], columns=["node", "t"])
+    assert departures(uptime, stops, 100.0) == {(0, 10.0): "stop", (0, 20.0): "crash"}
 
 
 @pytest.mark.expensive
@@ -82,11 +84,9 @@ def test_memory_is_not_quadratic_in_the_number_of_restarts():
     tracemalloc.start()
     try:
         intervals = intervals_of(log)
-        outages = find_outages(
-            intervals.tree_links, intervals.contacts, intervals.uptime, 10.0 * restarts, {}, NO_CLOSINGS
-        )
+        served = service_links(intervals.contacts, intervals.tree_links, None, intervals.uptime[:0], ())
         peak = tracemalloc.get_traced_memory()[1]
     finally:
         tracemalloc.stop()
-    assert len(outages) == len(intervals.contacts) == len(intervals.registered) == restarts
+    assert len(served) == len(intervals.contacts) == len(intervals.registered) == restarts
     assert peak < 8 * restarts**2  # one column of a cross join

@@ -3,7 +3,7 @@
 import pandas as pd
 
 from roamcast.analysis.definitions.facts import Modes
-from roamcast.analysis.network import modes, outages, tree
+from roamcast.analysis.network import modes, tree
 
 UPTIME = pd.DataFrame([(0, 0.0, 10.0), (1, 0.0, 4.0), (1, 5.0, 10.0)], columns=["node", "up", "down"])
 TABLES = {"mode_changed": pd.DataFrame([(1.0, 0), (3.0, 1)], columns=["t", "node"]).assign(mode="broadcast")}
@@ -22,13 +22,6 @@ def test_a_node_of_an_earlier_release_returns_to_the_tree():
     changes = [(1.0, 0, "dual"), (2.0, 0, "broadcast"), (3.0, 0, "dual"), (4.0, 0, "tree"), (8.0, 0, "broadcast")]
     tables = {"mode_changed": pd.DataFrame(changes, columns=["t", "node", "mode"])}
     assert modes.suspensions(tables, UPTIME).to_numpy().tolist() == [[0, 2.0, 3.0], [0, 8.0, 10.0]]
-
-
-def test_an_outage_is_censored_when_an_end_leaves_the_tree():
-    rows = [(0, 1, 0.5, 7.0, "joined"), (1, 2, 9.0, 0.2, "joined")]
-    found = pd.DataFrame(rows, columns=["i", "j", "lost", "seconds", "outcome"])
-    censored = outages.censor_at_suspensions(found, modes.suspensions(TABLES, UPTIME))
-    assert censored[["seconds", "outcome"]].to_numpy().tolist() == [[0.5, "suspended"], [0.2, "joined"]]
 
 
 def test_a_broadcasting_host_is_no_fragment():

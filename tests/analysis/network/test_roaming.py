@@ -161,7 +161,8 @@ def test_each_move_has_a_row(result):
         3,
         2,
     )
-    assert result.tables.read("moves").drop_columns("in_window").shape == result.moves.shape
+    [handoff] = result.tables.read("handoffs").to_pylist()
+    assert (handoff["speed"], handoff["first_event"], handoff["fetched_events"]) == (last["speed"], 22.6, 3)
 
 
 def test_roaming_metrics(result):

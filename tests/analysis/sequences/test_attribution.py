@@ -7,7 +7,7 @@ import pytest
 from roamcast.analysis.sequences.attribution import BACKFILL_PAUSE, CLOCK_TOLERANCE, REACTION_TIME, attribute
 from roamcast.analysis.sequences.notes import ADD, REMOVE, Note
 from tests.analysis.support import captures as build
-from tests.analysis.support.histories import HANDOFF, REPAIR, lost, make_history, repeated, sent
+from tests.analysis.support.histories import HANDOFF, REPAIR, lost, make_history, repeated, rows, sent
 
 TOKEN = 0x1F  # of the repair's old link
 LINK = [2, 4, TOKEN]
@@ -23,10 +23,10 @@ def history(tmp_path_factory):
     return make_history(tmp_path_factory.mktemp("history"))
 
 
-def check(history, replacement, own, others=(), notes=(), delayed=()):
+def check(history, replacement, own, others=(), notes=()):
     """Assert that of all these messages, exactly the `own` ones belong to the replacement."""
     messages = sorted([*own, *others], key=lambda message: message.t)
-    assert attribute(history, replacement, messages, notes, delayed) == list(own)
+    assert attribute(history, replacement, messages, notes) == list(own)
 
 
 def event(sequence: int) -> list:
@@ -177,7 +177,8 @@ def test_a_handoff_has_the_transfer_that_its_new_broker_requested(history):
     check(history, HANDOFF, own, others)
 
 
-def test_a_handoff_has_the_delayed_events_on_its_new_link(history):
+def test_a_handoff_has_the_events_that_waited_for_its_new_link(tmp_path):
+    history = make_history(tmp_path, published=rows("event t", ("1.1.1", 8.0), ("1.1.2", 8.9), ("1.1.3", 9.1)))
     own = [sent(9.1, 2, 5, "HAND_OUT", event=event(1)), sent(9.2, 5, 2, "PUBLISH", event=event(2))]
     others = [
         sent(8.0, 2, 5, "HAND_OUT", event=event(1)),
@@ -185,4 +186,4 @@ def test_a_handoff_has_the_delayed_events_on_its_new_link(history):
         sent(9.1, 2, 5, "LATE", event=event(1)),
         sent(9.3, 2, 5, "HAND_OUT", event=event(3)),
     ]
-    check(history, HANDOFF, own, others, delayed={"1.1.1", "1.1.2"})
+    check(history, HANDOFF, own, others)

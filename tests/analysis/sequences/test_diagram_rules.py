@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from roamcast.analysis.sequences.diagram import AFTERMATH, Arrow, _merge, _order_hosts, build_diagrams
+from roamcast.analysis.sequences.activities import AFTERMATH
+from roamcast.analysis.sequences.diagram import Arrow, _merge, _order_hosts, build_diagrams
 from roamcast.analysis.sequences.notes import Note
 from tests.analysis.support import captures as build
 from tests.analysis.support.histories import HANDOFF, OLD_LINK, REPAIR, lost, make_history, repeated, rows, sent

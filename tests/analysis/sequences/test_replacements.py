@@ -5,7 +5,13 @@ from __future__ import annotations
 import pytest
 
 from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.sequences.replacements import DETECTION_TIME, IN_FLIGHT, find_replacement, find_replacements
+from roamcast.analysis.sequences.replacements import (
+    DETECTION_TIME,
+    IN_FLIGHT,
+    find_replacement,
+    find_replacements,
+    of_disruption,
+)
 from tests.analysis.support.histories import END, HANDOFF, NEW_LINK, OLD_LINK, REPAIR, WINDOW, make_history, rows
 
 ENDED = "t node reconfiguration_id cause outcome seconds"
@@ -16,16 +22,31 @@ REPAIRED = {
         (8.9, 3, OLD_LINK, NEW_LINK, "new_far"),
         (9.0, 4, OLD_LINK, NEW_LINK, "new_near"),
     ),
-    "tree_links": rows("link up down", (OLD_LINK, 3.0, 8.5)),
-    "outages": rows("link lost outcome", (OLD_LINK, 6.0, "returned"), (OLD_LINK, 8.0, "noticed")),
+    "disruptions": rows(
+        "id links cause outcome broke",
+        ("disruption-1", [OLD_LINK], "radio", "contact", 6.0),
+        ("disruption-2", [OLD_LINK], "radio", "repair", 8.0),
+    ),
 }
-MOVES = "device broker at moved admission_delay"
 DETACHED = "t node announced"
-CONTACTS = "i j up down"
-MOVED = {
-    "moves": rows(MOVES, (5, 1, 1.0, False, 0.25), (5, 0, 3.0, True, 0.25), (5, 2, 8.75, True, 0.25)),
+CLIENT = "id host cause broke"
+
+
+def attachments(*moves: tuple) -> dict:
+    """Return the records of client 5 for each (broker, time, delay until its admission or None)."""
+    numbered = list(enumerate(moves))
+    attached = [(at, 5, broker, number, 0.0 if number else None) for number, (broker, at, _) in numbered]
+    admitted = [(at + delay, 5, number) for number, (_, at, delay) in numbered if delay is not None]
+    return {
+        "device_attached": rows("t node broker attach_sequence detached_seconds", *attached),
+        "device_admitted": rows("t node attach_sequence", *admitted),
+    }
+
+
+MOVES = attachments((1, 1.0, 0.25), (0, 3.0, 0.25), (2, 8.75, 0.25))
+MOVED = MOVES | {
     "device_detached": rows(DETACHED, (2.5, 5, True), (8.5, 5, False), (12.0, 5, True), (14.0, 5, True)),
-    "contacts": rows(CONTACTS, (0, 5, 0.0, 6.0), (0, 5, 6.5, 8.0), (0, 5, 20.0, 30.0), (0, 4, 0.0, 8.25)),
+    "disruptions": rows(CLIENT, ("disruption-1", 5, "radio", 6.0), ("disruption-2", 5, "radio", 8.0)),
 }
 
 
@@ -36,23 +57,34 @@ def only(kind, folder, **tables):
 
 def test_a_repair_has_both_links_and_lasts_from_the_break_to_the_join(tmp_path):
     repair = only("repair", tmp_path, **REPAIRED)
-    assert repair == REPAIR._replace(since=8.0 - IN_FLIGHT)
+    assert repair == REPAIR._replace(since=8.0 - IN_FLIGHT, disruption="disruption-2")
     assert (repair.id, repair.start, repair.end) == ("repair-1", 8.0, 9.0)
 
 
-@pytest.mark.parametrize(
-    ("parent_down", "lost"),
-    [(7.0, 7.0), (8.25, 8.0), (2.0, 8.0)],
-    ids=["before the radio contact ends", "after it", "before the link opened"],
-)
-def test_a_link_breaks_when_its_other_end_goes_down_or_out_of_range(tmp_path, parent_down, lost):
-    uptime = rows("node up down", (2, 0.0, parent_down))
-    assert only("repair", tmp_path, **REPAIRED, uptime=uptime).lost == lost
+def test_an_election_its_merge_and_the_link_of_a_leaf_are_steps_of_their_disruptions(tmp_path):
+    leaf_link = "0-1.00000001"
+    history = make_history(
+        tmp_path,
+        disruptions=rows(
+            "id links new_links cause broke",
+            ("disruption-1", [OLD_LINK], [NEW_LINK], "radio", 8.0),
+            ("disruption-2", [leaf_link], [], "crash", 9.0),
+        ),
+        repair_ended=rows(ENDED, (9.5, 4, OLD_LINK, "repair", "elected", 1.0), (20.0, 4, None, "merge", "joined", 0.5)),
+        tree_links=rows("link i j up", (leaf_link, 0, 1, 1.0), (OLD_LINK, 2, 4, 3.0), (NEW_LINK, 3, 4, 20.01)),
+        link_lost=rows("t node neighbor link", (8.5, 4, 2, OLD_LINK), (9.25, 0, 1, leaf_link)),
+    )
+    assert [(one.kind, one.outcome, one.link_ids, one.start) for one in of_disruption(history, "disruption-1")] == [
+        ("search", "elected", (OLD_LINK, None), 8.0),
+        ("search", "joined", (None, NEW_LINK), 19.5),
+    ]
+    [closing] = of_disruption(history, "disruption-2")
+    assert (closing.kind, closing.host, closing.lost, closing.noticed) == ("link", 0, 9.0, 9.25)
 
 
 def test_a_link_that_still_worked_may_have_been_failing_for_the_detection_time(tmp_path):
-    outages = rows("link lost outcome", (OLD_LINK, 8.75, "noticed"))
-    repair = only("repair", tmp_path, node={"time_scale": 2.0}, **REPAIRED | {"outages": outages})
+    closed = rows("id links cause broke", ("disruption-1", [OLD_LINK], "closed", 8.5))
+    repair = only("repair", tmp_path, node={"time_scale": 2.0}, **REPAIRED | {"disruptions": closed})
     assert (repair.lost, repair.start, repair.since) == (None, 8.5, 8.5 - 2 * DETECTION_TIME)
 
 
@@ -77,51 +109,43 @@ def test_completed_repairs_are_numbered_by_their_start(tmp_path):
 
 
 def test_a_handoff_has_both_brokers_and_lasts_from_the_break_until_the_client_is_served(tmp_path):
-    assert only("handoff", tmp_path, **MOVED) == HANDOFF._replace(since=8.0 - IN_FLIGHT)
+    assert only("handoff", tmp_path, **MOVED) == HANDOFF._replace(since=8.0 - IN_FLIGHT, disruption="disruption-2")
 
 
 def test_handoffs_count_from_the_start_of_the_window_until_before_its_end(tmp_path):
     start, end = WINDOW
-    moves = rows(MOVES, (5, 0, 1.0, False, 0.0), (5, 1, start, True, 0.0), (5, 2, end, True, 0.0))
-    handoff = only("handoff", tmp_path, moves=moves)
+    handoff = only("handoff", tmp_path, **attachments((0, 1.0, 0.0), (1, start, 0.0), (2, end, 0.0)))
     assert (handoff.old_peer, handoff.new_link, handoff.noticed, handoff.until) == (0, (5, 1), start, END)
 
 
 def test_a_handoff_ends_when_a_client_that_was_never_served_leaves(tmp_path):
-    moves = rows(MOVES, (5, 0, 3.0, False, 0.25), (5, 2, 8.75, True, None))
-    handoff = only("handoff", tmp_path, **MOVED | {"moves": moves})
+    handoff = only("handoff", tmp_path, **MOVED | attachments((0, 3.0, 0.25), (2, 8.75, None)))
     assert (handoff.restored, handoff.end) == (None, 12.0)
 
 
 def test_a_client_may_detach_and_attach_at_the_same_instant(tmp_path):
     departures = rows(DETACHED, (3.0, 5, False), (4.0, 5, False), (8.75, 5, True), (12.0, 5, False))
-    handoff = only("handoff", tmp_path, moves=MOVED["moves"], device_detached=departures)
+    handoff = only("handoff", tmp_path, **MOVES, device_detached=departures)
     assert (handoff.noticed, handoff.since, handoff.until) == (8.75, 8.75 - IN_FLIGHT, 12.0)
 
 
 @pytest.mark.parametrize(
-    ("announced", "contact_until", "lost", "since"),
+    ("announced", "cause", "broke", "lost", "since"),
     [
-        (True, END, None, 8.5 - IN_FLIGHT),
-        (False, END, None, 8.5 - DETECTION_TIME),
-        (False, 2.0, None, 8.5 - DETECTION_TIME),
-        (True, 7.0, 7.0, 7.0 - IN_FLIGHT),
+        (True, "closed", 8.5, None, 8.5 - IN_FLIGHT),
+        (False, "closed", 8.5, None, 8.5 - DETECTION_TIME),
+        (True, "radio", 7.0, 7.0, 7.0 - IN_FLIGHT),
+        (False, "broker_down", 7.0, 7.0, 7.0 - IN_FLIGHT),
     ],
-    ids=["planned", "silent broker in range", "contact from before the attachment", "announced out of range"],
+    ids=["planned", "silent broker in range", "announced out of range", "broker down"],
 )
-def test_when_a_handoff_begins_to_affect_events(tmp_path, announced, contact_until, lost, since):
+def test_when_a_handoff_begins_to_affect_events(tmp_path, announced, cause, broke, lost, since):
     departures = rows(DETACHED, (8.5, 5, announced))
-    contacts = rows(CONTACTS, (0, 5, 0.0, contact_until))
-    handoff = only("handoff", tmp_path, moves=MOVED["moves"], device_detached=departures, contacts=contacts)
+    disruptions = rows(CLIENT, ("disruption-1", 5, cause, broke))
+    handoff = only("handoff", tmp_path, **MOVES, device_detached=departures, disruptions=disruptions)
     assert (handoff.lost, handoff.since) == (lost, since)
 
 
 @pytest.mark.parametrize(("admission_delay", "since"), [(0.25, 8.25), (None, 8.0)])
 def test_a_handoff_does_not_reach_back_into_the_previous_one(tmp_path, admission_delay, since):
-    moves = rows(MOVES, (5, 0, 8.0, False, admission_delay), (5, 2, 8.75, True, 0.25))
-    assert only("handoff", tmp_path, moves=moves).since == since
-
-
-def test_a_client_of_an_access_point_loses_its_broker_when_it_last_leaves_the_access_point(tmp_path):
-    changes = rows("t host access_point", (4.0, 5, None), (4.5, 5, "ap1"), (7.0, 5, None), (7.5, 5, "ap2"))
-    assert only("handoff", tmp_path, **MOVED, host_association=changes).lost == 7.0
+    assert only("handoff", tmp_path, **attachments((0, 8.0, admission_delay), (2, 8.75, 0.25))).since == since

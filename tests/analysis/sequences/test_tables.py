@@ -11,7 +11,7 @@ import roamcast
 from roamcast import topologies
 from roamcast.analysis.captures.datagrams import decode_datagram
 from roamcast.analysis.pipeline.driver import analyse_run
-from roamcast.analysis.sequences.diagram import AFTERMATH
+from roamcast.analysis.sequences.activities import AFTERMATH
 from roamcast.emulation import runner
 from roamcast.emulation.capture import pcap
 from roamcast.emulation.worlds.sim.world import EPOCH
@@ -78,7 +78,8 @@ def test_simultaneous_repairs_add_up_to_the_captures_and_the_traffic_records(tmp
     repairs = table(result, "repairs")
     assert sorted(repairs["node"]) == [2, 3]
     assert (set(repairs["cause"]), set(repairs["lost"]), result.numbers["repairs"]) == ({action}, {BREAK}, 2)
-    assert table(result, "outages")["cause"].tolist() == [action] * 2
+    disruption = table(result, "disruptions").query("kind == 'host'")
+    assert repairs["disruption"].tolist() == disruption["id"].tolist() * 2
 
     messages = captured(result).query("t >= @BREAK")
     recorded = table(result, "messages").set_index("type").reindex(UPDATES)[["messages", "bytes"]].sum().tolist()
@@ -86,6 +87,8 @@ def test_simultaneous_repairs_add_up_to_the_captures_and_the_traffic_records(tmp
     # The remainder closes the third of host 1's links. That one led to its parent, so no repair replaces it.
     remainder = totals(messages, SEARCH)[0] - sums(repairs, "control")[0]
     assert remainder == totals(messages, LINK_TESTS)[0] / 3
+    assert sums(disruption, "control") == totals(messages, SEARCH)
+    assert sums(disruption, "reconciliation") == recorded
 
 
 def test_a_repair_after_a_radio_loss_has_all_messages_but_the_events_and_the_beacons(tmp_path):
@@ -115,6 +118,9 @@ def test_a_handoff_has_all_messages_but_those_of_normal_service(tmp_path):
         BREAK,
     )
     assert row["served"] - row["attached"] == pytest.approx(result.numbers["roam_let_in"])
+    [disruption] = table(result, "disruptions").query("id == @row['disruption']").to_dict("records")
+    assert result.numbers["roam_away"] == disruption["seconds"] == pytest.approx(row["attached"] - BREAK)
+    assert row["first_event"] - row["attached"] == pytest.approx(result.numbers["roam_first"])
     assert row["fetched_events"] == result.numbers["roam_fetched"] > 0
     messages = captured(result).query("t >= @BREAK")
     assert sums(handoffs, "reconciliation") == totals(messages, UPDATES) != [0, 0]
@@ -127,7 +133,7 @@ def test_a_repair_before_the_window_has_a_row_without_an_id(tmp_path):
     result = analyse_run(link_break(tmp_path, run={"duration": 13, "warm_up": 10, "deadline": 2}))
     assert result.numbers["repairs"] == 0
     assert table(result, "repairs")[["id", "in_window"]].to_numpy().tolist() == [[None, False]]
-    assert table(result, "outages")["in_window"].tolist() == [False]
+    assert table(result, "disruptions")["in_window"].tolist() == [False, False]
     assert table(result, "tree_links").sort_values("down")["in_window"].tolist() == [False, True, True, True, True]
     assert set(table(result, "positions").query("in_window")["t"]) == {10}
 

@@ -1,0 +1,46 @@
+"""Finds the episodes of a run, in whichever world it ran."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from typing import TYPE_CHECKING
+
+import pandas as pd
+
+from roamcast.analysis.disruptions import service
+from roamcast.analysis.disruptions.replay import Episode, find_episodes
+from roamcast.analysis.network import modes, uptime
+
+if TYPE_CHECKING:
+    from roamcast.analysis.io.run import Run
+    from roamcast.analysis.network.intervals import Intervals, Tables
+    from roamcast.analysis.network.outsiders import Outsiders
+
+STARTUP_SPREAD = 5.0  # s; real nodes that start within this time of the first belong to the common start-up
+
+
+def run_episodes(
+    run: Run,
+    records: Tables,
+    spans: Intervals,
+    attachments: pd.DataFrame | None,
+    clients: Collection[int],
+    outsiders: Outsiders,
+) -> list[Episode]:
+    """Return the episodes in order of time. `attachments` is from `roaming.attachments` if clients roam."""
+    unseen = list(outsiders.bystanders | outsiders.devices)
+    running = spans.uptime[~spans.uptime["node"].isin(unseen)]
+    contacts = spans.contacts if run.radio_known else service.assumed_contacts(running)
+    contacts = contacts[~contacts[["i", "j"]].isin(unseen).any(axis=1)]
+    contacts = service.while_associated(contacts, records["host_association"])
+
+    # Only one end's records show the link to a broker without records.
+    ends = spans.tree_ends[spans.tree_ends["far"].isin(outsiders.brokers)]
+    one_sided = ends.assign(i=ends[["near", "far"]].min(axis=1), j=ends[["near", "far"]].max(axis=1))
+    tree_links = pd.concat([spans.tree_links, one_sided[spans.tree_links.columns].astype(spans.tree_links.dtypes)])
+
+    without_tree = running if run.treeless else modes.suspensions(records, running)
+    links = service.service_links(contacts, tree_links, attachments, without_tree, clients)
+    departures = uptime.departures(running, records["node_stopped"], run.ended)
+    startup_until = max(run.window[0], running["up"].min() + STARTUP_SPREAD)
+    return find_episodes(links, contacts, running, departures, clients, startup_until, run.ended)

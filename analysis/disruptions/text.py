@@ -1,0 +1,41 @@
+"""A row of the table `disruptions` in words."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+# By `kind` or else `cause`.
+_BREAKS = {
+    "startup": "the network started up",
+    "crash": "host {host} crashed",
+    "stop": "host {host} stopped",
+    "broker_down": "client {host} lost its broker {peer}, which went down",
+    "client": "client {host} lost its broker {peer}",
+    "partition": "hosts {host} and {peer} lost the last contact between their parts",
+    "closed": "the tree link between {host} and {peer} was closed",
+    "exchange": "the tree link between {host} and {peer} was closed",
+    "radio": "the tree link between {host} and {peer} broke",
+}
+OUTCOMES = {
+    "formed": "all hosts had joined",
+    "repair": "a repair",
+    "merge": "a merge of two trees",
+    "exchange": "a planned exchange",
+    "handoff": "a handoff",
+    "return": "a return to the same broker",
+    "restart": "the host had restarted and joined",
+    "contact": "radio contact was back",
+    "left_tree": "the hosts had left the tree",
+    "host_down": "the host that was cut off went down",
+    "open": "the run ended",
+}
+
+
+def describe(row: Mapping[str, Any], names: Mapping[int, str]) -> str:
+    """Return what broke, such as "client fay lost its broker stand-5". `names` are the hosts' names by id."""
+    hosts = {key: names.get(row[key], row[key]) for key in ("host", "peer")}
+    if row["kind"] == "startup" and row["broke"]:
+        return "host {host} started".format_map(hosts)
+    key = row["kind"] if row["kind"] in _BREAKS and row["cause"] != "broker_down" else row["cause"]
+    return _BREAKS[key].format_map(hosts)

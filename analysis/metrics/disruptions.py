@@ -1,0 +1,39 @@
+"""The facts that follow from the table `disruptions`."""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING
+
+from roamcast.analysis.definitions.facts import Outages
+from roamcast.analysis.metrics.survival import survival, survival_quantile
+
+if TYPE_CHECKING:
+    import pandas as pd
+
+PROMPT = 2.0  # s; the target time for a repair
+
+
+def outage_facts(disruptions: pd.DataFrame) -> Outages:
+    """Summarize the splits of the tree among these rows of `disruptions.table.build_table`."""
+    counted = disruptions.dropna(subset="outage_seconds").sort_values("outage_seconds")
+    seconds = counted["outage_seconds"].to_numpy(float)
+    reunited = counted["reunited"].to_numpy(bool)
+    surviving = survival(seconds, reunited)
+
+    # The estimate is undefined beyond the longest observation, unless it has reached zero.
+    defined = len(counted) and (seconds[-1] >= PROMPT or surviving[-1] == 0)
+    links = disruptions[disruptions["kind"] == "link"]
+    returned = links["outcome"] == "contact"
+    return Outages(
+        counted=len(counted),
+        departures=int((counted["kind"] == "host").sum()),
+        median=survival_quantile(seconds, surviving, 0.5),
+        p95=survival_quantile(seconds, surviving, 0.95),
+        worst=float(max(seconds, default=math.nan)),
+        prompt=1 - float(surviving[seconds <= PROMPT].min(initial=1.0)) if defined else math.nan,
+        noticed=float((counted["noticed"] - counted["broke"]).dropna().median()),
+        censored=int((~reunited).sum()),
+        no_path=int(((links["no_path_seconds"] > 0) & ~returned).sum()),
+        returned=int(returned.sum()),
+    )
