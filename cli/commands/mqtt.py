@@ -25,6 +25,7 @@ class Arguments(NodeArguments):
     topics: list[str]
     inbound: list[str]
     outbound: list[str]
+    prefix: str
     broker: tuple[str, int | None, bool]  # host, port, and whether the scheme asks for TLS
     cafile: Path | None
     cert: Path | None
@@ -49,6 +50,13 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
             option, dest=name, action="append", default=[], type=_pattern, metavar="TOPIC", help=description
         )
     parser.add_argument(
+        "--prefix",
+        type=_prefix,
+        default="",
+        metavar="SITE/",
+        help="in the mesh, put this before each of the broker's topics, and take in only topics that begin with it",
+    )
+    parser.add_argument(
         "--broker",
         type=_address,
         default="localhost",
@@ -68,7 +76,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.epilog = (
         "The bridge waits for a broker or node that is not running. Exit codes: 0 ended by Ctrl-C or SIGTERM; 2 the "
-        "broker or the node refuses it. See docs/how-to/deploy/mqtt.md."
+        "broker or the node refuses it, the broker has another bridge, or messages circle. See "
+        "docs/how-to/deploy/mqtt.md."
     )
 
 
@@ -89,7 +98,9 @@ def run(args: Arguments) -> int:
     # The file's name must not depend on which of the default sockets exists at this start.
     socket = control or Path(os.environ.get(paths.VARIABLE) or paths.SYSTEM_SOCKET)
     checkpoint = given or _default_checkpoint(socket, str(address), is_in_run=args.live is not None)
-    trio.run(bridge.run, bridge.Bridge(control, checkpoint, address, both + args.outbound, both + args.inbound, info))
+    outbound = both + args.outbound
+    inbound = both + args.inbound
+    trio.run(bridge.run, bridge.Bridge(control, checkpoint, address, outbound, inbound, info, prefix=args.prefix))
     return 0
 
 
@@ -150,6 +161,16 @@ def _pattern(text: str) -> str:
             f'found "{text}"; + and # must fill a whole level, and # must be last, as in sensors/+/temp or sensors/#'
         )
     return text
+
+
+def _prefix(text: str) -> str:
+    from roamcast.node.client.mqtt.topics import is_topic
+
+    if not text:
+        return text
+    if not is_topic(text) or text.startswith("$"):
+        raise argparse.ArgumentTypeError(f'found "{text}"; give a name without +, # or a leading $, such as barn/')
+    return text.removesuffix("/") + "/"
 
 
 def _checkpoint(text: str) -> Path:

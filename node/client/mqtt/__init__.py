@@ -3,6 +3,8 @@
 topics       MQTT topic filters, and their translation into Roamcast filters
 message      an MQTT message, and its form as an event
 connection   one MQTT 5 connection: paho-mqtt (the extra `mqtt`) under trio
+session      the record by which a restarted bridge finds its session
+loops        finds messages that circle through another path between the brokers
 outbox       the queue of messages for the node
 clocks       the age of a message from another host
 ordering     the order of messages with QoS 0 across topics

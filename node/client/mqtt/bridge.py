@@ -2,6 +2,7 @@
 
 Two marks prevent loops. A message that a bridge publishes has a user property, and no bridge forwards such a message.
 An event names the broker that it came from, and does not return there. Retained messages cross by their versions.
+If a message loses its mark and circles, the bridge stops.
 
 Each side keeps a message until the other has it. The bridge sends PUBACK after the node's commit, and confirms an event
 of its durable subscriptions after the broker's PUBACK. A message with QoS 0 that is not retained crosses as a
@@ -26,6 +27,7 @@ from roamcast.node.client.errors import CheckpointError, CheckpointInUseError, C
 from roamcast.node.client.mqtt import presence
 from roamcast.node.client.mqtt.clocks import RemoteClocks
 from roamcast.node.client.mqtt.connection import Acknowledge, BrokerAddress, Connection, Session, matches
+from roamcast.node.client.mqtt.loops import Echoes, PauseTest
 from roamcast.node.client.mqtt.message import (
     BEST_EFFORT_LIFETIME,
     ORIGIN,
@@ -39,6 +41,7 @@ from roamcast.node.client.mqtt.notices import Notices
 from roamcast.node.client.mqtt.ordering import ReorderBuffer, first_level
 from roamcast.node.client.mqtt.outbox import MAX_BATCH, POLL_INTERVAL, Outbox
 from roamcast.node.client.mqtt.retained import RECORDS, RetainedValues
+from roamcast.node.client.mqtt.session import SESSION, SessionRecord
 from roamcast.node.client.mqtt.topics import TOPIC, filters_for, is_topic
 from roamcast.node.client.received import Received
 from roamcast.node.filters import parse
@@ -46,7 +49,7 @@ from roamcast.node.host import DaemonError
 from roamcast.node.host.boot import uptime
 from roamcast.node.recovery.durable.gap import Gap
 from roamcast.node.util.containers import BoundedDict
-from roamcast.node.wire.options import BEST_EFFORT, VERSION
+from roamcast.node.wire.options import VERSION
 
 RETRY_DELAY = 0.25  # s
 CONNECT_TIMEOUT = 0.5  # Seconds after which the bridge reports that it waits for the node.
@@ -63,6 +66,11 @@ STOP_TIME = 3.0  # Seconds for which a stopping bridge waits for acknowledgement
 DELIVERY_TIME = 0.25
 WARNING_INTERVAL = 60.0  # s between equal warnings
 MAX_WARNINGS = 64  # distinct ones remembered
+# With a longer outbox, the broker may be waiting for acknowledgements, and then any pause would look like a loop.
+SHORT_BACKLOG = 8
+ECHO_STORM = 50  # echoes per tick
+STORM_TICKS = 3  # in a row, after which a broker with an uplink counts as part of a loop
+UPLINKS = "$SYS/broker/connection/+/state"  # Mosquitto retains one such message for each of its own bridges
 
 
 async def run(bridge: Bridge) -> None:
@@ -85,7 +93,7 @@ class Bridge:
     """Bridges the patterns `outbound` into the mesh and `inbound` out of it. Implements `Sides`.
 
     `control` is the node's socket, `checkpoint` the file for the bridge's progress, and `log` takes lines for the
-    operator.
+    operator. In the mesh, each of the broker's topics has `prefix` before it.
     """
 
     def __init__(
@@ -97,18 +105,24 @@ class Bridge:
         inbound: Sequence[str],
         log: Callable[[str], None],
         wall_clock: Callable[[], float] = time.time,
+        prefix: str = "",
     ) -> None:
         self._control = control
         self._checkpoint = checkpoint
         self._address = address
         self._outbound = outbound
         self._inbound = inbound
+        self._patterns = sorted({*outbound, *inbound})  # the latter for their retained values
+        self._prefix = prefix
         self._log = log
         self._wall_clock = wall_clock
         self._warn = _throttled(log)
         self._outbox = Outbox(str(address), self._warn)
         self._presence = presence.Presence()
         self._notices = Notices()
+        self._pause_test = PauseTest()
+        self._echoes = Echoes()
+        self._storm_ticks = 0
         self._batch: list[tuple[Received, float]] = []  # events that are not yet forwarded, and their times (s)
         self._clocks = RemoteClocks()
         self._reorder_buffer: ReorderBuffer[tuple[Received, float]] = ReorderBuffer()
@@ -132,10 +146,6 @@ class Bridge:
                 await subscriber.subscribe(subscription, cleared=True)
             self._node = node = subscriber.node
             self._retained = RetainedValues(node, self, trio.current_time, self._wall_clock)
-            patterns = sorted({*self._outbound, *self._inbound})  # the latter for their retained values
-            # A session keeps its subscriptions, so other patterns need another one.
-            client_id = f"roamcast-{node}-{zlib.crc32(repr((str(self._address), patterns)).encode()):08x}"
-            self._session = Session(client_id, patterns, presence.state_message(node, up=False), self._on_message)
             async with trio.open_nursery() as nursery:
                 nursery.start_soon(self._stay_connected)
                 nursery.start_soon(self._keep_publishing)
@@ -143,7 +153,7 @@ class Bridge:
 
     async def finish(self) -> None:
         """Complete the messages under way and begin no others, so that the next bridge repeats none."""
-        with trio.move_on_after(STOP_TIME):
+        with trio.move_on_after(STOP_TIME), contextlib.suppress(OSError):
             await self._outbox.lock.acquire()
             if self._ready:
                 await self._forwarding.acquire()
@@ -160,14 +170,18 @@ class Bridge:
         if message.topic.startswith(RECORDS):  # must precede the acknowledgement of its message, so it takes that way
             self._connection.publish(message, qos)
         elif self._failures.get((message.topic, message.mark), 0) < MAX_ATTEMPTS:
+            self._echoes.on_delivery(message, trio.current_time())
             self._value_connection.publish(message, qos)
 
     def to_mesh(self, message: Message) -> bool:
         if self._outbox.is_full:
             self._offer_at = min(self._offer_at, trio.current_time())
             return False
-        self._outbox.put(message)
+        self._enqueue(message)
         return True
+
+    def _enqueue(self, message: Message) -> None:
+        self._outbox.put(message._replace(topic=self._prefix + message.topic))
 
     # ---- the broker ------------------------------------------------------------------------------------------------
     async def _stay_connected(self) -> None:
@@ -198,9 +212,21 @@ class Bridge:
         """Resume the session, and return the result of `_synchronize`."""
         self._value_connection = values = self._new_connection()
         await nursery.start(values.run)
-        self._retained.connected((await values.read([f"{RECORDS}#"])).values())
-        self._connection = connection = self._new_connection(self._session)
+        if await values.hears_bridge():
+            raise DaemonError(
+                f"{self._address}: another bridge uses this MQTT broker, and both would forward each message; "
+                "stop it, and give one bridge all topics"
+            )
+        stored = await self._read_session_record()
+        record = stored.with_patterns(self._patterns)
+        values.publish(record.encode(), qos=0)
+        self._retained.connected((await self._read([f"{RECORDS}#"])).values())
+        will = presence.state_message(self._node, up=False)
+        session = Session(record.client_id, record.patterns, will, self._on_message)
+        self._connection = connection = self._new_connection(session)
         await nursery.start(connection.run)
+        if ended := [pattern for pattern in stored.patterns if pattern and pattern not in self._patterns]:
+            await connection.unsubscribe(ended)
         if self._was_connected and not connection.session_present:
             self._warn("the MQTT broker has lost the bridge's session and its queue; turn on its persistence")
         connection.publish(Message(RECORDS, b"", retain=True))  # provokes a warning if the ACL forbids records
@@ -212,14 +238,31 @@ class Bridge:
         self._log(f"bridging {self._address}: {outbound} out to the mesh, {inbound} in from it")
         return result
 
+    async def _read_session_record(self) -> SessionRecord:
+        if message := (await self._value_connection.read([SESSION])).get(SESSION):
+            return SessionRecord.decode(message)
+        # This id finds the session again even if the broker does not retain the record.
+        checksum = zlib.crc32(repr((str(self._address), self._patterns)).encode())
+        return SessionRecord(f"roamcast-{self._node}-{checksum:08x}", self._patterns)
+
+    async def _read(self, patterns: Sequence[str]) -> dict[str, Message]:
+        """Return the broker's retained messages that match, and warn if the broker has cut its answer short."""
+        answer = await self._value_connection.read([*patterns, SESSION])  # that record marks the end
+        if answer.pop(SESSION, None) is None and len(answer) >= BROKER_QUEUE:
+            self._warn(
+                f"the MQTT broker sent only {len(answer):,} of its retained messages, so the others may not cross "
+                "until they change; raise its max_queued_messages above their number"
+            )
+        return answer
+
     async def _synchronize(self, first_contact: bool = False) -> bool:
         """Reconcile a snapshot of the retained values. Return False if older messages may still arrive."""
         self._ready = False
         is_drained = await self._drain()
         self._retained.begin_snapshot()
-        snapshot = await self._value_connection.read(self._session.patterns)
+        snapshot = await self._read(self._patterns)
         # A broker may cut a large answer short, which must not pass for deletions.
-        absent = [topic for topic in self._retained.absent(snapshot) if matches(self._session.patterns, topic)]
+        absent = [topic for topic in self._retained.absent(snapshot) if matches(self._patterns, topic)]
         for start in range(0, len(absent), BROKER_QUEUE):
             snapshot |= await self._value_connection.read(absent[start : start + BROKER_QUEUE])
         await self._connection.barrier()
@@ -248,6 +291,7 @@ class Bridge:
             await trio.sleep(TICK)
             for state in self._presence.take_changes(trio.current_time()):
                 self._connection.publish(state)
+            await self._check_echoes()
             burst += self._messages - messages
             if self._messages - messages >= BURST or self._outbox.length:
                 continue
@@ -257,14 +301,41 @@ class Bridge:
 
     def _on_message(self, message: Message, acknowledge: Acknowledge | None) -> None:
         self._messages += 1
+        has_qos_0 = acknowledge is None
+        queued_at = min(message.queued_at, trio.current_time()) if has_qos_0 else math.inf
+        message = message._replace(queued_at=queued_at)
+        is_new = message.mark is None and self.is_outbound(message.topic)
+        if is_new:
+            self._watch_for_loop(message)
         if message.retain:
             self._retained.from_broker(message)
-        elif message.mark is None and self.is_outbound(message.topic):
-            queued_at = min(message.queued_at, trio.current_time())
-            stale_at = queued_at + BEST_EFFORT_LIFETIME if acknowledge is None else math.inf
-            self._outbox.put(message._replace(stale_at=stale_at))
+        elif is_new:
+            self._enqueue(message._replace(stale_at=queued_at + BEST_EFFORT_LIFETIME))
         if acknowledge is not None:
             self._outbox.call_when_committed(acknowledge)
+
+    # ---- loops -----------------------------------------------------------------------------------------------------
+    def _watch_for_loop(self, message: Message) -> None:
+        """Raise DaemonError once the message has proven to circle."""
+        now = trio.current_time()
+        self._echoes.on_message(message, now)
+        if pause := self._pause_test.on_message(message, now, can_pause=self._outbox.length < SHORT_BACKLOG):
+            self._outbox.pause(pause)
+        if self._pause_test.has_found_loop:
+            raise self._loop_error(message.topic)
+
+    async def _check_echoes(self) -> None:
+        """Raise DaemonError after a storm of echoes. Without an uplink, two sites only send the same messages."""
+        self._storm_ticks = self._storm_ticks + 1 if self._echoes.take_count() >= ECHO_STORM else 0
+        if self._storm_ticks == STORM_TICKS and await self._value_connection.read([UPLINKS]):
+            raise self._loop_error(self._echoes.topic)
+
+    def _loop_error(self, topic: str) -> DaemonError:
+        return DaemonError(
+            f"{topic}: stopped a loop: messages that leave for the mesh return to the MQTT broker at {self._address} "
+            "by another path, such as a server that two brokers share; set `bridge_protocol_version mqttv50` on the "
+            "brokers' own bridges, or let only one path carry this topic"
+        )
 
     # ---- the mesh --------------------------------------------------------------------------------------------------
     async def _wait_for_node(self, create_client: Callable[[], AsyncClient]) -> AsyncClient:
@@ -285,7 +356,7 @@ class Bridge:
         while True:
             client = await self._wait_for_node(lambda: AsyncClient(self._control, timeout=math.inf, reconnect=False))
             try:
-                for advertisement in (*_filters(self._outbound), heartbeats):
+                for advertisement in (*self._filters(self._outbound), heartbeats):
                     await client.advertise(advertisement)
                 await client.subscribe(heartbeats)
                 async with trio.open_nursery() as nursery:
@@ -325,8 +396,15 @@ class Bridge:
     def _subscriptions(self) -> list[str]:
         # A new version must exceed those of the mesh, even for a topic that only goes out.
         only_out = [pattern for pattern in self._outbound if pattern not in self._inbound]
-        versions = [f"{text} and {VERSION} exists" for text in _filters(only_out)]
-        return [str(parse(text)) for text in (*_filters(self._inbound), *versions)]
+        versions = [f"{text} and {VERSION} exists" for text in self._filters(only_out)]
+        return [str(parse(text)) for text in (*self._filters(self._inbound), *versions)]
+
+    def _filters(self, patterns: Sequence[str]) -> list[str]:
+        return [text for pattern in patterns for text in filters_for(self._prefix + pattern)]
+
+    def _local_topic(self, topic: str) -> str | None:
+        """Return the broker's topic for one of the mesh, or None if that belongs to another site."""
+        return topic.removeprefix(self._prefix) if topic.startswith(self._prefix) else None
 
     def _durable_client(self) -> AsyncClient:
         try:
@@ -334,7 +412,7 @@ class Bridge:
         except CheckpointInUseError:
             raise DaemonError(
                 f"another bridge is running with the file {self._checkpoint}; stop it and give one bridge all topics, "
-                "or give this bridge other topics and a file of its own with --catch-up FILE"
+                "or give a bridge for another broker a file of its own with --catch-up FILE"
             ) from None
         for ended in checkpoint.replace_subscriptions(self._subscriptions()):
             self._log(f"the topics have changed; no longer subscribed: {ended}")
@@ -378,16 +456,17 @@ class Bridge:
         now = trio.current_time()
         timestamp = timestamp_of(event)
         topic = event.attributes.get(TOPIC)
-        is_best_effort = event.attributes.get(BEST_EFFORT) is True and event.retain is None
-        if timestamp is None or not isinstance(topic, str) or not is_best_effort:
+        if timestamp is None or not isinstance(topic, str):
             return [(event, now)]
-        queued_at = self._clocks.local_time(event.id, timestamp / 1e6, now - event.age)
         key = event.id.rpartition(".")[0], str(event.attributes.get(ORIGIN)), first_level(topic)
-        event = event._replace(age=now - queued_at, late=self._reorder_buffer.is_overtaken(key, timestamp))
+        queued_at = now - event.age
+        if event.retain is None:
+            queued_at = self._clocks.local_time(event.id, timestamp / 1e6, queued_at)
+            event = event._replace(age=now - queued_at, late=self._reorder_buffer.is_overtaken(key, timestamp))
         after = 0
         deadline = queued_at + BEST_EFFORT_LIFETIME - 2 * DELIVERY_TIME
         predecessor = predecessor_of(event)
-        if predecessor is not None and self.is_inbound(predecessor.topic or topic):
+        if predecessor is not None and self.is_inbound(self._local_topic(predecessor.topic or topic) or ""):
             after = predecessor.timestamp
             deadline = min(deadline, now + predecessor.wait / 1000)
         return self._reorder_buffer.put(key, timestamp, after, deadline, (event, now))
@@ -414,6 +493,10 @@ class Bridge:
 
     def _forward(self, event: Received, received_at: float, connection: Connection) -> None:
         topic = event.attributes.get(TOPIC)
+        if isinstance(topic, str):
+            if (topic := self._local_topic(topic)) is None:
+                return
+            event = event._replace(attributes={**event.attributes, TOPIC: topic})
         if not isinstance(topic, str) or not is_topic(topic):
             self._warn("skipping events whose topic is not valid in MQTT; use text without + and #")
             if isinstance(topic, str) and self.is_inbound(topic):
@@ -435,6 +518,7 @@ class Bridge:
         elif trio.current_time() > min(message.expires_at, message.stale_at - DELIVERY_TIME):
             self._notices.add_drop(message, "expired")
         else:
+            self._echoes.on_delivery(message, trio.current_time())
             connection.publish(message, qos=0 if message.is_best_effort else 1)
 
     async def _retry(self, message: Message) -> None:
@@ -467,10 +551,6 @@ async def _unacknowledged(connection: Connection) -> list[Message]:
     if messages := list(connection.in_flight.values()):
         await trio.sleep(RETRY_DELAY)  # until the bridge has noticed the end
     return messages
-
-
-def _filters(patterns: Sequence[str]) -> list[str]:
-    return [text for pattern in patterns for text in filters_for(pattern)]
 
 
 def _first(error: BaseException) -> BaseException:

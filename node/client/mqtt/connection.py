@@ -36,6 +36,10 @@ BARRIER = "roamcast/barrier"  # never subscribed
 WATERMARK = "$roamcast/watermark"
 # This many seconds pass between two such publications, and a message may seem older by as much.
 WATERMARK_INTERVAL = 0.25
+LISTEN_TIME = 0.6  # s in which another bridge's watermark would arrive
+# Mosquitto discards packets of any kind, replies too, while `max_queued_messages` wait for a client's socket.
+REPEAT_INTERVAL = 2.0  # s after which an unanswered request is sent again
+REPLY_TIMEOUT = 60.0  # s after which an unanswered request ends the connection
 
 Acknowledge = Callable[[], None]
 
@@ -57,6 +61,7 @@ class Session(NamedTuple):
 
     `on_message` gets each new message once, even if the patterns overlap, but not those of this connection. A message
     with QoS 1 comes with a function; unless that is called, the next connection gets the message again.
+    An empty pattern only keeps the subscription identifiers of the later ones.
     """
 
     client_id: str
@@ -92,7 +97,9 @@ class Connection:
         self._received: deque[int] = deque()  # packet ids, which must be acknowledged in this order
         self._handled: set[int] = set()
         self._stored: dict[str, Message] = {}
-        self._replied = trio.Event()
+        self._replies: dict[int, trio.Event] = {}  # for the unanswered UNSUBSCRIBE packets, by packet id
+        self._has_heard_bridge = False
+        self._acknowledged_at = 0.0  # s at which `in_flight` last shrank at its head, or was empty
         self._watermarks: dict[int, float] = {}  # s at which the unanswered ones were sent, by packet id
         self._watermark = -math.inf  # s at which the latest answered one was sent, or else the connection began
         self._polling = trio.CancelScope()
@@ -109,7 +116,7 @@ class Connection:
         client.on_message = self._on_message
         client.on_publish = self._on_puback
         client.on_subscribe = self._on_suback
-        client.on_unsubscribe = lambda *_: self._replied.set()
+        client.on_unsubscribe = self._on_unsuback
 
     async def run(self, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
         """Connect, and serve until cancelled. Raises OSError if the broker is away, and DaemonError if it refuses."""
@@ -127,6 +134,8 @@ class Connection:
                     self._watermarks[client.publish(WATERMARK, qos=1).mid] = trio.current_time()
                     watermark_at = trio.current_time() + WATERMARK_INTERVAL
                 await self._step(stream, watermark_at)
+                if self.in_flight and trio.current_time() > self._acknowledged_at + REPLY_TIMEOUT:
+                    raise _no_reply()
         finally:
             self._is_closed = True
             self._flushing.unpark_all()
@@ -177,19 +186,35 @@ class Connection:
 
     async def barrier(self) -> None:
         """Wait until the broker has handled all packets so far, and its answers have arrived."""
-        await self._unsubscribe([BARRIER])
+        await self.unsubscribe([BARRIER])
+
+    async def hears_bridge(self) -> bool:
+        """Return whether another bridge uses the broker. Call this without a session, and before one has begun."""
+        self._client.subscribe(WATERMARK, options=SubscribeOptions(qos=0, noLocal=True))
+        self._client.publish(WATERMARK)  # for a bridge that starts at the same time
+        await self.barrier()
+        await trio.sleep(LISTEN_TIME)
+        await self.unsubscribe([WATERMARK])
+        return self._has_heard_bridge
 
     async def read(self, patterns: Sequence[str]) -> dict[str, Message]:
-        """Return the broker's retained messages that match, by topic."""
+        """Return the broker's retained messages that match, by topic. The broker may cut the answer short."""
         self._stored = {}
         self._client.subscribe([(pattern, SubscribeOptions(qos=0)) for pattern in patterns])
-        await self._unsubscribe(patterns)  # MQTT does not mark the last retained message, but this reply follows it
+        await self.unsubscribe(patterns)  # MQTT does not mark the last retained message, but this reply follows it
         return self._stored
 
-    async def _unsubscribe(self, patterns: Sequence[str]) -> None:
-        self._replied = trio.Event()
-        self._client.unsubscribe(list(patterns))
-        await self._replied.wait()
+    async def unsubscribe(self, patterns: Sequence[str]) -> None:
+        """End subscriptions, and wait for the reply. Raises OSError if none comes."""
+        replied = trio.Event()
+        deadline = trio.current_time() + REPLY_TIMEOUT
+        while not replied.is_set():
+            if trio.current_time() > deadline:
+                raise _no_reply()
+            _, packet_id = self._client.unsubscribe(list(patterns))
+            self._replies[packet_id or 0] = replied
+            with trio.move_on_after(REPEAT_INTERVAL):
+                await replied.wait()
 
     def publish(self, message: Message, qos: int = 1) -> None:
         """Queue a message for the broker, unless it exceeds the broker's limit."""
@@ -208,6 +233,8 @@ class Connection:
             self._drop(message, "too_large", f"dropped a message above the MQTT broker's {self._max_packet:,} bytes")
             return
         sent = self._client.publish(message.topic, message.payload, qos, message.retain, properties)
+        if not self.in_flight:
+            self._acknowledged_at = trio.current_time()
         if qos:
             self.in_flight[sent.mid] = message
 
@@ -234,21 +261,29 @@ class Connection:
         if self._session:
             for identifier, pattern in enumerate(self._session.patterns, 1):
                 numbered = _properties(PacketTypes.SUBSCRIBE, SubscriptionIdentifier=identifier)
-                self._client.subscribe(pattern, options=options, properties=numbered)
+                if pattern:
+                    self._client.subscribe(pattern, options=options, properties=numbered)
 
     def _on_suback(self, client: object, data: object, mid: int, reasons: list[ReasonCode], properties: object) -> None:
         for reason in reasons:
             if reason.is_failure:
                 raise DaemonError(f"{self._address}: the MQTT broker refuses a subscription ({reason}); check its ACL")
 
+    def _on_unsuback(self, client: object, data: object, mid: int, reasons: object, properties: object) -> None:
+        if mid in self._replies:
+            self._replies.pop(mid).set()
+
     def _on_puback(self, client: object, data: object, mid: int, reason: ReasonCode, properties: object) -> None:
         self._watermark = self._watermarks.pop(mid, self._watermark)
         self._flushing.unpark_all()
+        if mid == next(iter(self.in_flight), None):
+            self._acknowledged_at = trio.current_time()
         if (message := self.in_flight.pop(mid, None)) and reason.is_failure:
             self._drop(message, "refused", f"the MQTT broker refuses messages ({reason}); check its ACL and limits")
 
     def _on_message(self, client: object, data: object, packet: paho.MQTTMessage) -> None:
         if self._session is None:
+            self._has_heard_bridge |= packet.topic == WATERMARK
             if packet.retain:  # without "retain as published", only stored messages have the flag
                 self._stored[packet.topic] = _decode(packet)
             return
@@ -275,7 +310,11 @@ _matches = lru_cache(maxsize=256)(paho.topic_matches_sub)  # which builds a trie
 
 def matches(patterns: Sequence[str], topic: str) -> bool:
     """Return whether any of the patterns matches the topic."""
-    return any(_matches(pattern, topic) for pattern in patterns)
+    return any(_matches(pattern, topic) for pattern in patterns if pattern)
+
+
+def _no_reply() -> OSError:
+    return TimeoutError(f"it has not answered for {REPLY_TIMEOUT:g} s")
 
 
 def _decode(packet: paho.MQTTMessage) -> Message:

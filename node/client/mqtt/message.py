@@ -59,7 +59,7 @@ class Message(NamedTuple):
     dropped: str | None = None  # the reason for which the publisher's bridge has sent only the topic
     event: str | None = None  # the id of the event that has brought the message
     late: bool = False  # later messages of its host may have arrived first
-    queued_at: float = math.inf  # s; the local broker got the message no earlier than this, if that is known
+    queued_at: float = math.inf  # s; the local broker got a message with QoS 0 no earlier than this
 
     @property
     def version(self) -> int:
@@ -69,6 +69,11 @@ class Message(NamedTuple):
     @property
     def is_best_effort(self) -> bool:
         return self.stale_at < math.inf
+
+    @property
+    def has_qos_0(self) -> bool:
+        """Whether the message keeps its place among the others with QoS 0, which a retained one does too."""
+        return self.is_best_effort or self.queued_at < math.inf
 
     def expiry(self, now: float) -> int | None:
         """Return the remaining Message Expiry Interval (s), if there is one."""

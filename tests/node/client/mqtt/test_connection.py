@@ -203,3 +203,22 @@ async def test_a_flush_ends_with_the_connection():
             await broker.connection.flush()
         assert len(broker.connection.in_flight) == 1
         assert "TLS" not in str(broker.connection._closed_error())
+
+
+@trio_test()
+async def test_an_unanswered_request_is_repeated_and_at_last_given_up(monkeypatch):
+    monkeypatch.setattr("roamcast.node.client.mqtt.connection.REPEAT_INTERVAL", 0.05)
+    monkeypatch.setattr("roamcast.node.client.mqtt.connection.REPLY_TIMEOUT", 1.0)
+
+    async def answer_the_repetition():
+        await broker.expect(UNSUBSCRIBE)
+        await broker.send(UNSUBACK, (await broker.expect(UNSUBSCRIBE))[:2] + b"\0\0")
+
+    async with connected() as broker, trio.open_nursery() as nursery:
+        await broker.accept()
+        nursery.start_soon(answer_the_repetition)
+        await broker.connection.barrier()
+        broker.connection.publish(Message("a", b"x", False))
+        with pytest.raises(TimeoutError):
+            await broker.connection.barrier()
+        assert await broker.upcalls.receive() == "closed"  # for the publication

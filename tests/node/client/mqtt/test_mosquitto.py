@@ -176,7 +176,7 @@ def test_a_restarted_bridge_catches_up(node, sites):
 def test_stopping_the_bridges_during_a_burst_neither_loses_nor_repeats_a_message(sites):
     a, b = sites
     for site in sites:
-        site.start_broker("allow_anonymous true\nmax_queued_messages 0")
+        site.start_broker("allow_anonymous true\nmax_queued_messages 1000000")
         site.start_bridge()
     b.subscribe()
     with a.client() as client:
@@ -314,18 +314,6 @@ def test_a_second_bridge_between_a_node_and_a_broker_is_told_of_the_first(sites)
     a.start_bridge("--broker", f"localhost:{a.port}", expect="--catch-up FILE", name="second")
     assert a.programs["second"].wait(WAIT) == 2
     assert "another bridge is running" in a.output("second")
-
-
-def test_two_bridges_on_one_broker_do_not_loop(sites):
-    a, _ = sites
-    a.start_broker()
-    a.subscribe()
-    a.start_bridge()
-    a.start_bridge("--broker", f"localhost:{a.port}", "--catch-up", a.folder / "second.db", name="second")
-    a.publish("t", "-m", "x")
-    until(lambda: len(a.received()) >= 3)
-    time.sleep(QUIET)
-    assert len(a.received()) == 3  # the original, and one copy from each bridge
 
 
 def test_retained_messages_survive_every_restart_without_duplicates(node, sites):

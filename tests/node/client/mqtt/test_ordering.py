@@ -48,6 +48,17 @@ async def test_data_waits_for_a_large_birth_but_another_first_level_does_not():
     assert not any(message.late for message in b.broker.seen)
 
 
+@pytest.mark.parametrize("is_first_retained", [True, False])
+@virtual_time
+async def test_a_retained_message_keeps_its_place(is_first_retained):
+    async with mesh() as (a, b):
+        with delaying(a, {"b": 1.4}):
+            a.write("plant/config", "b" * 20_000, qos=0, retain=is_first_retained)
+            a.write("plant/state", "1", qos=0, retain=not is_first_retained)
+            await trio.sleep(5)
+    assert letters(b) == "b1"
+
+
 @virtual_time
 async def test_a_missing_message_holds_up_the_others_only_briefly_and_is_marked_late():
     async with mesh() as (a, b):

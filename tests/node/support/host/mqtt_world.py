@@ -41,9 +41,12 @@ class ModelBroker:
         self.saved = {}, None, {}
         self.connections = []
         self.seen = []
+        self.relays = []  # functions that get each message, and its QoS
         self.max_answer = None  # retained messages per pattern
 
     def publish(self, message, qos=1, is_from_session=False):
+        for relay in self.relays if "roamcast/" not in message.topic else ():
+            relay(message, qos)
         if "roamcast/" not in message.topic or message.topic.endswith("/gap"):
             self.seen.append(message)
         if message.retain and message.payload:
@@ -125,6 +128,12 @@ class ModelConnection:
     async def barrier(self):
         self._send(partial(self._send, (replied := trio.Event()).set))
         await replied.wait()
+
+    async def hears_bridge(self):
+        return False
+
+    async def unsubscribe(self, patterns):
+        await self.barrier()  # the session's patterns have already replaced the broker's
 
     async def read(self, patterns):
         answer = {}
@@ -270,12 +279,12 @@ class Site:
         self.bridge = None  # its cancel scope
         self._nursery = nursery
 
-    def start_bridge(self, outbound=("#",), inbound=("#",)):
+    def start_bridge(self, outbound=("#",), inbound=("#",), prefix=""):
         async def serve(scope):
             address = BrokerAddress("broker", self.number)
             with scope:
                 await bridge.Bridge(
-                    self, self.checkpoint, address, outbound, inbound, self.log.append, self._wall_clock
+                    self, self.checkpoint, address, outbound, inbound, self.log.append, self._wall_clock, prefix
                 ).serve()
 
         if self.bridge is None:

@@ -1,0 +1,90 @@
+"""Bridges between sites, with real Mosquitto: uplinks, prefixes, changed topics and large retained stores."""
+
+import time
+
+import pytest
+
+from tests.node.client.mqtt.test_mosquitto import QUIET, sites
+from tests.node.support.host.loopback_node import node, nodes
+from tests.node.support.host.mosquitto_site import WAIT, until
+
+__all__ = ["node", "nodes", "sites"]  # fixtures
+pytestmark = [pytest.mark.expensive, pytest.mark.needs("mosquitto", "mosquitto_pub", "mosquitto_sub")]
+
+
+def link_brokers(a, b, protocol):
+    """Let Mosquitto itself carry `farm/#` from b back to a."""
+    a.start_broker()
+    uplink = f"connection up\naddress 127.0.0.1:{a.port}\nbridge_protocol_version {protocol}\ntopic farm/# out 1"
+    b.start_broker(f"allow_anonymous true\n{uplink}")
+    a.subscribe()
+    a.start_bridge("--out", "farm/#")
+    b.start_bridge("--in", "farm/#")
+    a.publish("farm/valve", "-m", "toggle")
+
+
+def test_a_message_that_loses_its_mark_stops_the_bridge(sites):
+    a, b = sites
+    link_brokers(a, b, "mqttv311")
+    assert a.programs["bridge"].wait(WAIT) == 2
+    assert "farm/valve: stopped a loop" in a.output("bridge")
+
+
+def test_a_message_that_keeps_its_mark_comes_once_by_each_path(sites):
+    a, b = sites
+    link_brokers(a, b, "mqttv50")
+    until(lambda: len(a.received()) >= 2)
+    time.sleep(QUIET)
+    assert a.received() == ["farm/valve toggle"] * 2
+
+
+def test_a_second_bridge_on_one_broker_is_refused(sites):
+    a, b = sites
+    a.start_broker()
+    a.start_bridge("a/#")
+    own_file = "--catch-up", b.folder / "b.db"
+    b.start_bridge("--broker", f"localhost:{a.port}", *own_file, "b/#", expect="another bridge uses this MQTT broker")
+    assert b.programs["bridge"].wait(WAIT) == 2
+    assert a.programs["bridge"].poll() is None
+
+
+def test_a_prefix_is_added_towards_the_mesh_and_removed_from_it(sites):
+    barn, base = sites
+    for site in sites:
+        site.start_broker()
+        site.subscribe()
+    barn.start_bridge("--prefix", "barn")
+    base.start_bridge()
+    barn.publish("pump/state", "-r", "-m", "broken")
+    until(lambda: base.retained() == ["barn/pump/state broken"])
+    for topic in ("well/pump/set", "barn", "barn/pump/set"):
+        base.publish(topic, "-m", "off")
+    until(lambda: len(barn.received()) >= 2)
+    assert barn.received() == ["pump/state broken", "pump/set off"]
+
+
+def test_changed_topics_keep_the_queue(sites):
+    a, b = sites
+    for site in sites:
+        site.start_broker()
+    b.subscribe()
+    b.start_bridge()
+    a.start_bridge("meter/#", "old/#")
+    a.stop("bridge")
+    for number in range(3):
+        a.publish("meter/1", "-m", number)
+    a.start_bridge("+/1", "meter/#")  # the new pattern sorts first, and matches the queued messages too
+    for topic in ("old/2", "meter/1", "door/1"):
+        a.publish(topic, "-m", "new")
+    until(lambda: "door/1 new" in b.received())
+    assert b.received() == ["meter/1 0", "meter/1 1", "meter/1 2", "meter/1 new", "door/1 new"]
+
+
+def test_a_retained_store_that_the_broker_cuts_short_is_named(sites):
+    a, _ = sites
+    a.start_broker()
+    with a.client() as client:
+        for number in range(3000):
+            client.publish(f"sensor/{number}/config", b"x" * 8000, retain=True)
+    a.start_bridge("--in", "sensor/#")
+    assert "raise its max_queued_messages" in a.output("bridge")
