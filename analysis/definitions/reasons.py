@@ -11,7 +11,7 @@ REASONS = {
     "tree_repair": "the tree was split, and a fragment was looking for a new parent",
     "separate_trees": "a radio path connected the two, but their trees had not merged",
     "stale_route": "a node on the way did not know where to send the event",
-    "not_forwarded": "a strategy without a tree chose not to send the event towards the subscriber",
+    "not_forwarded": "the strategy or a hop limit kept the event from being sent towards the subscriber",
     "selfish": "a host with the setting `selfish` had the event, and did not pass it on",
     "corrupted": "an injected fault had removed its route from a table on the way",
     "congestion": "the channel was overloaded, so queues dropped or delayed the event, or working links timed out",

@@ -34,7 +34,7 @@ DROPS = {
     "congestion": ("congestion", "a node dropped it from an overloaded send queue"),
     "overflow": ("overflow", "a queue on the way was full"),
     "link_lost": ("link_broke", "a link broke while it carried the event"),
-    "hops": ("not_forwarded", "it reached the hop limit, because its path on the tree is longer"),
+    "hops": ("stale_route", "it reached the hop limit"),
 }
 # Causes by the reason in `radio_dropped`.
 RADIO_DROPS = {
@@ -66,6 +66,7 @@ NEXT_HOST_DOWN = "node_down", "the next host on its way was down"
 HOLDER_DOWN = "node_down", "a host went down with it"
 LINK_CLOSED = "link_broke", "a link broke before the event reached it"
 THROUGH_CLIENT = "partitioned", "every path needed a roaming client as a relay, but only brokers relay"
+DETOUR = "not_forwarded", "it reached its own hop limit, because its path on the tree is longer"
 NO_CONTACT = "link_broke", "sent over a link whose radio was gone"
 
 PROPAGATION_TIME = 2.0  # s within which a new link carries its subscriptions, or is closed
@@ -416,6 +417,8 @@ class LossClassifier:
             return NEXT_HOST_DOWN
         if reason == "congestion" and self._out_of_range(near, far, dropped):
             return NO_CONTACT
+        if reason == "hops" and self._event.max_hops is not None:
+            return DETOUR
         if reason in DROPS:
             return DROPS[reason]
         if self._records_missing({near, far}, self._deadline):

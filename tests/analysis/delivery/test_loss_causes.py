@@ -44,11 +44,13 @@ def outcomes(tmp_path_factory):
     # the later drop is not the cause
     log.add(1, 13.2, "event_dropped", event=third, link=links[1, 2], reason="overflow")
     event(4, (1, 2), (1, 4), delivered=(4,))  # reached host 2, which has no record of it
-    fifth = "0.1.5"  # too many hops at 1, which forwards it to nobody
-    log.publish(0, 15.0, fifth, {})
-    log.add(0, 15.0, "forwarded", event=fifth, to=[links[0, 1]], **{"from": None})
-    for pair in ((1, 2), (1, 4)):
-        log.add(1, 15.0, "event_dropped", event=fifth, link=links[pair], reason="hops")
+    for number, attributes in ((5, {}), (7, {"@max_hops": 3})):  # too many hops at 1, which forwards it to nobody
+        name = f"0.1.{number}"
+        t = 10.0 + number
+        log.publish(0, t, name, attributes)
+        log.add(0, t, "forwarded", event=name, to=[links[0, 1]], **{"from": None})
+        for pair in ((1, 2), (1, 4)):
+            log.add(1, t, "event_dropped", event=name, link=links[pair], reason="hops")
     sixth = event(6, (1, 2), (1, 4), delivered=(4,))  # came to 3, whose client did not read
     log.add(2, 16.1, "forwarded", event=sixth, to=[links[2, 3]], **{"from": links[1, 2]})
     log.add(3, 16.1, "undelivered", client="app", event=sixth)
@@ -66,6 +68,7 @@ def outcomes(tmp_path_factory):
         (4, 3, "stale_route", "had no route onward", (1, 2)),
         (5, 3, "stale_route", "hop limit", (1, 2)),
         (5, 4, "stale_route", "hop limit", (1, 4)),
+        (7, 4, "not_forwarded", "its own hop limit", (1, 4)),
     ],
 )
 def test_cause_and_hop(outcomes, number, node, reason, detail, hop):
