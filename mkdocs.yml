@@ -121,6 +121,7 @@ nav:
       - reference/formats/contacts.md
       - reference/formats/links.md
       - reference/run-directory.md
+      - reference/stored-formats.md
       - reference/metrics.md
       - reference/tables.md
       - reference/records.md

@@ -125,9 +125,14 @@ def _describe_receptions(sent: Transmission, names: Names) -> Iterator[str]:
             continue
         by_interferer = defaultdict(list)
         for host in hosts:
-            by_interferer[None if sent.interferers[host] == host else sent.interferers[host]].append(host)
-        for interferer, places in by_interferer.items():
-            other = "its own frame" if interferer is None else f"a frame of {_hosts([interferer], names)}"
+            interferer = sent.interferers.get(host)
+            if interferer is None:
+                by_interferer["another frame"].append(host)
+            elif interferer == host:
+                by_interferer["its own frame"].append(host)
+            else:
+                by_interferer[f"a frame of {_hosts([interferer], names)}"].append(host)
+        for other, places in by_interferer.items():
             yield f"collided at {_hosts(places, names)} with {other}"
 
 

@@ -91,10 +91,10 @@ class Trace(NamedTuple):
 def read_trace(tables: RunTables, event: str, run: Run | None = None) -> Trace | None:
     """Return the trace of an event, or None if its publication was not recorded. Raises OSError.
 
-    With `run`, the captures of an emulation are searched too.
+    With `run`, its captures are searched too, unless its world has recorded the transmissions.
     """
     captured = []
-    if run is not None and run.world not in ("sim", "field") and not run.middleware:
+    if run is not None and run.world != "field" and not run.middleware and not tables.sources(medium.KIND):
         from roamcast.analysis.tracing.captures import captured_transmissions  # slow to import
 
         captured = captured_transmissions(run, event)

@@ -31,7 +31,7 @@ def pack(folder, archive):
     """Pack the content of `folder` without owners and dates, so that equal files give an equal archive."""
 
     def anonymous(member):
-        return member.replace(uid=0, gid=0, uname="", gname="", mtime=0)
+        return member.replace(uid=0, gid=0, uname="", gname="", mtime=0, deep=False)
 
     archive.parent.mkdir(parents=True, exist_ok=True)
     with tarfile.open(archive, "w:xz") as packed:

@@ -12,8 +12,8 @@ from roamcast.cli.console import info
 from roamcast.cli.keys import add_keys_argument, load_secrets
 
 if TYPE_CHECKING:
+    from roamcast.analysis.captures.headers import Headers
     from roamcast.analysis.captures.packet import Packet
-    from roamcast.analysis.captures.reassembly import Reassembler
     from roamcast.node.schema.description import Wire
 
 HELP = "print a capture, or write the dissector for Wireshark"
@@ -65,22 +65,29 @@ def run(args: Arguments) -> int:
 def lines(path: Path, secrets: tuple[bytes, ...] = ()) -> Iterator[str]:
     """Yield one line per frame: UTC time of day, addresses, messages, and the signal or retries if recorded.
 
-    Raises OSError. Raises ValueError for an empty, truncated or damaged capture, after yielding the readable frames.
+    Raises OSError. Raises ValueError for an empty, truncated or damaged capture, after yielding the readable frames,
+    and likewise NewerFormatError if all its datagrams are of a later version.
     """
-    from roamcast.analysis.captures import pcap
+    from roamcast.analysis.captures import datagrams, pcap
+    from roamcast.analysis.captures.headers import decode_headers
     from roamcast.analysis.captures.reassembly import Reassembler
     from roamcast.analysis.io.wire import wire_beside
+    from roamcast.migrations.formats import Format
 
     wire = wire_beside(path)
     if pcap.format_error(path):
         raise ValueError(f"{path}: not a capture; give a pcap file, such as captures/0.pcap of a run")
     empty = True
+    versions: set[int] = set()
     reassembler = Reassembler()
     for packet in pcap.read_packets(pcap.FileSplit(path)):
         error = packet.error or ""
         if packet.link_type is not None:
             empty = False
-            yield _format_frame(packet, packet.link_type, reassembler, secrets, wire)
+            frame = decode_headers(packet.link_type, packet.length or 0, packet.data, packet.has_fcs, reassembler)
+            if version := datagrams.claimed_version(frame.payload or b""):
+                versions.add(version)
+            yield _format_frame(packet, packet.link_type, frame, secrets, wire)
         if error.startswith(("cut:", "gzip:")):
             raise ValueError(
                 f"{path}: ends within a frame; the last one shown may be incomplete, and the rest is missing"
@@ -93,12 +100,12 @@ def lines(path: Path, secrets: tuple[bytes, ...] = ()) -> Iterator[str]:
             )
     if empty:
         raise ValueError(f"{path}: a capture without frames")
+    if versions and wire is None:
+        Format("datagrams", datagrams.HEADER.version).refuse_newer(min(versions), path)
 
 
-def _format_frame(
-    packet: Packet, link: int, reassembler: Reassembler, secrets: tuple[bytes, ...], wire: Wire | None
-) -> str:
-    from roamcast.analysis.captures import datagrams, headers
+def _format_frame(packet: Packet, link: int, frame: Headers, secrets: tuple[bytes, ...], wire: Wire | None) -> str:
+    from roamcast.analysis.captures import datagrams
     from roamcast.analysis.captures.decode import extract_datagram
     from roamcast.emulation.capture import dissect
     from roamcast.topologies.scenario.errors import one_line
@@ -106,7 +113,6 @@ def _format_frame(
     timestamp = "(no time)"
     if packet.time is not None:
         timestamp = datetime.fromtimestamp(packet.time / 10**9, UTC).time().isoformat("microseconds")
-    frame = headers.decode_headers(link, packet.length or 0, packet.data, packet.has_fcs, reassembler)
     payload = frame.payload
     note = ""
     if payload and datagrams.is_encrypted(payload, wire):

@@ -1,0 +1,213 @@
+"""The runs of every release open whole, and those of a later one are refused."""
+
+import json
+import re
+import shutil
+import threading
+import tomllib
+from collections import Counter
+from urllib.request import urlopen
+
+import pytest
+
+import roamcast
+from roamcast import topologies
+from roamcast.analysis.captures import decode, pcap
+from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.io.run import read
+from roamcast.analysis.io.warehouse import run_tables
+from roamcast.analysis.io.wire import wire_of
+from roamcast.analysis.live import server
+from roamcast.analysis.live.run import follow_run
+from roamcast.analysis.pipeline.driver import analyse_run
+from roamcast.analysis.sequences.messages import read_messages
+from roamcast.analysis.spark import distributed
+from roamcast.analysis.tracing.captures import captured_transmissions
+from roamcast.emulation import runner
+from roamcast.migrations.runs import RUN, SCHEMA_FILE
+from roamcast.node.host import settings
+from tests.support import stored
+from tests.support.command import here
+
+ARCHIVES = stored.archives("run")
+RATIOS = ("expected", "delivered", "ratio", "bound", "ratio_to_bound", "local_ratio")
+RECORDS = ("world.jsonl", "nodes/*.jsonl")
+
+
+def contents(folder):
+    return {path.relative_to(folder): path.read_bytes() for path in folder.rglob("*") if path.is_file()}
+
+
+def lines_of(path):
+    return [line for pattern in RECORDS for file in path.glob(pattern) for line in file.read_bytes().splitlines()]
+
+
+class Sample:
+    """An archive's run, which has been analysed again."""
+
+    def __init__(self, archive, folder):
+        self.path = stored.unpack(archive, folder) / "sample"
+        self.numbers = json.loads((self.path / "summary.json").read_bytes())["numbers"]
+        self.files = {name: data for name, data in contents(self.path).items() if name.name != "summary.json"}
+        self.result = analyse_run(self.path, report=True)
+
+
+@pytest.fixture(scope="module", params=ARCHIVES, ids=stored.name_of)
+def sample(request, tmp_path_factory):
+    return Sample(request.param, tmp_path_factory.mktemp("stored"))
+
+
+@pytest.fixture
+def current(tmp_path):
+    return stored.unpack(ARCHIVES[-1], tmp_path) / "sample"
+
+
+def test_every_line_is_a_record(sample):
+    assert sum(sample.result.ingest.counts.values()) == len(lines_of(sample.path))
+
+
+def test_the_ratios_are_those_that_were_stored(sample):
+    results = roamcast.load(sample.path)
+    [numbers] = results.metrics().to_dict("records")
+    assert {key: numbers[key] for key in RATIOS} == {key: sample.numbers[key] for key in RATIOS}
+    assert not results.warnings
+    assert contents(sample.path).items() >= sample.files.items()
+
+
+def test_repairs_and_handoffs_have_their_messages(sample):
+    results = roamcast.load(sample.path)
+    for table in ("repairs", "handoffs"):
+        assert results.to_pandas(table)["control_messages"].min() > 0
+    assert "ACTIVATE" in here("explain", "sample", "repair-1", cwd=sample.path.parent).stdout
+    assert "MOVE_IN" in here("explain", "sample", "handoff-1", cwd=sample.path.parent).stdout
+
+
+def test_an_event_has_its_transmissions(sample):
+    results = roamcast.load(sample.path)
+    outcomes = results.to_pandas("outcomes")
+    event = outcomes[outcomes["hops"] > 1]["event"].min()
+    assert results.trace(event)["message"].notna().any()  # the nodes' records do not name it
+
+
+def test_the_captures_hold_the_messages_that_the_nodes_counted(sample):
+    """The captures are read without their run, by the version in each datagram."""
+    captured = Counter()
+    for host in (0, 6):  # a broker and the roaming client
+        packets = pcap.read_packets(pcap.FileSplit(sample.path / "captures" / f"{host}.pcap"))
+        for frame in (frame for batch in decode.decode_frames(packets, "") for frame in batch.to_pylist()):
+            assert frame["malformed"] is None
+            if frame["sender"] == host:
+                captured.update(message["type"] for message in frame["messages"])
+    counted = Counter()
+    traffic = roamcast.load(sample.path).to_pandas("traffic")
+    for items in traffic[traffic["node"].isin([0, 6])]["sent"]:
+        counted.update({item["type"]: item["messages"] for item in items})
+    assert captured == counted
+
+
+def test_a_capture_is_dissected(sample):
+    done = here("capture", "dissect", "captures/6.pcap", cwd=sample.path)
+    assert done.returncode == 0
+    assert all(
+        " Roamcast " in line and "Raw" not in line and "malformed" not in line for line in done.stdout.splitlines()
+    )
+    assert "DATA(HAND_OUT" in done.stdout
+
+
+def test_the_server_lists_the_run_and_draws_its_map(sample):
+    with server.ReportServer(sample.path.parent, 0) as httpd:
+        threading.Thread(target=httpd.serve_forever, args=(0.02,)).start()
+        with urlopen(f"http://127.0.0.1:{httpd.port}/") as response:
+            page = response.read().decode()
+        httpd.shutdown()
+    assert "sample/report.html" in page
+    assert follow_run(sample.path).data()["hosts"][6]["parent"] >= 0  # the broker of the roaming client
+
+
+def test_the_stored_scenario_runs_again_and_configures_a_node(sample, tmp_path):
+    file = sample.path / "scenario.toml"
+    node = tomllib.loads(file.read_text())["node"]
+    scenario = topologies.load(file)
+    assert not runner.warnings(scenario)
+    assert scenario.node.backfill_window == node.get("replay_window", scenario.node.backfill_window)
+    assert topologies.load(shutil.copy(file, tmp_path / "copy.toml")).node == scenario.node
+    assert settings.read(file).config.reconcile == "informed"
+
+
+@pytest.mark.extended
+def test_spark_reads_the_records_and_the_frames_of_all_releases(spark, tmp_path):
+    paths = [stored.unpack(archive, tmp_path / stored.name_of(archive)) / "sample" for archive in ARCHIVES]
+    ratios = sorted(json.loads((path / "summary.json").read_bytes())["numbers"]["ratio"] for path in paths)
+    oldest = read(paths[0])
+    distributed.analyse_run(spark, oldest, run_tables(oldest))
+    results = roamcast.analyse(paths, spark=spark)
+    assert not results.warnings
+    assert sorted(row.ratio for row in results.sql("SELECT ratio FROM runs").collect()) == ratios
+    query = "SELECT count(DISTINCT run_id) FROM {}"
+    for source in ("device_attached", "frames WHERE messages[0].type = 'ATTACH'"):
+        assert results.sql(query.format(source)).first()[0] == len(paths)
+    done = here("capture", "frames", *paths, cwd=tmp_path)
+    assert (done.returncode, "warning" in done.stdout + done.stderr) == (0, False)
+
+
+def test_captures_decode_by_the_schema_that_their_run_carries(current):
+    """This code knows neither the version of the datagrams nor the name of their message."""
+    schema = json.loads((current / SCHEMA_FILE).read_bytes())
+    prefix = b"Rc" + bytes([schema["header"]["version"]])
+    schema["header"]["version"] = 200
+    schema["messages"]["GREETING"] = schema["messages"].pop("HELLO")
+    (current / SCHEMA_FILE).write_text(json.dumps(schema))
+    for capture in current.glob("captures/*.pcap"):
+        no_checksum = bytes(2)  # of UDP
+        capture.write_bytes(
+            re.sub(b"(?s).." + re.escape(prefix), no_checksum + b"Rc" + bytes([200]), capture.read_bytes())
+        )
+    dissected = here("capture", "dissect", "captures/6.pcap", cwd=current).stdout
+    assert ("GREETING" in dissected, "malformed" in dissected) == (True, False)
+    assert read_messages(read(current), ["GREETING"], [(0, 5)])
+
+    shutil.copy(current / "captures/6.pcap", current.parent)
+    done = here("capture", "dissect", "6.pcap", cwd=current.parent)
+    assert done.returncode == 2
+    assert "found version 200 of" in done.stderr
+
+
+def test_a_collision_without_a_logged_interferer_stays_a_collision(tmp_path):
+    """The first releases wrote such logs in the world netns."""
+    path = stored.unpack(stored.STORED / "run" / "0-b0c97a53.tar.xz", tmp_path) / "sample"
+    analyse_run(path)
+    event = roamcast.load(path).to_pandas("outcomes").query("hops > 1")["event"].min()
+    first = captured_transmissions(read(path), event)[0]
+    row = {"t": first.start, "from": first.sender, "to": None, "try": 1, "delivered": [], "lost": [5], "collided": [4]}
+    (path / "captures" / "medium.jsonl").write_text(json.dumps(row) + "\n")
+    assert "collided at 4 with another frame; faded at 5" in here("explain", "sample", event, cwd=tmp_path).stdout
+
+
+def test_a_damaged_schema_is_named(current):
+    (current / SCHEMA_FILE).write_text('{"header": ')
+    with pytest.raises(AnalysisError, match=f"{SCHEMA_FILE}: not in the form"):
+        wire_of(read(current))
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "analyse sample",
+        "explain sample",
+        "sql SELECT sample",
+        "compare sample",
+        "capture frames sample",
+        "capture ingest sample",
+        "capture dissect sample/captures/0.pcap",
+        "run sample/scenario.toml",
+    ],
+)
+def test_a_newer_run_is_refused_and_left_untouched(current, command):
+    manifest = json.loads((current / "manifest.json").read_bytes())
+    (current / "manifest.json").write_text(json.dumps(manifest | {"format": RUN.version + 1}))
+    before = contents(current.parent)
+    done = here(*command.split(), cwd=current.parent)
+    assert done.returncode == 2
+    assert f"found version {RUN.version + 1} of the format of a run" in done.stderr
+    assert f"up to version {RUN.version};" in done.stderr
+    assert contents(current.parent) == before
