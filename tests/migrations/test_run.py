@@ -194,7 +194,7 @@ def test_a_damaged_schema_is_named(current):
     [
         "analyse sample",
         "explain sample",
-        "sql SELECT sample",
+        "sql sample SELECT",
         "compare sample",
         "capture frames sample",
         "capture ingest sample",
