@@ -98,7 +98,7 @@ def commit_result(
     if report:
         from roamcast.analysis.report import html  # slow to import
 
-        write_atomic(tables.report_path(run), html.render(result, result.activities))
+        write_atomic(tables.report_path(run), html.render(result))
     if tables.owns(run):
         write_atomic(run.path / warehouse.SUMMARY_FILE, json.dumps(summary, indent=1) + "\n")
     if not keep_records:

@@ -216,7 +216,7 @@ def seeking_times(percentiles: np.ndarray) -> Chart:
 
 def outages(durations: np.ndarray, survival: np.ndarray) -> Chart:
     """Draw the share of outages that have ended, given ascending durations in seconds and their survival function."""
-    with _axes("time since the link broke (s)") as axes:
+    with _axes("time with a split tree and a radio path (s)") as axes:
         _plot_shares(axes, np.repeat([0, *durations], 2)[1:], 1 - np.repeat([1, *survival], 2)[:-1], REPAIR)
         axes.axvline(2.0, **_GUIDE)
         if durations[-1] > 60:
@@ -224,7 +224,7 @@ def outages(durations: np.ndarray, survival: np.ndarray) -> Chart:
             axes.xaxis.set_major_formatter("{x:g}")
         axes.set_xlim(left=0)
         data = {"seconds": durations, "over": 1 - survival}
-        return _export(axes, "Share of outages that are over, by time since the loss", data)
+        return _export(axes, "Share of outages that are over, by their duration", data)
 
 
 def loss_by_distance(bins: pd.DataFrame) -> Chart:

@@ -56,7 +56,7 @@ def trace_events(result: RunResult) -> tuple[dict[str, Any], list[str]]:
             area has `area` (m). An event in `losses` or `slow` has `actions` (time, host, outcome, detail), the hosts
             that have `not_forwarded` it, and whether `sent` is `complete`.
         losses, slow: `t`, `event`, `node`, `client`, `reason`, `detail`, the failed hop `near` and `far`, the `path`
-            through the tree at time `t`, and the `latency` of a delivery. Unknown values are None.
+            through the tree at time `t`, the `latency` of a delivery, and the `disruption`. Unknown values are None.
         lost: The number of lost pairs in the whole run.
     """
     tables = result.tables
@@ -185,7 +185,7 @@ def _encode(sent: Transmission, receivers: Iterable[tuple[str, list[int]]], publ
 
 def _describe_pair(pair: dict[str, Any], forest: Forest | None, names: Names) -> dict[str, Any]:
     path = None if forest is None else forest.path(pair["source"], pair["node"], pair["published"])
-    return {key: pair[key] for key in ("event", "node", "client", "near", "far")} | {
+    return {key: pair[key] for key in ("event", "node", "client", "near", "far", "disruption")} | {
         "reason": SUBSCRIBER_DOWN if pair["node_down"] else pair["reason"],
         "detail": pair["detail"] and with_names(pair["detail"], names),
         "t": _ticks(pair["published"]),

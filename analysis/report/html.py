@@ -18,19 +18,19 @@ from roamcast.analysis.network.timeline import within
 from roamcast.analysis.report import charts, flow_table, run_details
 from roamcast.analysis.report.channel import channel_series
 from roamcast.analysis.report.churn import Churn, find_churn
+from roamcast.analysis.report.disruption_tables import disruption_tables
 from roamcast.analysis.report.event_traces import SUBSCRIBER_DOWN, loss_reasons
 from roamcast.analysis.report.link_loss import link_loss
 from roamcast.analysis.report.map import playback_data
 from roamcast.analysis.report.page import format_cell, render_page
-from roamcast.analysis.report.repair_costs import repair_costs
 from roamcast.analysis.report.sequence_diagrams import message_meaning
 from roamcast.analysis.report.text import OBSERVED_BOUND, SAFETY_HOLDS, Summary
+from roamcast.analysis.tracing.sample import costliest_disruptions
 from roamcast.node.schema import record_values
 
 if TYPE_CHECKING:
     from roamcast.analysis.io.run import Run
     from roamcast.analysis.metrics.result import RunResult
-    from roamcast.analysis.sequences.activities import Activities
 
 MAX_ROWS = 200  # The report lists this many gap notices, links, changes of access point, and hosts by energy.
 MAX_DETAILS = 10  # The report lists this many details of each loss cause.
@@ -45,11 +45,8 @@ _OUTCOMES = {
 }
 
 
-def render(result: RunResult, activities: Activities | None = None) -> str:
-    """Return the content of report.html. The run's outcomes and record tables must have been written.
-
-    With the `activities` of the run's repairs and handoffs, the captures are not read a second time.
-    """
+def render(result: RunResult) -> str:
+    """Return the content of report.html. The run's outcomes and record tables must have been written."""
     run = result.run
     breakdown = result.breakdown
     summary = Summary.of_run(result)
@@ -87,7 +84,7 @@ def render(result: RunResult, activities: Activities | None = None) -> str:
         subscribers=_delivery_rows(result, churn, "nodes", "node", run.hosts),
         publishers=_delivery_rows(result, churn, "sources", "source", run.hosts),
         flows=_flow_cells(result),
-        playback=playback_data(result, activities),
+        playback=playback_data(result),
         moves=[] if result.moves is None else roaming.by_speed(within(result.moves, run.window, "at")),
         reassociations=access_points.changes(result.ingest.tables["host_association"], result.moves, result.tables),
         max_rows=MAX_ROWS,
@@ -95,7 +92,8 @@ def render(result: RunResult, activities: Activities | None = None) -> str:
         suppliers=recovery.by_supplier(result.recoveries),
         samples=len(within(result.shape, run.window)),
         searches=result.repairs.to_dict("records"),
-        repair_costs=repair_costs(result),
+        disruptions=disruption_tables(costliest_disruptions(result.tables), run.hosts),
+        reconciler=run.scenario.get("node", {}).get("reconcile") if "SUB" in set(result.sent["type"]) else None,
         lost_links=result.links.lost,
         links_gained=result.links.gained,
         traffic=overhead.totals(result.sums),

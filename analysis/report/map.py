@@ -30,7 +30,6 @@ from roamcast.mobility.io.trace import MOVEMENTS
 if TYPE_CHECKING:
     from roamcast.analysis.io.run import Run
     from roamcast.analysis.metrics.result import RunResult
-    from roamcast.analysis.sequences.activities import Activities
 
 MAX_INTERVALS = 300_000  # per layer
 MAX_WAYPOINTS = 1_000_000
@@ -47,14 +46,14 @@ class Playback(NamedTuple):
     no_map: str
 
 
-def playback_data(result: RunResult, activities: Activities | None = None) -> Playback:
+def playback_data(result: RunResult) -> Playback:
     """Return everything that the page's scripts need to play a run."""
     run = result.run
     trajectories, no_map = read_trajectories(run)
     box = bounding_box(run, trajectories)
     attached = attachments(result.ingest.tables, result.uptime, max(run.ended, result.ingest.last))
     traces, notes = trace_events(result)
-    diagrams, diagram_notes = sequence_diagrams(result, activities)
+    diagrams, diagram_notes = sequence_diagrams(result)
     backdrop, backdrop_notes = ({}, []) if no_map else background(run, box)
 
     def layer(name: str, rows: pd.DataFrame, columns: list[str]) -> list[int]:

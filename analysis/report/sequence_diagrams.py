@@ -1,23 +1,23 @@
-"""A run's repairs and handoffs, for the report's timeline and sequence diagrams (templates/sequence.js).
+"""A run's disruptions, for the report's timeline, map and sequence diagrams (templates/sequence.js).
 
-The page's size is bounded: of many repairs, only some have a mark, and fewer a diagram. Both samples are spread evenly
-over the run.
+The page's size is bounded: of many disruptions, only the costliest have a mark, and fewer a diagram.
 """
 
 from __future__ import annotations
 
 import json
-from itertools import chain, zip_longest
+from collections import defaultdict
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from roamcast.analysis.report import sequence_text
 from roamcast.analysis.report.event_traces import TICK
-from roamcast.analysis.report.trace_text import Names
-from roamcast.analysis.sequences.activities import Activities
-from roamcast.analysis.sequences.diagram import Arrow, Diagram, build_diagrams
+from roamcast.analysis.sequences.activities import Activity
+from roamcast.analysis.sequences.attribution import purpose
+from roamcast.analysis.sequences.diagram import Arrow, Diagram, build_diagram
 from roamcast.analysis.sequences.notes import Note
-from roamcast.analysis.sequences.replacements import KINDS, History, Replacement, find_replacements
-from roamcast.analysis.tracing.sample import even_order
+from roamcast.analysis.sequences.replacements import History, Replacement, Row
+from roamcast.analysis.tracing.sample import costliest_disruptions, losses_by_disruption
 from roamcast.node.schema import messages
 from roamcast.node.schema.record_values import schema_type
 from roamcast.util.garbage_collection import paused_gc
@@ -25,54 +25,57 @@ from roamcast.util.garbage_collection import paused_gc
 if TYPE_CHECKING:
     from roamcast.analysis.metrics.result import RunResult
 
-MAX_MARKS = 300  # The timeline marks this many repairs, and as many handoffs.
-MAX_DIAGRAMS = 70  # At most this many of all marks have a diagram.
-MAX_BYTES = 90_000  # The diagrams take at most this much of the page, apart from their shared labels.
-MAX_STEPS = 150  # A diagram shows this many notes and arrows.
-MAX_EVENTS = 6  # A diagram lists this many delayed or lost events.
+MAX_MARKS = 300  # The timeline and the table have this many disruptions.
+MAX_BYTES = 300_000  # The diagrams take at most this much of the page, apart from their shared labels.
+MAX_STEPS = 200  # A diagram shows this many notes and arrows.
 
 
 @paused_gc()
-def sequence_diagrams(result: RunResult, activities: Activities | None = None) -> tuple[dict[str, Any], list[str]]:
+def sequence_diagrams(result: RunResult) -> tuple[dict[str, Any], list[str]]:
     """Return the data for the page's scripts, and notes on the size of the sample. Times are in TICK.
 
     The data has these keys:
-        replacements: For each of KINDS that the run has, its `count` and its `marks` in order of time. A mark has the
-            `number`, the start `t`, the `end`, a `title`, the hosts of the `old` and `new` link, and maybe a `diagram`.
+        disruptions: The marks, the costliest first. Each has its `id`, `kind`, `title` and `facts`, the start `t`, the
+            `end`, the `lost` pairs, the hosts that were `cutOff`, and maybe a `diagram`. Each of its lost `links` has
+            two hosts and the time until which it was missing. Each of its `newLinks` has two hosts and two times.
+        disruptionCount: The number of all.
         labels: The texts of the diagrams' steps.
         meanings: What each message type in the diagrams means.
 
     A diagram has `hosts`, of which the first `principals` are those at the old and the new link.
-    It also has `steps`, the number of `omitted` steps, `facts`, `events`, and a `caption` if it lacks messages.
+    It also has `steps`, the number of `omitted` steps, and a `caption` if it lacks messages.
     A step has its time since `t`, its label's index, and its host. That of an arrow goes on with the hosts
     that received it, and those that missed it, if any.
     """
     run = result.run
     history = History(run, result.tables, run.window)
-    found = {kind: replacements for kind in KINDS if (replacements := find_replacements(history, kind))}
-    marked = [[every[index] for index in even_order(len(every))[:MAX_MARKS]] for every in found.values()]
-    marks = {one: _encode_mark(one, run.hosts) for one in chain.from_iterable(zip_longest(*marked)) if one}
+    rows = costliest_disruptions(result.tables)
+    losses = losses_by_disruption(result.tables)
+    activities: defaultdict[str | None, dict[Replacement, Activity]] = defaultdict(dict)
+    for replacement, activity in result.activities.items():
+        activities[replacement.disruption][replacement] = activity
+    marks = []
     labels: dict[str, int] = {}
     types: set[str] = set()
     remaining = MAX_BYTES
-    for diagram in build_diagrams(history, list(marks)[:MAX_DIAGRAMS], activities):
-        encoded = _encode_diagram(diagram, labels, run.hosts)
-        if (remaining := remaining - len(json.dumps(encoded, separators=(",", ":")))) < 0:
-            break
-        marks[diagram.replacement]["diagram"] = encoded
-        types.update(step.messages[0].type for step in diagram.steps if isinstance(step, Arrow))
-    data = {}
+    for row in rows[:MAX_MARKS]:
+        facts = sequence_text.facts(row, losses[row["id"]], run.hosts)
+        marks.append(_encode_mark(history, row) | {"facts": facts})
+        if remaining < 0:
+            continue
+        diagram = build_diagram(history, row, activities[row["id"]])
+        encoded = _encode_diagram(diagram, labels)
+        remaining -= len(json.dumps(encoded, separators=(",", ":")))
+        if remaining >= 0:
+            marks[-1]["diagram"] = encoded
+            types.update(step.messages[0].type for step in diagram.steps if isinstance(step, Arrow))
     notes = []
-    for kind, every in found.items():
-        own = [marks[one] for one in every if one in marks]
-        data[kind] = {"count": len(every), "marks": own}
-        if (drawn := sum("diagram" in mark for mark in own)) < len(every):
-            notes.append(
-                f"of {len(every):,} {kind}s, {len(own):,} are marked and {drawn:,} have a diagram; "
-                f"`roamcast explain RUN {kind}s` has them all"
-            )
+    if (drawn := sum("diagram" in mark for mark in marks)) < len(rows):
+        notes.append(
+            f"of {len(rows):,} disruptions, the {len(marks):,} costliest are marked, and {drawn:,} have a diagram"
+        )
     meanings = {name: message_meaning(name) for name in sorted(types)}
-    return {"replacements": data, "labels": list(labels), "meanings": meanings}, notes
+    return {"disruptions": marks, "disruptionCount": len(rows), "labels": list(labels), "meanings": meanings}, notes
 
 
 def message_meaning(name: str) -> str:
@@ -81,51 +84,83 @@ def message_meaning(name: str) -> str:
     return message.doc.replace("`", "") if message else ""
 
 
-def _principal_hosts(diagram: Diagram) -> list[int]:
-    """Return the host that lost its link, the ends of the new link, and the former peer."""
-    replacement = diagram.replacement
-    hosts = dict.fromkeys([replacement.host, *(replacement.new_link or ()), replacement.old_peer])
-    return [host for host in hosts if host is not None]
-
-
-def _hosts_by_appearance(diagram: Diagram) -> list[int]:
-    """Return the diagram's hosts in the order in which its steps first name them."""
-    named = []
-    for step in diagram.steps:
-        if isinstance(step, Note):
-            named.append(step.host)
-        else:
-            named += [step.sender, *step.received, *step.missed]
-    return [host for host in dict.fromkeys(named) if host in diagram.hosts]
-
-
-def _encode_mark(replacement: Replacement, names: Names) -> dict[str, Any]:
+def _encode_mark(history: History, row: Row) -> dict[str, Any]:
+    end = row["broke"] + row["seconds"]
+    lost = [(link["i"], link["j"]) for name in row["links"] for link in history.rows("tree_links", "link", name)]
+    if not lost and row["peer"] is not None:
+        lost = [(row["host"], row["peer"])]
     return {
-        "number": replacement.number,
-        "t": round(replacement.start / TICK),
-        "end": round(replacement.end / TICK),
-        "title": sequence_text.title(replacement, names),
-        "old": (replacement.host, replacement.old_peer),
-        "new": replacement.new_link,
+        "id": row["id"],
+        "kind": row["kind"],
+        "title": sequence_text.title(row, history.run.hosts),
+        "t": _ticks(row["broke"]),
+        "end": _ticks(end),
+        "lost": row["lost_pairs"],
+        "cutOff": row["cut_off"],
+        "links": [(*ends, _ticks(row["bypassed"] or end)) for ends in lost],
+        "newLinks": [(i, j, _ticks(up), _ticks(down)) for i, j, up, down in _new_links(history, row)],
     }
 
 
-def _encode_diagram(diagram: Diagram, labels: dict[str, int], names: Names) -> dict[str, Any]:
+def _new_links(history: History, row: Row) -> list[tuple[int, int, float, float]]:
+    """Return the ends of each link that joined hosts, and from when until when (s) it stood."""
+    opened = [link for name in row["new_links"] for link in history.rows("tree_links", "link", name)]
+    links = [(link["i"], link["j"], link["up"], link["down"]) for link in opened]
+    if (joined := row["joined"]) is None or row["new_host"] is None:
+        return links
+    low, high = sorted((row["new_host"], row["new_peer"]))
+    if any((i, j) == (low, high) for i, j, _, _ in links):
+        return links
+    ends = [one["down"] for one in history.rows("contacts", "i", low) if one["j"] == high]
+    ends += [one["t"] for host in (low, high) for one in history.rows("device_detached", "node", host)]
+    return [*links, (low, high, joined, min((t for t in ends if t > joined), default=history.run.ended))]
+
+
+def _encode_diagram(diagram: Diagram, labels: dict[str, int]) -> dict[str, Any]:
+    shown = _abridge(diagram)
     steps: list[list[object]] = []
-    for step in diagram.steps[:MAX_STEPS]:
-        time = round((step.t - diagram.replacement.start) / TICK)
+    for step in shown:
+        time = _ticks(step.t) - _ticks(diagram.start)
         if isinstance(step, Note):
             steps.append([time, labels.setdefault(step.text, len(labels)), step.host])
         else:
             hosts = [[host for host in step.received if host in diagram.hosts], *filter(None, [step.missed])]
             steps.append([time, labels.setdefault(step.label, len(labels)), step.sender, *hosts])
-    principals = _principal_hosts(diagram)
+    principals = diagram.principals.hosts
+    others = [host for host in _hosts_by_appearance(shown) if host in diagram.hosts]
     encoded = {
-        "hosts": list(dict.fromkeys([*principals, *_hosts_by_appearance(diagram)])),
+        "hosts": list(dict.fromkeys([*principals, *others])),
         "principals": len(principals),
         "steps": steps,
         "omitted": len(diagram.steps) - len(steps),
-        "facts": sequence_text.facts(diagram),
-        "events": sequence_text.describe_events(diagram.pairs, names, MAX_EVENTS),
     }
     return encoded | ({"caption": sequence_text.NO_CAPTURES} if diagram.messages is None else {})
+
+
+def _abridge(diagram: Diagram) -> list[Note | Arrow]:
+    """Return up to MAX_STEPS steps: first notes, then control messages, and of each those near the break or join."""
+    row = diagram.disruption or {}
+    milestones = [diagram.start, row.get("joined") or diagram.start]
+
+    def rank(index: int) -> tuple[bool, bool, float]:
+        step = diagram.steps[index]
+        is_arrow = isinstance(step, Arrow)
+        is_consequence = isinstance(step, Arrow) and purpose(step.messages[0]) != "control"
+        return is_arrow, is_consequence, min(abs(step.t - t) for t in milestones)
+
+    kept = sorted(range(len(diagram.steps)), key=rank)[:MAX_STEPS]
+    return [diagram.steps[index] for index in sorted(kept)]
+
+
+def _hosts_by_appearance(steps: Sequence[Note | Arrow]) -> list[int]:
+    named = []
+    for step in steps:
+        if isinstance(step, Note):
+            named.append(step.host)
+        else:
+            named += [step.sender, *step.received, *step.missed]
+    return named
+
+
+def _ticks(seconds: float) -> int:
+    return round(seconds / TICK)

@@ -1,24 +1,45 @@
-"""Repairs and handoffs as text: the phrases that the report shares, and the lists and diagrams of the terminal."""
+"""Disruptions as text: the phrases that the report shares, and the lists and diagrams of the terminal."""
 
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
+from roamcast.analysis.disruptions.text import OUTCOMES, describe
 from roamcast.analysis.report.text import format_seconds
 from roamcast.analysis.report.trace_text import Names
-from roamcast.analysis.sequences.affected import Pair
 from roamcast.analysis.sequences.diagram import Arrow, Diagram
 from roamcast.analysis.sequences.notes import Note
-from roamcast.analysis.sequences.replacements import Replacement
+from roamcast.analysis.sequences.replacements import Replacement, Row
 
 NO_CAPTURES = "The run has no complete captures, so the diagram shows the hosts' records without their messages."
-MAX_NAMED = 3  # The line of an event names this many subscribers, and counts more.
+MAX_NAMED = 3  # A list names this many hosts, and counts more.
 MIN_COLUMN = 4  # This many characters hold a lifeline and the arrow that leads to the next.
+_PURPOSES = ("control", "reconciliation", "backfill")
+# The columns of `disruptions` that follow the break, with their names as facts.
+_LATER_TIMES = {
+    "noticed": "noticed",
+    "bypassed": "bypassed",
+    "joined": "joined",
+    "reconciled": "routes right",
+    "cleaned": "stale gone",
+    "resumed": "next event",
+}
 
 
-def title(replacement: Replacement, names: Names) -> str:
-    """Return a phrase such as "the link e–d replaces e–c"."""
+def title(disruption: Row, names: Names) -> str:
+    """Return a phrase such as "client fay lost its broker stand-5, until a handoff to stand-11"."""
+    text = f"{describe(disruption, names)}, until {OUTCOMES[disruption['outcome']]}"
+    if disruption["outcome"] not in ("handoff", "repair", "merge", "exchange"):
+        return text
+    ends = [_name(disruption[end], names) for end in ("new_host", "new_peer")]
+    if disruption["outcome"] == "handoff":
+        return f"{text} to {ends[disruption['new_host'] == disruption['host']]}"
+    return f"{text} over {'–'.join(ends)}"
+
+
+def replacement_title(replacement: Replacement, names: Names) -> str:
+    """Return a phrase for a repair or a handoff, such as "the link e–d replaces e–c"."""
     host = _name(replacement.host, names)
     if replacement.old_peer is None:
         return f"host {host} finds a parent"
@@ -31,48 +52,55 @@ def title(replacement: Replacement, names: Names) -> str:
     return f"the link {near}–{far} replaces {host}–{old_peer}"
 
 
-def facts(diagram: Diagram) -> list[tuple[str, str]]:
-    """Return the name and value of a diagram's times and counts."""
-    replacement = diagram.replacement
-    start = replacement.start
-
-    def after(t: float) -> str:
-        return f"after {format_seconds(t - start)}"
-
-    is_repair = replacement.kind == "repair"
-    given_up = "link closed" if is_repair else "detached"
-    if replacement.lost is None:
-        rows = [(given_up, f"at {start:.3f} s")]
-    else:
-        rows = [("link lost", f"at {start:.3f} s"), (given_up, after(replacement.noticed))]
-    restored = "never: the client left first" if replacement.restored is None else after(replacement.restored)
-    rows.append(("joined" if is_repair else "served", restored))
-    if diagram.messages:
-        rows.append(("duration", f"{format_seconds(diagram.messages[-1].t - start)}, to the last message"))
-        rows.append(("messages", f"{len(diagram.messages):,}"))
-        counts: Counter[str] = Counter()
-        for message in diagram.messages:
-            if message.first_sent == message.t:  # As in the papers, a message counts once on each link.
-                counts[message.type] += len(message.recipients or ())
-        rows.append(("updates", f"{counts['SUB'] + counts['SUB_FLUSH']:,} SUB, {counts['UNSUB']:,} UNSUB"))
-    return [*rows, ("events", _effect(diagram.pairs))]
+def cut_off(disruption: Row, names: Names) -> str:
+    """Return the names of the hosts that were cut off, or their number."""
+    return _list_hosts(disruption["cut_off"], names)
 
 
-def describe_events(pairs: Sequence[Pair], names: Names, limit: int | None = None) -> list[str]:
+def traffic(disruption: Row, unit: str) -> int | None:
+    """Return a disruption's "messages" or "bytes" for all purposes, or None without captures."""
+    counts = [disruption[f"{purpose}_{unit}"] for purpose in _PURPOSES]
+    return None if None in counts else sum(counts)
+
+
+def facts(row: Row, losses: Mapping[int, int], names: Names) -> list[tuple[str, str]]:
+    """Return the name and value of the times and counts of a disruption, given its lost pairs by host."""
+    found = [("cut off", f"{cut_off(row, names) or 'nobody'}, at {row['broke']:.3f} s")]
+    for column, name in _LATER_TIMES.items():
+        if row[column] is not None:
+            found.append((name, f"after {format_seconds(row[column] - row['broke'])}"))
+        elif column == "joined":
+            found.append((name, f"not within {format_seconds(row['seconds'])}"))
+    if row["no_path_seconds"]:
+        times = (format_seconds(row[column]) for column in ("no_path_seconds", "protocol_seconds"))
+        found.append(("radio path", "none for {}, and one for {}".format(*times)))
+    if messages := traffic(row, "messages"):
+        found.append(("messages", f"{messages:,}, with {traffic(row, 'bytes'):,} B"))
+    found.append(("pairs", _cost(row)))
+    if losses:
+        most = Counter(losses).most_common()
+        parts = [f"{_name(host, names)} ({count:,})" for host, count in most[:MAX_NAMED]]
+        parts += [f"and {len(most) - MAX_NAMED:,} more"] if len(most) > MAX_NAMED else []
+        found.append(("lost at", ", ".join(parts)))
+    return found
+
+
+def describe_events(pairs: Sequence[Row], names: Names, limit: int | None = None) -> list[str]:
     """Return a line for each of the pairs' first `limit` events, with the lost ones first, and one for the rest."""
     by_event = defaultdict(list)
-    for pair in sorted(pairs, key=lambda pair: pair["reason"] is None):
+    for pair in sorted(pairs, key=lambda pair: pair["in_time"]):
         by_event[pair["event"]].append(pair)
     lines = [_describe_event(own, names) for own in list(by_event.values())[:limit]]
-    return lines + ([f"and {len(by_event) - len(lines):,} more"] if len(lines) < len(by_event) else [])
+    return lines + ([f"and {len(by_event) - len(lines):,} more events"] if len(lines) < len(by_event) else [])
 
 
-def _describe_event(pairs: Sequence[Pair], names: Names) -> str:
+def _describe_event(pairs: Sequence[Row], names: Names) -> str:
+    by_reason = defaultdict(list)
+    for pair in pairs:
+        by_reason[None if pair["in_time"] else pair["reason"] or "host down"].append(pair)
     parts = []
-    for reason in dict.fromkeys(pair["reason"] for pair in pairs):
-        group = [pair for pair in pairs if pair["reason"] == reason]
-        hosts = sorted({pair["node"] for pair in group})
-        who = ", ".join(_name(host, names) for host in hosts) if len(hosts) <= MAX_NAMED else f"{len(hosts)} hosts"
+    for reason, group in by_reason.items():
+        who = _list_hosts(sorted({pair["node"] for pair in group}), names)
         if reason is None:
             delay = max(pair["delivered"] - pair["published"] for pair in group)
             parts.append(f"reached {who} after {format_seconds(delay)}")
@@ -81,22 +109,29 @@ def _describe_event(pairs: Sequence[Pair], names: Names) -> str:
     return f"{pairs[0]['event']} from {_name(pairs[0]['source'], names)} {', and '.join(parts)}"
 
 
-def format_list(rows: Sequence[tuple[Replacement, Sequence[Pair]]], names: Names) -> Iterator[str]:
-    """Yield a line for each replacement, given the pairs that each has affected."""
-    width = max(len(one.id) for one, _ in rows)
-    for one, pairs in rows:
-        duration = "" if one.restored is None else f" in {format_seconds(one.restored - one.start)}"
-        yield f"  {one.id:<{width}}  {one.start:7.2f} s  {title(one, names)}{duration}; events: {_effect(pairs)}"
+def format_disruptions(rows: Sequence[Row], names: Names) -> Iterator[str]:
+    """Yield a line for each row of `disruptions`."""
+    width = max(len(row["id"]) for row in rows)
+    for row in rows:
+        duration = format_seconds(row["seconds"])
+        when = f"{row['broke']:7.2f} s  for {duration:>7}"
+        yield f"  {row['id']:<{width}}  {when}  {title(row, names)}; pairs: {_cost(row)}"
+
+
+def format_replacements(replacements: Sequence[Replacement], names: Names) -> Iterator[str]:
+    """Yield a line for each repair or handoff, which names its disruption."""
+    width = max(len(one.id) for one in replacements)
+    for one in replacements:
+        part = f", in {one.disruption}" if one.disruption else ""
+        yield f"  {one.id:<{width}}  {one.start:7.2f} s  {replacement_title(one, names)}{part}"
 
 
 def format_diagram(diagram: Diagram, names: Names) -> Iterator[str]:
-    """Yield the lines of a diagram, in which time runs downward, followed by its facts and affected events."""
-    replacement = diagram.replacement
-    yield f"{replacement.kind.capitalize()} {replacement.number}: {title(replacement, names)}"
+    """Yield the lines of a diagram, in which time runs downward, and the number of its routing updates."""
     if diagram.messages is None:
         yield NO_CAPTURES
     headings = [_name(host, names) for host in diagram.hosts]
-    width = max(MIN_COLUMN, *(len(heading) + 1 for heading in headings))
+    width = max([MIN_COLUMN, *(len(heading) + 1 for heading in headings)])
     columns = {host: index * width + (width - 1) // 2 for index, host in enumerate(diagram.hosts)}
     yield ""
     centered = (heading.rjust((width + 1) // 2 + len(heading) // 2).ljust(width) for heading in headings)
@@ -111,10 +146,14 @@ def format_diagram(diagram: Diagram, names: Names) -> Iterator[str]:
         else:
             _draw_arrow(cells, step, columns)
             text = step.label + (", not received" if step.missed and not step.received else "")
-        yield f"{1000 * (step.t - replacement.start):z8.1f}  {''.join(cells)}{text}"
+        yield f"{1000 * (step.t - diagram.start):z8.1f}  {''.join(cells)}{text}"
     yield ""
-    yield from (f"{name:<12} {value}" for name, value in facts(diagram))
-    yield from (f"  {line}" for line in describe_events(diagram.pairs, names))
+    if diagram.messages:
+        counts: Counter[str] = Counter()
+        for message in diagram.messages:
+            if message.first_sent == message.t:  # As in the papers, a message counts once on each link.
+                counts[message.type] += len(message.recipients or ())
+        yield f"{'updates':<12} {counts['SUB'] + counts['SUB_FLUSH']:,} SUB, {counts['UNSUB']:,} UNSUB"
 
 
 def _draw_arrow(cells: list[str], arrow: Arrow, columns: dict[int, int]) -> None:
@@ -129,10 +168,12 @@ def _draw_arrow(cells: list[str], arrow: Arrow, columns: dict[int, int]) -> None
         cells[column + step] = "x" if is_missed else head
 
 
-def _effect(pairs: Sequence[Pair]) -> str:
-    """An event counts as lost if any subscriber missed it."""
-    lost = {pair["event"] for pair in pairs if pair["reason"] is not None}
-    return f"{len({pair['event'] for pair in pairs} - lost):,} delayed, {len(lost):,} lost"
+def _cost(disruption: Row) -> str:
+    return f"{disruption['lost_pairs']:,} lost, {disruption['delayed_pairs']:,} delayed"
+
+
+def _list_hosts(hosts: Sequence[int], names: Names) -> str:
+    return ", ".join(_name(host, names) for host in hosts) if len(hosts) <= MAX_NAMED else f"{len(hosts):,} hosts"
 
 
 def _name(host: int, names: Names) -> str:

@@ -137,6 +137,11 @@ def _describe_receptions(sent: Transmission, names: Names) -> Iterator[str]:
 
 
 def _describe_outcome(outcome: Outcome, names: Names) -> str:
+    during = f"; during {outcome['disruption']}" if outcome.get("disruption") else ""
+    return _describe_fate(outcome, names) + during
+
+
+def _describe_fate(outcome: Outcome, names: Names) -> str:
     subscriber = f"{outcome['client']} at host {_hosts([outcome['node']], names)}"
     if outcome["in_time"]:
         return f"{subscriber}: delivered after {format_seconds(outcome['delivered'] - outcome['published'])}"

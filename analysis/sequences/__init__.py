@@ -1,7 +1,7 @@
-"""Sequence diagrams of the repairs and handoffs that happened in a run.
+"""What the protocols did about the disruptions of a run, and the sequence diagrams of that.
 
-`replacements` finds them in the records, `notes` adds what the hosts recorded about each, and `affected` the events
-that each delayed or lost. `messages` reads the control messages from the captures, and `attribution` selects those of
-one repair or handoff. `diagram` combines them all, for the report and for the terminal (`report.sequence_text`).
-`tables` reduces each to a row of the table `repairs` or `handoffs`.
+`replacements` finds the repairs, handoffs and other steps in the records, and `notes` adds what the hosts recorded
+about each. `messages` reads the control messages from the captures, `attribution` selects those of one step, and
+`activities` holds both. `diagram` combines the steps of a disruption, for the report and for the terminal
+(`report.sequence_text`). `tables` writes the tables `repairs` and `handoffs`, and the traffic of `disruptions`.
 """

@@ -1,15 +1,14 @@
-"""The sequence diagram of a repair or a handoff: its hosts, and their notes and messages in order of time."""
+"""The sequence diagram of a disruption: its hosts, and their notes and messages in order of time."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from roamcast.analysis.sequences.activities import Activities, find_activities
-from roamcast.analysis.sequences.affected import Pair, affected_pairs
+from roamcast.analysis.sequences.activities import Activities
 from roamcast.analysis.sequences.messages import Message
 from roamcast.analysis.sequences.notes import Note, counted
-from roamcast.analysis.sequences.replacements import History, Replacement
+from roamcast.analysis.sequences.replacements import History, Replacement, Row
 
 # Messages of these types often alternate on a few links, so each link's share becomes one arrow.
 _BULK = ("BACKFILL_OFFER", "EVENT_REQUEST", "LATE", "HAND_OUT", "PUBLISH")
@@ -55,29 +54,80 @@ class Arrow(NamedTuple):
         return f"{text} ({', '.join(details)})" if details else text
 
 
-class Diagram(NamedTuple):
-    """Everything that is known about one repair or handoff."""
+class Principals(NamedTuple):
+    """The hosts that a diagram is about."""
 
-    replacement: Replacement
+    host: int | None  # the one that lost its link; None for the start-up
+    old_peer: int | None
+    new_link: tuple[int, int] | None  # with the end on the host's side first
+
+    @property
+    def hosts(self) -> list[int]:
+        named = dict.fromkeys([self.host, *(self.new_link or ()), self.old_peer])
+        return [host for host in named if host is not None]
+
+
+class Diagram(NamedTuple):
+    """What the hosts recorded and sent during a disruption, or for one repair or handoff in it."""
+
+    disruption: Row | None  # its row of `disruptions`; None for a replacement that cut nobody off
+    start: float  # s
+    principals: Principals
     hosts: list[int]  # from left to right
     steps: list[Note | Arrow]  # in order of time
     messages: list[Message] | None  # None if the run has no captures
-    pairs: list[Pair]  # delayed or lost
 
 
-def build_diagrams(
-    history: History, replacements: Sequence[Replacement], activities: Activities | None = None
-) -> list[Diagram]:
-    """Return a diagram for each replacement. Given `activities`, the captures are not read again. Raises OSError."""
-    if activities is None:
-        activities = find_activities(history, replacements)
-    diagrams = []
-    for one, pairs in zip(replacements, affected_pairs(history, replacements), strict=True):
-        notes, messages = activities[one]
-        # Records have microseconds. Within one, a note is the cause of the messages.
-        steps = _merge(sorted([*notes, *(messages or ())], key=lambda step: round(step.t, 6)))
-        diagrams.append(Diagram(one, _order_hosts(one, steps), steps, messages, pairs))
-    return diagrams
+def build_diagram(history: History, disruption: Row, activities: Activities) -> Diagram:
+    """Return the diagram of a row of `disruptions`, given the activities of its replacements. Raises OSError."""
+    recorded = [note for activity in activities.values() for note in activity.notes]
+    notes = {note[:3]: note for note in recorded}  # The repairs after a crash each note that crash.
+    times = {round(note.t, 6) for note in recorded}
+    milestones = [note for note in _milestones(history, disruption) if round(note.t, 6) not in times]
+    messages = None
+    if disruption["control_messages"] is not None:
+        # Replacements may share a message. It is told by its identity, because a datagram may hold equal ones.
+        distinct = {id(message): message for activity in activities.values() for message in activity.messages or ()}
+        messages = sorted(distinct.values(), key=lambda message: message.t)
+    new_link = None if disruption["new_host"] is None else (disruption["new_host"], disruption["new_peer"])
+    principals = Principals(disruption["host"], disruption["peer"], new_link)
+    steps = _in_order([*milestones, *notes.values()], messages)
+    return Diagram(disruption, disruption["broke"], principals, _order_hosts(principals, steps), steps, messages)
+
+
+def build_part(history: History, replacement: Replacement, activities: Activities) -> Diagram:
+    """Return the part of a disruption's diagram that belongs to one replacement. Raises OSError."""
+    notes, messages = activities[replacement]
+    disruption = next(iter(history.rows("disruptions", "id", replacement.disruption)), None)
+    start = replacement.start if disruption is None else disruption["broke"]
+    principals = Principals(replacement.host, replacement.old_peer, replacement.new_link)
+    steps = _in_order(notes, messages)
+    return Diagram(disruption, start, principals, _order_hosts(principals, steps), steps, messages)
+
+
+def _milestones(history: History, disruption: Row) -> Iterator[Note]:
+    """Yield the notes that follow from the row itself, because no protocol may have acted."""
+    host, peer, broke = (disruption[key] for key in ("host", "peer", "broke"))
+    if disruption["kind"] == "host":
+        yield Note(broke, host, "goes down")
+        starts = [life["up"] for life in history.rows("uptime", "node", host) if life["up"] >= broke]
+        if starts and min(starts) <= broke + disruption["seconds"]:
+            yield Note(min(starts), host, "starts again")
+    elif disruption["cause"] == "broker_down":
+        yield Note(broke, peer, "goes down")
+    elif disruption["cause"] == "radio":
+        yield Note(broke, host, f"loses radio contact with {history.name(peer)}")
+    elif disruption["kind"] == "startup" and host is not None:
+        yield Note(broke, host, "starts")
+    if disruption["joined"] is not None and disruption["new_host"] is not None:
+        yield Note(
+            disruption["joined"], disruption["new_host"], f"is connected to {history.name(disruption['new_peer'])}"
+        )
+
+
+def _in_order(notes: Sequence[Note], messages: Sequence[Message] | None) -> list[Note | Arrow]:
+    # Records have microseconds. Within one, a note is the cause of the messages.
+    return _merge(sorted([*notes, *(messages or ())], key=lambda step: round(step.t, 6)))
 
 
 def _merge(items: Sequence[Note | Message]) -> list[Note | Arrow]:
@@ -99,10 +149,10 @@ def _merge(items: Sequence[Note | Message]) -> list[Note | Arrow]:
     return steps
 
 
-def _order_hosts(replacement: Replacement, steps: Sequence[Note | Arrow]) -> list[int]:
+def _order_hosts(principals: Principals, steps: Sequence[Note | Arrow]) -> list[int]:
     """Return the hosts that act or are addressed: `_path`, with each other host on the side of its first partner."""
     arrows = [step for step in steps if isinstance(step, Arrow)]
-    path = _path(replacement, arrows)
+    path = _path(principals, arrows)
     hosts = list(path)
     active = {step.host if isinstance(step, Note) else step.sender for step in steps}
     for step in steps:
@@ -110,21 +160,22 @@ def _order_hosts(replacement: Replacement, steps: Sequence[Note | Arrow]) -> lis
             ends = [step.host]
         else:
             ends = [step.sender, *step.missed, *(h for h in step.received if h in active or not step.is_broadcast)]
-        partner = next((host for host in ends if host in hosts), replacement.host)
+        partner = next((host for host in ends if host in hosts), None)
+        is_left = partner is not None and bool(path) and hosts.index(partner) < hosts.index(path[len(path) // 2])
         for host in ends:
             if host not in hosts:
-                is_left = hosts.index(partner) < hosts.index(path[len(path) // 2])
                 hosts.insert(0 if is_left else len(hosts), host)
     return hosts
 
 
-def _path(replacement: Replacement, arrows: Sequence[Arrow]) -> list[int]:
+def _path(principals: Principals, arrows: Sequence[Arrow]) -> list[int]:
     """Return the hosts from the old peer over the new link to the host, as far as the messages name them."""
     between: list[int] = []
     for message in (arrow.messages[0] for arrow in arrows):
         if message.type == "ACTIVATE":
             between = message.fields["path"][::-1] or message.fields["route"][::-1]
-        elif message.type == "HANDED" and message.fields["route"][0] == replacement.old_peer:
+        elif message.type == "HANDED" and message.fields["route"][0] == principals.old_peer:
             between = message.fields["route"]
-    hosts = dict.fromkeys([replacement.old_peer, *between, *reversed(replacement.new_link or ())])
-    return [*(host for host in hosts if host is not None and host != replacement.host), replacement.host]
+    others = dict.fromkeys([principals.old_peer, *between, *reversed(principals.new_link or ())])
+    hosts = [*(host for host in others if host != principals.host), principals.host]
+    return [host for host in hosts if host is not None]

@@ -1,7 +1,8 @@
-"""Selects the pairs whose traces matter most: losses, and the slowest deliveries."""
+"""Selects what most deserves an explanation: losses, the slowest deliveries, and the costliest disruptions."""
 
 from __future__ import annotations
 
+from collections import Counter, defaultdict
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
@@ -15,7 +16,7 @@ if TYPE_CHECKING:
 # The columns of `outcomes` that describe a pair.
 COLUMNS = [
     *("event", "node", "client", "source", "published", "delivered", "in_time", "latency"),
-    *("reason", "detail", "near", "far", "node_down"),
+    *("reason", "detail", "near", "far", "node_down", "disruption"),
 ]
 _GOLDEN_RATIO = (1 + 5**0.5) / 2
 
@@ -38,6 +39,29 @@ def slowest_deliveries(tables: RunTables, count: int) -> list[dict[str, Any]]:
     order = [("latency", "descending"), ("event", "ascending"), ("node", "ascending"), ("client", "ascending")]
     parts = [batch.sort_by(order).slice(0, count) for batch in _timed_deliveries(tables)]
     return list(pa.concat_tables(parts).sort_by(order).slice(0, count).to_pylist()) if parts else []
+
+
+def costliest_disruptions(tables: RunTables) -> list[dict[str, Any]]:
+    """Return all rows of `disruptions`, in descending order of their lost pairs, and then of their delayed ones."""
+    order = [("lost_pairs", "descending"), ("delayed_pairs", "descending")]
+    return list(tables.read("disruptions").sort_by(order).to_pylist())
+
+
+def losses_by_disruption(tables: RunTables) -> defaultdict[str | None, Counter[int]]:
+    """Return the number of `lost_pairs` by the disruption's id and the subscriber's host."""
+    losses: defaultdict[str | None, Counter[int]] = defaultdict(Counter)
+    for batch in lost_pairs(tables, ["disruption", "node"]):
+        counts = batch.group_by(["disruption", "node"]).aggregate([([], "count_all")]).sort_by("node")
+        for row in counts.to_pylist():
+            losses[row["disruption"]][row["node"]] += row["count_all"]
+    return losses
+
+
+def pairs_of(tables: RunTables, disruption: str) -> list[dict[str, Any]]:
+    """Return the COLUMNS of the pairs that the disruption with this id lost or delayed, in order of publication."""
+    batches = (batch.filter(pc.field("disruption") == disruption) for batch in tables.batches("outcomes", COLUMNS))
+    rows = [row for batch in batches for row in batch.to_pylist()]
+    return sorted(rows, key=lambda row: (row["published"], row["event"], row["node"]))
 
 
 def even_order(count: int) -> np.ndarray:

@@ -1,4 +1,4 @@
-"""`roamcast explain`: print the trace of an event or the diagram of a repair or handoff, or list some of these."""
+"""`roamcast explain`: print the trace of an event or the diagram of a disruption, or list some of these."""
 
 from __future__ import annotations
 
@@ -10,12 +10,13 @@ from roamcast.cli.console import hint, info, print_lines
 
 if TYPE_CHECKING:
     from roamcast.analysis.io.catalog import RunSummary
-    from roamcast.analysis.sequences.replacements import History
+    from roamcast.analysis.sequences.replacements import History, Row
 
-HELP = "show each transmission of an event, or the messages of a repair or a handoff"
+HELP = "show each transmission of an event, or the messages of a disruption, a repair or a handoff"
 MAX_LOSSES = 20
 MAX_SLOW = 5
-MAX_REPLACEMENTS = 5  # The overview lists this many repairs, and as many handoffs.
+MAX_DISRUPTIONS = 5  # The overview lists this many.
+MAX_EVENTS = 20  # A diagram is followed by this many lost or delayed events.
 
 
 class Arguments(argparse.Namespace):
@@ -29,8 +30,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "subject",
         nargs="?",
         metavar="ID",
-        help="an event such as 2.1.46 (publisher.epoch.number), repair-3 or handoff-3; `repairs` and `handoffs` list "
-        "all of these; by default, some of each are listed",
+        help="an event such as 2.1.46 (publisher.epoch.number), disruption-3, repair-3 or handoff-3; `disruptions`, "
+        "`repairs` and `handoffs` list all of these; by default, some events and disruptions are listed",
     )
 
 
@@ -46,14 +47,14 @@ def run(args: Arguments) -> int:
     with file_errors(tables.root):
         if args.subject is None:
             _print_overview(runs, args.run)
+        elif args.subject.removesuffix("s") == "disruption":
+            _print_disruptions(_history(runs), args.run)
         elif args.subject.removesuffix("s") in KINDS:
-            kind = args.subject.removesuffix("s")
-            if first := _print_replacements(_history(runs), kind):
-                hint(f"Add an id for its sequence diagram: roamcast explain {args.run} {first}")
-            else:
-                print(f"No {kind} happened in the measured window.")
+            _print_replacements(_history(runs), args.subject.removesuffix("s"), args.run)
+        elif args.subject.startswith("disruption"):
+            _print_disruption(_history(runs), args.subject)
         elif args.subject.startswith(KINDS):
-            _print_diagram(_history(runs), args.subject)
+            _print_replacement(_history(runs), args.subject)
         else:
             trace = lookup.find_trace(runs, args.subject)
             print_lines(trace_text.format_trace(trace, lookup.outcomes_of(tables, args.subject), _names(runs)))
@@ -76,41 +77,87 @@ def _history(runs: Sequence[RunSummary]) -> History:
 
 def _print_overview(runs: Sequence[RunSummary], path: str) -> None:
     from roamcast.analysis.report import trace_text
-    from roamcast.analysis.sequences.replacements import KINDS
     from roamcast.analysis.tracing import sample
 
     history = _history(runs)
     lost, lost_count = sample.sample_losses(history.tables, MAX_LOSSES)
     slow = sample.slowest_deliveries(history.tables, MAX_SLOW)
     print_lines(trace_text.format_candidates(lost, lost_count, slow, _names(runs)))
-    listed = {kind: first for kind in KINDS if (first := _print_replacements(history, kind, MAX_REPLACEMENTS))}
+    _print_disruptions(history, path, MAX_DISRUPTIONS)
     if lost or slow:
         hint(f"Add an event's id for its transmissions: roamcast explain {path} {[*lost, *slow][0]['event']}")
-    for kind, first in listed.items():
-        hint(f"Add a {kind}'s id for its sequence diagram, or `{kind}s` for all: roamcast explain {path} {first}")
 
 
-def _print_replacements(history: History, kind: str, limit: int | None = None) -> str | None:
-    """List the repairs or handoffs, or the `limit` that affected most deliveries. Return the first id, if any."""
+def _print_disruptions(history: History, path: str, limit: int | None = None) -> None:
+    """List the disruptions, or the first `limit`, with the costliest first."""
     from roamcast.analysis.report import sequence_text
-    from roamcast.analysis.sequences.affected import affected_pairs
+    from roamcast.analysis.tracing import sample
+
+    if not (rows := sample.costliest_disruptions(history.tables)):
+        print("The run had no disruption.")
+        return
+    listed = rows[:limit]
+    part = f"of which the {limit} costliest" if len(listed) < len(rows) else "the costliest first"
+    print_lines([f"Disruptions ({len(rows):,}, {part}):", *sequence_text.format_disruptions(listed, history.run.hosts)])
+    rest = ", or `disruptions` for all" if len(listed) < len(rows) else ""
+    hint(f"Add a disruption's id for its sequence diagram{rest}: roamcast explain {path} {rows[0]['id']}")
+
+
+def _print_replacements(history: History, kind: str, path: str) -> None:
+    from roamcast.analysis.report import sequence_text
     from roamcast.analysis.sequences.replacements import find_replacements
 
     if not (found := find_replacements(history, kind)):
-        return None
-    rows = list(zip(found, affected_pairs(history, found), strict=True))
-    part = ""
-    if limit is not None and len(rows) > limit:
-        rows = sorted(rows, key=lambda row: -len(row[1]))[:limit]
-        part = f", of which the {limit} with the most deliveries delayed or lost"
-    print_lines([f"{kind.capitalize()}s ({len(found):,}{part}):", *sequence_text.format_list(rows, history.run.hosts)])
-    return rows[0][0].id
+        print(f"No {kind} happened in the measured window.")
+        return
+    print_lines(
+        [f"{kind.capitalize()}s ({len(found):,}):", *sequence_text.format_replacements(found, history.run.hosts)]
+    )
+    hint(f"Add an id for its sequence diagram: roamcast explain {path} {found[0].id}")
 
 
-def _print_diagram(history: History, subject: str) -> None:
+def _print_disruption(history: History, name: str) -> None:
+    from roamcast.analysis.errors import AnalysisError
     from roamcast.analysis.report import sequence_text
-    from roamcast.analysis.sequences.diagram import build_diagrams
+    from roamcast.analysis.sequences.activities import find_activities
+    from roamcast.analysis.sequences.diagram import build_diagram
+    from roamcast.analysis.sequences.replacements import of_disruption
+
+    if not (rows := history.rows("disruptions", "id", name)):
+        last = len(history.tables.read("disruptions", ["id"])) - 1
+        advice = f"give an id from disruption-0 to disruption-{last}"
+        raise AnalysisError(f"{name}: no such disruption happened in {history.run.path}; {advice}")
+    diagram = build_diagram(history, rows[0], find_activities(history, of_disruption(history, name)))
+    heading = f"Disruption {name.removeprefix('disruption-')}: {sequence_text.title(rows[0], history.run.hosts)}"
+    print_lines([heading, *sequence_text.format_diagram(diagram, history.run.hosts)])
+    _print_facts(history, rows[0])
+
+
+def _print_replacement(history: History, name: str) -> None:
+    from roamcast.analysis.report import sequence_text
+    from roamcast.analysis.sequences.activities import find_activities
+    from roamcast.analysis.sequences.diagram import build_part
     from roamcast.analysis.sequences.replacements import find_replacement
 
-    [diagram] = build_diagrams(history, [find_replacement(history, subject)])
-    print_lines(sequence_text.format_diagram(diagram, history.run.hosts))
+    names = history.run.hosts
+    replacement = find_replacement(history, name)
+    diagram = build_part(history, replacement, find_activities(history, [replacement]))
+    heading = (
+        f"{replacement.kind.capitalize()} {replacement.number}: {sequence_text.replacement_title(replacement, names)}"
+    )
+    print_lines([heading, *sequence_text.format_diagram(diagram, names)])
+    if row := diagram.disruption:
+        print_lines([f"{'part of':<12} {row['id']}: {sequence_text.title(row, names)}"])
+        _print_facts(history, row)
+
+
+def _print_facts(history: History, disruption: Row) -> None:
+    """Print a disruption's times and costs, and the events that it lost or delayed."""
+    from roamcast.analysis.report import sequence_text
+    from roamcast.analysis.tracing import sample
+
+    names = history.run.hosts
+    losses = sample.losses_by_disruption(history.tables)[disruption["id"]]
+    print_lines(f"{name:<12} {value}" for name, value in sequence_text.facts(disruption, losses, names))
+    events = sequence_text.describe_events(sample.pairs_of(history.tables, disruption["id"]), names, MAX_EVENTS)
+    print_lines(f"  {line}" for line in events)

@@ -139,7 +139,7 @@
     );
     if ($("show-areas")?.checked)
       drawAreas(ctx, (x, y) => [x0 + zoom * (10 * x - left), height - footer - y0 - zoom * (10 * y - bottom)]);
-    ctx.globalAlpha = player.selection ? 0.3 : 1; // the links recede behind the selected event
+    ctx.globalAlpha = player.selection ? 0.4 : 1; // the links recede behind the selection
     if ($("show-radio").checked) {
       ctx.strokeStyle = theme.radio;
       ctx.lineWidth = 1;
@@ -417,9 +417,6 @@
     points.forEach((p, k) => (k ? ctx.lineTo(...p) : ctx.moveTo(...p)));
     ctx.stroke();
   }
-
-  // Return whether two hosts have a link of any kind at time t.
-  player.areLinked = (ends, t) => [data.radio, data.tree, data.attachments].some((rows) => connects(linksAt(rows, t), ends));
 
   for (const id of ["show-names", "show-radio", "show-parts", "show-events"])
     $(id).addEventListener("change", player.draw);

@@ -52,16 +52,16 @@ const player = (() => {
     return { ctx, width, height };
   }
 
-  // Slower playback shows more decimals.
-  const formatTime = (t) => (t / 100).toFixed(player.speed < 0.05 ? 4 : player.speed < 1 ? 2 : 1) + " s";
+  // Slower playback shows more decimals, and so does a step of a diagram.
+  const formatTime = (t) => (t / 100).toFixed(player.step || player.speed < 0.05 ? 4 : player.speed < 1 ? 2 : 1) + " s";
 
   function draw() {
+    for (const drawView of views) drawView();
     if (clock) {
       clock.textContent = formatTime(player.now);
       slider.value = Math.round(player.now);
       slider.setAttribute("aria-valuetext", clock.textContent);
     }
-    for (const drawView of views) drawView();
   }
 
   function seek(t) {
@@ -119,7 +119,8 @@ const player = (() => {
     now: 0,
     speed: 10,
     moves: [], // the hops of all events in order of departure; a publication or a delivery has near === far
-    selection: null, // see trace.js
+    selection: null, // see selection.js
+    step: null, // the chosen row of a sequence diagram
     element,
     explainCommand,
     hostName: (host) => data.names[host] ?? String(host),

@@ -1,16 +1,17 @@
-// The sequence diagram of the selected repair or handoff (sequence_diagrams.py). Times are in 0.0001 s.
+// The sequence diagram of the selected disruption (sequence_diagrams.py). A row moves the map to its time.
+// Times are in 0.0001 s.
 "use strict";
 (() => {
   const { data, $, element, hostName: name } = player;
-  const panel = $("sequence");
   const ROW = 27; // pixels, like the next three
   const GUTTER = 72; // holds the times
   const MAX_COLUMN = 210;
   const CHARACTER = 6.6; // an estimate of its mean width
   const CAPTION =
-    "Time runs downward, and is not to scale. The hosts at the lost link and at the new link come first, in bold. " +
+    "Time runs downward, and is not to scale. Choose a row to see its moment on the map. The hosts at the lost link and at the new link come first, in bold. " +
     "A cross marks a message that was not received, and bold messages change subscriptions. " +
     "Beacons, acknowledgements and new events are left out.";
+  let rows = []; // the elements of the diagram's steps
   const typeOf = (label) => label.split(" ")[0];
 
   function svg(tag, attributes, ...children) {
@@ -52,14 +53,24 @@
       ];
     }
 
-    const rows = steps.map(([t, label, host, received, missed = []], index) => {
+    rows = steps.map(([t, label, host, received, missed = []], index) => {
       const y = ROW * (index + 1) - 4;
       const text = data.labels[label];
       const kind = !received ? "note" : /^(UN)?SUB/.test(text) ? "message subscription" : "message";
       const time = (t / 10).toLocaleString("en", { minimumFractionDigits: 1, maximumFractionDigits: 1 });
       const content = received ? arrow(y, text, host, received, missed) : note(y, `${name(host)} ${text}`, host);
       if (received) content.push(svg("title", {}, data.meanings[typeOf(text)]));
-      return svg("g", { class: kind }, svg("text", { class: "time", x: GUTTER - 12, y: y + 2 }, time), ...content);
+      const band = svg("rect", { class: "band", y: y - 18, width, height: ROW });
+      const stamp = svg("text", { class: "time", x: GUTTER - 12, y: y + 2 }, time);
+      const row = svg("g", { class: kind, tabindex: index ? -1 : 0 }, band, stamp, ...content);
+      row.addEventListener("focus", () => goTo(steps[index]));
+      row.addEventListener("click", () => goTo(steps[index]));
+      row.addEventListener("keydown", (e) => {
+        const next = rows[index + { ArrowDown: 1, ArrowUp: -1 }[e.key]];
+        if (next) e.preventDefault();
+        next?.focus();
+      });
+      return row;
     });
     const lifelines = hosts.map((host) => svg("path", { class: "lifeline", d: `M${x(host)} 0V${height}` }));
     const names = hosts.map((host, index) =>
@@ -67,7 +78,7 @@
     );
     return [
       svg("svg", { class: "hosts", width, height: 26 }, svg("text", { class: "time", x: GUTTER - 12, y: 17 }, "ms"), ...names),
-      svg("svg", { width, height, role: "img", "aria-label": "Sequence diagram" }, ...lifelines, ...rows),
+      svg("svg", { width, height, role: "group", "aria-label": "Sequence diagram" }, ...lifelines, ...rows),
     ];
   }
 
@@ -76,34 +87,41 @@
     const arrows = steps.filter(([, , , received]) => received);
     const list = element("dl");
     list.id = "message-types";
-    list.tabIndex = 0;
     list.setAttribute("aria-label", "The message types of this diagram");
     for (const type of new Set(arrows.map(([, label]) => typeOf(data.labels[label]))))
       list.append(element("dt", type), element("dd", data.meanings[type]));
     return list;
   }
 
-  // Show the diagram of a mark below the timeline, or hide it if there is none.
-  player.showSequence = (mark) => {
-    const diagram = mark?.diagram;
-    panel.hidden = !diagram;
+  const timeOf = ([t]) => (player.selection.t + t) / 100; // on the player's clock
+
+  function goTo(step) {
+    player.setPlaying(false);
+    player.step = step;
+    player.seek(timeOf(step));
+  }
+
+  // Mark the chosen row. Once the clock has moved on, mark the latest row before it.
+  function followClock() {
+    const steps = player.selection?.diagram?.steps ?? [];
+    if (!steps.includes(player.step) || timeOf(player.step) !== player.now) player.step = null;
+    const current = player.step ?? steps.findLast((step) => timeOf(step) <= player.now);
+    steps.forEach((step, index) => rows[index].classList.toggle("current", step === current));
+  }
+
+  // Draw the diagram into the card of the selected disruption, if it has one.
+  player.drawSequence = () => {
+    const { id, diagram } = player.selection ?? {};
     if (!diagram) return;
-    const { facts, events, omitted, caption } = diagram;
-    const table = element("table");
-    table.insertRow().append(...facts.map(([label]) => element("th", label)));
-    table.insertRow().append(...facts.map(([, value]) => element("td", value)));
-    const summary = element("div", undefined, "wide");
-    summary.append(table);
-    const frame = element("div", undefined, "frame");
-    frame.tabIndex = 0;
-    const rest = omitted ? ` ${omitted} more rows are left out; roamcast explain RUN ${mark.id} shows all.` : "";
-    const list = element("ul");
-    list.append(...events.map((text) => element("li", text)));
-    const heading = element("h3", `Sequence diagram of ${mark.kind} ${mark.number}: ${mark.title}`);
-    const body = element("div", undefined, "body");
-    body.append(frame, explainMessages(diagram));
-    panel.replaceChildren(heading, summary, body, element("p", (caption ?? CAPTION) + rest, "hint"), list);
-    frame.append(...drawDiagram(diagram, frame.clientWidth - 16)); // leaves room for a scrollbar
+    const { omitted, caption } = diagram;
+    const frame = $("sequence");
+    const rest = omitted ? ` ${omitted} rows are left out; ${player.explainCommand(id)} shows all.` : "";
+    const drawing = drawDiagram(diagram, frame.offsetWidth - 16); // leaves room for a scrollbar
+    frame.replaceChildren(...drawing, element("p", (caption ?? CAPTION) + rest, "hint"), explainMessages(diagram));
   };
-  window.addEventListener("resize", () => player.showSequence(player.selection));
+  player.views.unshift(followClock); // before the map, which draws the chosen step
+  window.addEventListener("resize", () => {
+    player.drawSequence();
+    followClock();
+  });
 })();

@@ -1,6 +1,5 @@
 // The traces of events (event_traces.py): their hops for the playback, and the selected one as a picture and a list.
-// `player.selection` is an item of `data.losses` or `data.slow`, or a mark of `data.replacements`.
-// Times are in 0.0001 s since the event's publication.
+// It also draws the selected disruption on the map. Times are in 0.0001 s since the event's publication.
 "use strict";
 (() => {
   const { data, theme, element, hostName: name } = player;
@@ -101,14 +100,21 @@
     ctx.setLineDash([]);
   }
 
-  player.drawSelection = (ctx, pixels) => (player.selection.kind ? drawReplacement : drawEvent)(ctx, pixels);
+  player.drawSelection = (ctx, pixels) => (player.selection.kind ? drawDisruption : drawEvent)(ctx, pixels);
 
-  // Draw the old and the new link of the selected repair or handoff.
-  function drawReplacement(ctx, pixels) {
-    const [host, peer] = player.selection.old;
-    failedHop(ctx, pixels[host], pixels[peer], 3.5);
-    stroke(ctx, (player.selection.new ?? []).map((end) => pixels[end]), theme.warm, 5);
-    ring(ctx, pixels[host], 17, theme.warm);
+  // Draw the selected disruption as it stands at the clock's time: who is cut off, the lost links and the new ones.
+  function drawDisruption(ctx, pixels) {
+    const { t, end, cutOff, links, newLinks } = player.selection;
+    const now = Math.round(100 * player.now);
+    if (t <= now && now < end) for (const host of cutOff) ring(ctx, pixels[host], 14, theme.bad, [5, 4]);
+    for (const [i, j, until] of links) if (t <= now && now < until) failedHop(ctx, pixels[i], pixels[j], 3.5);
+    for (const [i, j, from, until] of newLinks)
+      if (from <= now && now < until) stroke(ctx, [pixels[i], pixels[j]], theme.warm, 5);
+    if (!player.step) return;
+    const [, , host, received = [], missed = []] = player.step;
+    for (const other of missed) failedHop(ctx, pixels[host], pixels[other], 2);
+    for (const other of received) arrow(ctx, pixels[host], pixels[other], theme.ink, 2.5);
+    ring(ctx, pixels[host], 18, theme.ink);
   }
 
   // Draw the selected event: all of it in a still picture, and during the playback what has happened so far.

@@ -15,12 +15,10 @@ from selenium.webdriver.common.keys import Keys
 
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report.event_traces import SUBSCRIBER_DOWN
-from roamcast.analysis.sequences.diagram import Arrow, build_diagrams
-from roamcast.analysis.sequences.replacements import History, find_replacements
 from roamcast.analysis.tracing.trace import read_trace
-from tests.analysis.support.browser import chromium, set_viewport
+from tests.analysis.support.browser import LAPTOP, chromium, clock, drawn_lines, is_in_view, set_viewport
 from tests.analysis.support.rundirs import network
-from tests.analysis.support.simulated import BREAK, handoff, link_break, lossy_flood
+from tests.analysis.support.simulated import lossy_flood
 from tests.support.command import here
 from tests.support.inputs.scenarios import chain, flow
 
@@ -69,10 +67,6 @@ def paused(browser):
 
 def picture(browser) -> str:
     return browser.execute_script("return document.getElementById('map').toDataURL()")
-
-
-def clock(browser) -> float:
-    return float(browser.find_element(By.ID, "clock").text.split()[0])
 
 
 def move_slider(browser, value: int) -> None:
@@ -174,11 +168,11 @@ def card(browser) -> dict[str, str]:
 def test_the_numbers_on_the_page_match_the_tables(browser, report, outcomes, lost):
     counted = outcomes[~outcomes["local"] & ~outcomes["node_down"]]
     assert f"{counted['in_time'].sum()} of {len(counted)} expected" in browser.find_element(By.CLASS_NAME, "cards").text
-    *names, slowest, repairs = [
+    disruptions, *names, slowest = [
         lane.find_element(By.CLASS_NAME, "lane-name").text.split("\n") for lane in lanes(browser)
     ]
     assert slowest == ["slowest deliveries", "30"]
-    assert repairs == ["repairs", f"{pd.read_parquet(report.parent / 'tables/runs')['repairs'][0]:.0f}"]
+    assert disruptions[-1] == str(len(pd.read_parquet(report.parent / "tables/disruptions")))
     assert len(lost) > 10
     assert {name.removeprefix("lost: ").replace(" ", "_"): int(n) for name, n in names} == lost[
         "reason"
@@ -242,7 +236,7 @@ def test_losses_can_be_selected_with_the_keyboard(browser, lost):
     assert card(browser)["event"] == same_reason["event"].iloc[-2]
     with_hop = lost[lost["near"].notna()].iloc[0]
     browser.execute_script(
-        "document.querySelectorAll('#lanes canvas')[arguments[0]].focus()",
+        "document.querySelectorAll('#lanes canvas')[1 + arguments[0]].focus()",
         lost["reason"].value_counts(sort=True).index.get_loc(with_hop["reason"]),
     )
     steps = lost[lost["reason"] == with_hop["reason"]].index.get_loc(with_hop.name)
@@ -253,7 +247,7 @@ def test_losses_can_be_selected_with_the_keyboard(browser, lost):
 @pytest.mark.real_time
 def test_an_event_is_replayed_in_slow_motion(browser, lost):
     browser.find_element(By.ID, "next-loss").click()
-    while not (slow := browser.find_element(By.CSS_SELECTOR, "#selection button")).is_enabled():
+    while not (slow := browser.find_element(By.CSS_SELECTOR, "#selection .buttons button")).is_enabled():
         browser.find_element(By.ID, "next-loss").click()
     start = clock(browser)
     slow.click()
@@ -323,7 +317,7 @@ def test_the_map_shows_areas_while_they_apply(browser, report, tmp_path):
         browser.get(report.as_uri())
 
 
-@pytest.mark.parametrize("size", [(1366, 650), (1920, 1080)])  # A browser's own bars leave 650 of 768 pixels.
+@pytest.mark.parametrize("size", [LAPTOP, (1920, 1080)])
 def test_the_map_and_its_timeline_fit_the_first_screen(browser, size):
     set_viewport(browser, *size)
     try:
@@ -331,6 +325,9 @@ def test_the_map_and_its_timeline_fit_the_first_screen(browser, size):
         timeline = browser.find_element(By.CLASS_NAME, "timeline").rect
         assert timeline["y"] + timeline["height"] <= size[1]
         assert browser.find_element(By.ID, "map").rect["height"] >= 0.4 * size[1]
+        browser.find_element(By.ID, "next-slow").click()
+        browser.execute_script("document.querySelector('.side').scrollTop = 50")
+        assert is_in_view(browser, "#selection .buttons")
     finally:
         set_viewport(browser, 0, 0)
 
@@ -346,22 +343,6 @@ def listed_receptions(browser) -> set[tuple[int, str, int]]:
     return found
 
 
-def drawn_lines(browser) -> set[tuple[int, int, bool]]:
-    """Return the pairs of hosts that the selection joins with a line, and whether that has the color of a failure."""
-    lines = browser.execute_script("""
-        const pixels = player.data.names.map((_, host) => [1000 * host, 0]);
-        const lines = [];
-        let points = [];
-        const ctx = new Proxy({}, { get: (state, key) => ({
-            beginPath: () => (points = []),
-            lineTo: (x) => points.push(Math.round(x / 1000)),
-            stroke: () => lines.push([points[0], points.at(-1), state.strokeStyle === player.theme.bad]),
-        })[key] ?? (() => {}) });
-        player.drawSelection(ctx, pixels);
-        return lines;""")
-    return {(first, last, has_failed) for first, last, has_failed in lines if first != last}
-
-
 def test_a_lost_and_a_slow_event_of_a_flood_show_their_hops(browser, report, tmp_path):
     tables = analyse_run(lossy_flood(tmp_path), report=True).tables
     outcomes = tables.read("outcomes").to_pandas()
@@ -374,7 +355,7 @@ def test_a_lost_and_a_slow_event_of_a_flood_show_their_hops(browser, report, tmp
     try:
         assert "tree" not in browser.find_element(By.CLASS_NAME, "legend").text
         unselected = picture(browser)
-        lanes(browser)[0].find_element(By.TAG_NAME, "canvas").send_keys(Keys.HOME)
+        lanes(browser)[1].find_element(By.TAG_NAME, "canvas").send_keys(Keys.HOME)
         loss = outcomes[outcomes["reason"] == "radio"].iloc[0]
         near, far = int(loss["near"]), int(loss["far"])
         assert (card(browser)["event"], card(browser)["evidence"]) == (loss["event"], loss["detail"])
@@ -393,53 +374,6 @@ def test_a_lost_and_a_slow_event_of_a_flood_show_their_hops(browser, report, tmp
         route = [int(host) for host in card(browser)["route"].removeprefix("route: ").split(" → ")]
         assert (route[0], route[-1], len(route) - 1) == (0, slowest["node"], slowest["hops"])
         assert len({unselected, lost, picture(browser)}) == 3
-        assert [entry for entry in browser.get_log("browser") if entry["level"] == "SEVERE"] == []
-    finally:
-        browser.get(report.as_uri())
-
-
-def drawn_arrows(browser) -> list[tuple[str, str, list[str]]]:
-    """Return the label of each arrow in the sequence diagram, and the hosts on whose lifelines it starts and ends."""
-    rows = browser.execute_script("""
-        const hosts = [...document.querySelectorAll("#sequence .hosts text:not(.time)")];
-        const at = (x) => hosts.find((host) => Math.abs(host.getAttribute("x") - x) < 1).textContent;
-        return [...document.querySelectorAll("#sequence .message")].map((row) => [
-            row.querySelector("text:not(.time)").textContent,
-            at(row.querySelector("circle").getAttribute("cx")),
-            [...row.querySelectorAll("path:not(.missed)")].map((path) => at(parseFloat(path.getAttribute("d").split("M")[2]))),
-        ]);""")
-    return list(map(tuple, rows))
-
-
-@pytest.mark.parametrize(("kind", "simulate"), [("repair", link_break), ("handoff", handoff)])
-def test_selecting_a_repair_or_a_handoff_shows_its_sequence_diagram(browser, report, tmp_path, kind, simulate):
-    result = analyse_run(simulate(tmp_path), report=True)
-    history = History(result.run, result.tables, result.run.window)
-    [diagram] = build_diagrams(history, find_replacements(history, kind))
-    arrows = [step for step in diagram.steps if isinstance(step, Arrow)]
-    browser.get((tmp_path / "run/report.html").as_uri())
-    try:
-        panel = browser.find_element(By.ID, "sequence")
-        assert not panel.is_displayed()
-        lane = browser.find_element(By.ID, f"{kind}s")
-        offset = round(lane.size["width"] * (BREAK / result.run.ended - 0.5))
-        ActionChains(browser).move_to_element_with_offset(lane, offset, 0).click().perform()
-        assert panel.find_element(By.TAG_NAME, "h3").text.startswith(f"Sequence diagram of {kind} 1")
-        assert drawn_arrows(browser) == [(one.label, str(one.sender), [*map(str, one.received)]) for one in arrows]
-        explained = [term.get_attribute("textContent") for term in panel.find_elements(By.TAG_NAME, "dt")]
-        assert explained == list(dict.fromkeys(one.messages[0].type for one in arrows))
-        assert len(panel.find_elements(By.TAG_NAME, "li")) == len(diagram.pairs) > 0
-        assert clock(browser) == pytest.approx(diagram.replacement.restored, abs=0.07)
-        browser.execute_script("scrollTo(0, 0)")  # the driver would click through the fixed navigation bar
-        browser.find_element(By.XPATH, "//button[text()='Close']").click()
-        assert not panel.is_displayed()
-        if kind == "repair":
-            browser.find_element(By.CSS_SELECTOR, "#costliest-repairs button").click()
-            assert panel.is_displayed()
-
-        with_attachments = picture(browser)
-        browser.execute_script("player.data.attachments = []; player.draw()")
-        assert (picture(browser) != with_attachments) == (kind == "handoff")
         assert [entry for entry in browser.get_log("browser") if entry["level"] == "SEVERE"] == []
     finally:
         browser.get(report.as_uri())

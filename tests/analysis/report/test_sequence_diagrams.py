@@ -1,4 +1,4 @@
-"""The repairs that a report marks and draws, and the limits on them."""
+"""The disruptions that a report marks and draws, and the limits on them."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report import sequence_diagrams
 from roamcast.analysis.report.event_traces import TICK
 from roamcast.node.schema import messages
-from tests.analysis.support.simulated import link_break
+from tests.analysis.support.simulated import link_break, split_and_merge
 
 
 @pytest.fixture(scope="module")
@@ -23,54 +23,75 @@ def result(tmp_path_factory):
     return analyse_run(link_break(tmp_path_factory.mktemp("repairs"), run=run, faults=faults))
 
 
+def repairs(result) -> list[dict]:
+    """Return the marks of the three repairs, in order of time."""
+    marks = sequence_diagrams.sequence_diagrams(result)[0]["disruptions"]
+    return sorted((mark for mark in marks if mark["kind"] == "link"), key=lambda mark: mark["t"])
+
+
 @pytest.mark.parametrize(
-    ("limits", "marked", "drawn"),
-    [({}, 3, 3), ({"MAX_MARKS": 2, "MAX_DIAGRAMS": 1}, 2, 1), ({"MAX_BYTES": 100}, 3, 0)],
+    ("limits", "marked", "drawn"), [({}, 4, 4), ({"MAX_MARKS": 2}, 2, 2), ({"MAX_BYTES": 100}, 4, 0)]
 )
-def test_a_note_says_how_many_repairs_are_left_out(result, monkeypatch, limits, marked, drawn):
+def test_the_costliest_are_kept_and_a_note_says_how_many(result, monkeypatch, limits, marked, drawn):
     for name, value in limits.items():
         monkeypatch.setattr(sequence_diagrams, name, value)
     data, notes = sequence_diagrams.sequence_diagrams(result)
-    repairs = data["replacements"]["repair"]
-    assert (repairs["count"], len(repairs["marks"])) == (3, marked)
-    assert sum("diagram" in mark for mark in repairs["marks"]) == drawn
-    expected = [f"of 3 repairs, {marked} are marked and {drawn} have a diagram"] if limits else []
-    assert [note.partition(";")[0] for note in notes] == expected
+    costs = result.disruptions.set_index("id")["delayed_pairs"]
+    assert data["disruptionCount"] == 4
+    assert [costs[mark["id"]] for mark in data["disruptions"]] == sorted(costs, reverse=True)[:marked]
+    assert sum("diagram" in mark for mark in data["disruptions"]) == drawn
+    expected = f"of 4 disruptions, the {marked} costliest are marked, and {drawn} have a diagram"
+    assert notes == ([expected] if limits else [])
 
 
-def test_a_long_diagram_is_cut_off(result, monkeypatch):
-    monkeypatch.setattr(sequence_diagrams, "MAX_STEPS", 4)
-    diagram = sequence_diagrams.sequence_diagrams(result)[0]["replacements"]["repair"]["marks"][0]["diagram"]
-    assert len(diagram["steps"]) == 4
-    assert diagram["omitted"] > 10
+def test_a_long_diagram_keeps_its_notes_and_the_messages_around_the_join(tmp_path, monkeypatch):
+    merged = analyse_run(split_and_merge(tmp_path))
+
+    def labels() -> tuple[list[str], int]:
+        data, _ = sequence_diagrams.sequence_diagrams(merged)
+        diagram = data["disruptions"][0]["diagram"]
+        return [data["labels"][label] for _, label, *_ in diagram["steps"]], diagram["omitted"]
+
+    complete, _ = labels()
+    notes = [label for label in complete if label[0].islower()]
+    monkeypatch.setattr(sequence_diagrams, "MAX_STEPS", len(notes) + 8)
+    abridged, omitted = labels()
+    assert omitted == len(complete) - len(abridged) > 0
+    assert [label for label in abridged if label[0].islower()] == notes
+    assert "GRANT" in abridged
 
 
 def test_the_diagrams_share_the_limit_on_their_size(result, monkeypatch):
     def sizes() -> list[int]:
-        marks = sequence_diagrams.sequence_diagrams(result)[0]["replacements"]["repair"]["marks"]
+        marks = sequence_diagrams.sequence_diagrams(result)[0]["disruptions"]
         return [len(json.dumps(mark["diagram"], separators=(",", ":"))) for mark in marks if "diagram" in mark]
 
     total = sum(sizes())
-    for limit, drawn in ((total, 3), (total - 1, 2)):
+    for limit, drawn in ((total, 4), (total - 1, 3)):
         monkeypatch.setattr(sequence_diagrams, "MAX_BYTES", limit)
         assert len(sizes()) == drawn
 
 
 def test_a_step_has_its_time_since_the_break_its_label_and_its_hosts(result):
-    data, _ = sequence_diagrams.sequence_diagrams(result)
-    mark = data["replacements"]["repair"]["marks"][0]
-    assert (mark["t"], mark["old"], mark["new"]) == (round(8 / TICK), (4, 2), (4, 3))
-    diagram = mark["diagram"]
+    labels = sequence_diagrams.sequence_diagrams(result)[0]["labels"]
+    diagram = repairs(result)[0]["diagram"]
     assert (diagram["omitted"], diagram.get("caption")) == (0, None)
-    steps = [(data["labels"][label], *hosts) for _, label, *hosts in diagram["steps"]]
+    steps = [(labels[label], *hosts) for _, label, *hosts in diagram["steps"]]
     assert (diagram["steps"][0][0], steps[0]) == (0, ("loses radio contact with 2", 4))
     assert ("JOIN", 4, [3]) in steps
     assert ("LEAVE", 4, [], (2,)) in steps
 
 
+def test_a_mark_has_its_links_only_for_their_time(result):
+    first, second, _ = repairs(result)
+    assert (first["t"], first["cutOff"], first["links"]) == (round(8 / TICK), [4], [(2, 4, first["end"])])
+    [(i, j, up, down)] = first["newLinks"]
+    assert (i, j, up) == (3, 4, first["end"])
+    assert second["t"] <= down < second["end"]
+
+
 def test_a_diagram_starts_with_the_hosts_at_the_new_and_the_old_link(result):
-    marks = sequence_diagrams.sequence_diagrams(result)[0]["replacements"]["repair"]["marks"]
-    principals = [mark["diagram"]["hosts"][: mark["diagram"]["principals"]] for mark in marks]
+    principals = [mark["diagram"]["hosts"][: mark["diagram"]["principals"]] for mark in repairs(result)]
     assert principals == [[4, 3, 2], [4, 2, 3], [4, 3, 2]]
 
 

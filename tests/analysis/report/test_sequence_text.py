@@ -1,23 +1,44 @@
-"""Repairs and handoffs as text."""
+"""Disruptions, repairs and handoffs as text."""
 
 from __future__ import annotations
 
 import pytest
 
+from roamcast.analysis.io.schema import arrow_schema
 from roamcast.analysis.report import sequence_text
-from roamcast.analysis.sequences.diagram import Arrow, Diagram
+from roamcast.analysis.sequences.diagram import Arrow, Diagram, Principals
 from roamcast.analysis.sequences.notes import Note
 from tests.analysis.support.histories import HANDOFF, REPAIR, lost, repeated, sent
 
 NAMES = dict(enumerate("abcdef"))
+ROW = dict.fromkeys(arrow_schema("disruptions").names) | {
+    "id": "disruption-1",
+    "kind": "link",
+    "cause": "radio",
+    "outcome": "repair",
+    "host": 4,
+    "peer": 2,
+    "cut_off": [4, 5],
+    "new_host": 4,
+    "new_peer": 3,
+    "broke": 8.0,
+    "joined": 9.0,
+    "seconds": 1.0,
+    "lost_pairs": 0,
+    "delayed_pairs": 2,
+}
+
+
+def diagram(hosts: list[int], steps: list, messages: list | None) -> Diagram:
+    return Diagram(ROW, ROW["broke"], Principals(4, 2, (4, 3)), hosts, steps, messages)
 
 
 def delayed(event: str, node: int, seconds: float = 0.5) -> dict:
-    return {"event": event, "source": 0, "node": node, "published": 8.0, "delivered": 8.0 + seconds, "reason": None}
+    return {"event": event, "source": 0, "node": node, "published": 8.0, "delivered": 8.0 + seconds, "in_time": True}
 
 
-def missed(event: str, node: int, reason: str = "link_broke") -> dict:
-    return delayed(event, node) | {"delivered": None, "reason": reason}
+def missed(event: str, node: int, reason: str | None = "link_broke") -> dict:
+    return delayed(event, node) | {"delivered": None, "in_time": False, "reason": reason}
 
 
 @pytest.mark.parametrize(
@@ -31,29 +52,51 @@ def missed(event: str, node: int, reason: str = "link_broke") -> dict:
     ],
 )
 def test_the_title_names_the_hosts(replacement, title):
-    assert sequence_text.title(replacement, NAMES) == title
+    assert sequence_text.replacement_title(replacement, NAMES) == title
 
 
 @pytest.mark.parametrize(
-    ("replacement", "times"),
+    ("columns", "title"),
     [
-        (REPAIR, {"link lost": "at 8.000 s", "link closed": "after 500 ms", "joined": "after 1.00 s"}),
-        (REPAIR._replace(lost=None), {"link closed": "at 8.500 s", "joined": "after 500 ms"}),
-        (HANDOFF, {"link lost": "at 8.000 s", "detached": "after 500 ms", "served": "after 1.00 s"}),
+        ({}, "the tree link between e and c broke, until a repair over e–d"),
+        ({"kind": "client", "outcome": "handoff"}, "client e lost its broker c, until a handoff to d"),
         (
-            HANDOFF._replace(lost=None, restored=None),
-            {"detached": "at 8.500 s", "served": "never: the client left first"},
+            {"kind": "client", "outcome": "handoff", "new_host": 3, "new_peer": 4},
+            "client e lost its broker c, until a handoff to d",
         ),
+        ({"kind": "host", "cause": "crash", "outcome": "open"}, "host e crashed, until the run ended"),
     ],
 )
-def test_times_count_from_the_first_sign_of_the_break(replacement, times):
-    assert sequence_text.facts(Diagram(replacement, [], [], None, [])) == [
-        *times.items(),
-        ("events", "0 delayed, 0 lost"),
+def test_the_title_of_a_disruption_says_what_broke_and_what_ended_it(columns, title):
+    assert sequence_text.title(ROW | columns, NAMES) == title
+
+
+def test_the_facts_are_those_of_the_row_with_times_since_the_break():
+    times = {"noticed": 8.5, "reconciled": 9.25, "cleaned": 11.0, "no_path_seconds": 0.75, "protocol_seconds": 0.25}
+    traffic = {
+        column: 1 if column.endswith("messages") else 400
+        for column in ROW
+        if "_messages" in column or "_bytes" in column
+    }
+    assert sequence_text.facts(ROW | times | traffic | {"lost_pairs": 11}, {0: 1, 1: 5, 2: 2, 3: 3}, NAMES) == [
+        ("cut off", "e, f, at 8.000 s"),
+        ("noticed", "after 500 ms"),
+        ("joined", "after 1.00 s"),
+        ("routes right", "after 1.25 s"),
+        ("stale gone", "after 3.00 s"),
+        ("radio path", "none for 750 ms, and one for 250 ms"),
+        ("messages", "3, with 1,200 B"),
+        ("pairs", "11 lost, 2 delayed"),
+        ("lost at", "b (5), d (3), c (2), and 1 more"),
+    ]
+    assert sequence_text.facts(ROW | {"joined": None, "cut_off": [0, 1, 2, 3]}, {}, NAMES) == [
+        ("cut off", "4 hosts, at 8.000 s"),
+        ("joined", "not within 1.00 s"),
+        ("pairs", "0 lost, 2 delayed"),
     ]
 
 
-def test_an_update_counts_once_on_each_link_and_an_event_as_lost_if_any_subscriber_missed_it():
+def test_an_update_counts_once_on_each_link():
     withdrawal = sent(9.2, 2, 1, "UNSUB")
     messages = [
         sent(8.6, 4, None, "RREQ"),
@@ -62,13 +105,7 @@ def test_an_update_counts_once_on_each_link_and_an_event_as_lost_if_any_subscrib
         lost(withdrawal),
         repeated(withdrawal, 9.5),
     ]
-    pairs = [delayed("0.1.1", 4), delayed("0.1.1", 5), delayed("0.1.2", 4), delayed("0.1.3", 4), missed("0.1.3", 5)]
-    assert sequence_text.facts(Diagram(REPAIR, [], [], messages, pairs))[3:] == [
-        ("duration", "1.50 s, to the last message"),
-        ("messages", "5"),
-        ("updates", "3 SUB, 1 UNSUB"),
-        ("events", "2 delayed, 1 lost"),
-    ]
+    assert list(sequence_text.format_diagram(diagram([], [], messages), NAMES))[-1] == "updates      3 SUB, 1 UNSUB"
 
 
 def test_lost_events_are_listed_first_and_delayed_ones_with_their_longest_delay():
@@ -77,22 +114,27 @@ def test_lost_events_are_listed_first_and_delayed_ones_with_their_longest_delay(
         *(delayed("0.1.2", node) for node in (1, 2, 3, 4)),
         delayed("0.1.3", 1),
         missed("0.1.3", 2),
-        missed("0.1.3", 3, "late"),
+        missed("0.1.3", 3, None),
     ]
     lines = [
-        "0.1.3 from a was lost for c (link_broke), and was lost for d (late), and reached b after 500 ms",
+        "0.1.3 from a was lost for c (link_broke), and was lost for d (host down), and reached b after 500 ms",
         "0.1.1 from a reached b, c, d after 750 ms",
         "0.1.2 from a reached 4 hosts after 500 ms",
     ]
     assert sequence_text.describe_events(pairs, NAMES) == lines
-    assert sequence_text.describe_events(pairs, NAMES, limit=1) == [lines[0], "and 2 more"]
+    assert sequence_text.describe_events(pairs, NAMES, limit=1) == [lines[0], "and 2 more events"]
 
 
-def test_a_list_has_an_aligned_line_for_each_replacement():
-    unserved = HANDOFF._replace(number=10, restored=None)
-    assert list(sequence_text.format_list([(HANDOFF, [delayed("0.1.1", 5)]), (unserved, [])], NAMES)) == [
-        "  handoff-1      8.00 s  client f moves from broker a to c in 1.00 s; events: 1 delayed, 0 lost",
-        "  handoff-10     8.00 s  client f moves from broker a to c; events: 0 delayed, 0 lost",
+def test_the_lists_have_aligned_lines():
+    handoffs = [HANDOFF._replace(disruption="disruption-1"), HANDOFF._replace(number=10)]
+    assert list(sequence_text.format_replacements(handoffs, NAMES)) == [
+        "  handoff-1      8.00 s  client f moves from broker a to c, in disruption-1",
+        "  handoff-10     8.00 s  client f moves from broker a to c",
+    ]
+    lines = sequence_text.format_disruptions([ROW, ROW | {"id": "disruption-10", "seconds": 0.25}], NAMES)
+    assert [line.replace(sequence_text.title(ROW, NAMES), "TITLE") for line in lines] == [
+        "  disruption-1      8.00 s  for  1.00 s  TITLE; pairs: 0 lost, 2 delayed",
+        "  disruption-10     8.00 s  for  250 ms  TITLE; pairs: 0 lost, 2 delayed",
     ]
 
 
@@ -105,11 +147,7 @@ def test_arrows_lead_from_the_sender_to_each_recipient():
         sent(9.25, 3, None, "RREQ"),
     ]
     steps = [Note(8.0, 4, "loses radio contact with c"), *(Arrow([message]) for message in messages)]
-    lines = list(
-        sequence_text.format_diagram(Diagram(REPAIR, [2, 1, 3, 4], steps, messages, [delayed("0.1.1", 4)]), NAMES)
-    )
-    assert lines[:11] == [
-        "Repair 1: the link e–d replaces e–c",
+    assert list(sequence_text.format_diagram(diagram([2, 1, 3, 4], steps, messages), NAMES))[:-1] == [
         "",
         "      ms   c   b   d   e",
         "     0.0   |   |   |   *  e loses radio contact with c",
@@ -119,9 +157,7 @@ def test_arrows_lead_from_the_sender_to_each_recipient():
         "  1000.0   |<--o-->|--x|  SUB",
         "  1250.0   |   |   o   |  RREQ (broadcast)",
         "",
-        "link lost    at 8.000 s",
     ]
-    assert lines[-2:] == ["events       1 delayed, 0 lost", "  0.1.1 from a reached e after 500 ms"]
 
 
 @pytest.mark.parametrize(
@@ -132,7 +168,7 @@ def test_arrows_lead_from_the_sender_to_each_recipient():
     ],
 )
 def test_long_names_widen_the_columns_and_are_centered_on_their_lifelines(client, headings, lifelines):
-    diagram = Diagram(HANDOFF, [0, 2, 5], [Note(8.0, 5, "detaches")], None, [])
-    lines = list(sequence_text.format_diagram(diagram, {0: "east", 2: "hub", 5: client}))
-    assert lines[1] == sequence_text.NO_CAPTURES
-    assert lines[3:5] == [f"      ms  {headings}", f"     0.0  {lifelines}{client} detaches"]
+    detachment = diagram([0, 2, 5], [Note(8.0, 5, "detaches")], None)
+    lines = list(sequence_text.format_diagram(detachment, {0: "east", 2: "hub", 5: client}))
+    assert lines[0] == sequence_text.NO_CAPTURES
+    assert lines[2:4] == [f"      ms  {headings}", f"     0.0  {lifelines}{client} detaches"]

@@ -3,20 +3,24 @@
 from __future__ import annotations
 
 import json
+import re
 from pathlib import Path
 from typing import NamedTuple
 
 import pytest
 
+from roamcast.analysis.io.run import read
+from roamcast.analysis.io.warehouse import run_tables
 from roamcast.analysis.pipeline.driver import analyse_run
-from roamcast.analysis.sequences.diagram import Arrow, Diagram, build_diagrams
+from roamcast.analysis.sequences.diagram import Arrow, Diagram
 from roamcast.analysis.sequences.notes import Note
-from roamcast.analysis.sequences.replacements import KINDS, History, find_replacements
+from roamcast.analysis.tracing.sample import pairs_of
 from roamcast.emulation import addresses
 from roamcast.emulation.capture import pcap
 from roamcast.emulation.worlds.sim.world import EPOCH
 from roamcast.node import wire
-from tests.analysis.support.simulated import BREAK, handoff, link_break
+from tests.analysis.support import diagrams
+from tests.analysis.support.simulated import BREAK, client_return, crashes_at_once, handoff, link_break, split_and_merge
 
 HEADERS = 42  # bytes of Ethernet, IPv4 and UDP
 ROUTINE = {"HELLO", "BEAT", "NEWS", "MISSED", "LOAD", "MODE", "LEADER", "SETTINGS", "ACK", "RELAY_ACK", "ADDRESSED"}
@@ -31,11 +35,11 @@ class Sent(NamedTuple):
 
 def diagrams_of(path: Path) -> list[Diagram]:
     result = analyse_run(path)
-    history = History(result.run, result.tables, result.run.window)
-    found = {kind: find_replacements(history, kind) for kind in KINDS}
-    assert len(found["repair"]) == result.numbers["repairs"]
-    assert not found["handoff"] or len(found["handoff"]) == result.numbers["roam_moves"]
-    return build_diagrams(history, [*found["repair"], *found["handoff"]])
+    return diagrams.diagrams_of(result)[1:]  # without the start-up
+
+
+def pairs(path: Path, diagram: Diagram) -> list[dict]:
+    return pairs_of(run_tables(read(path)), diagram.disruption["id"])
 
 
 def captured(path: Path) -> list[tuple[Sent, wire.Message]]:
@@ -111,7 +115,7 @@ def test_a_handoff_has_the_messages_of_the_capture(tmp_path):
     assert drawn(diagram) == expected
     assert {"ALIVE", "ATTACH", "SUB", "STOP", "UNSUB", "HANDED", "HAND_OUT"} <= {sent.type for sent in expected}
     assert diagram.hosts == [0, 1, 2, 3]
-    assert len(diagram.pairs) == sum(sent.type == "HAND_OUT" for sent in expected)
+    assert len(pairs(path, diagram)) == sum(sent.type == "HAND_OUT" for sent in expected)
 
 
 @pytest.mark.extended
@@ -139,7 +143,7 @@ def test_the_updates_of_an_unrelated_subscription_are_left_out(tmp_path):
     }
     path = link_break(tmp_path, {"reconcile": "strawman"}, workload=workload)
     [diagram] = diagrams_of(path)
-    joined = diagram.replacement.restored
+    joined = diagram.disruption["joined"]
     subscriptions = sorted(sent for sent, _ in captured(path) if sent.type == "SUB")
     assert subscriptions[0].t < joined
     assert [sent for sent in drawn(diagram) if sent.type == "SUB"] == [
@@ -150,10 +154,10 @@ def test_the_updates_of_an_unrelated_subscription_are_left_out(tmp_path):
 @pytest.mark.extended
 @pytest.mark.parametrize(("backfill_window", "reason"), [(10, None), (0, "link_broke")])
 def test_the_events_of_the_outage_are_delayed_or_else_lost(tmp_path, backfill_window, reason):
-    [diagram] = diagrams_of(link_break(tmp_path, {"backfill_window": backfill_window}))
-    during = [t for step in range(20) if BREAK < (t := 6.1 + 0.25 * step) < diagram.replacement.restored]
-    assert [pair["published"] for pair in diagram.pairs] == pytest.approx(during)
-    assert diagram.pairs[0]["reason"] == reason
+    [diagram] = diagrams_of(path := link_break(tmp_path, {"backfill_window": backfill_window}))
+    during = [t for step in range(20) if BREAK < (t := 6.1 + 0.25 * step) < diagram.disruption["joined"]]
+    assert [pair["published"] for pair in pairs(path, diagram)] == pytest.approx(during)
+    assert pairs(path, diagram)[0]["reason"] == reason
 
 
 @pytest.mark.extended
@@ -165,7 +169,28 @@ def test_a_crashed_parent_is_the_start_of_the_repair(tmp_path):
     ]
     [diagram] = diagrams_of(link_break(tmp_path, faults=faults))
     assert diagram.steps[0][:3] == (BREAK, 2, "goes down")
-    assert diagram.pairs
+    assert notes(diagram).count((2, "goes down")) == 1
+    assert (4, "opens a link to 3") in notes(diagram)
+
+
+def test_an_election_and_its_merge_share_a_diagram(tmp_path):
+    [diagram] = diagrams_of(split_and_merge(tmp_path))
+    texts = [step.text if isinstance(step, Note) else step.label for step in diagram.steps]
+    assert re.search(
+        "loses radio contact.*closes the link.*becomes the leader.*JOIN.*GRANT.*opens a link.*SUB", "|".join(texts)
+    )
+
+
+def test_a_return_has_the_search_for_a_broker_and_the_attachment(tmp_path):
+    [diagram] = diagrams_of(client_return(tmp_path))
+    texts = [step.text if isinstance(step, Note) else step.label for step in diagram.steps]
+    assert re.search("loses radio contact.*detaches.*SOLICIT.*ATTACH.*attaches to 0.*is served", "|".join(texts))
+
+
+def test_a_disruption_on_which_no_protocol_acted_has_its_own_times(tmp_path):
+    diagram, *_ = diagrams_of(crashes_at_once(tmp_path))
+    assert [step[:3] for step in diagram.steps[:2]] == [(BREAK, 1, "goes down"), (BREAK + 1, 1, "starts again")]
+    assert (diagram.steps[-1].t, diagram.messages) == (diagram.disruption["joined"], [])
 
 
 @pytest.mark.extended
@@ -178,7 +203,6 @@ def test_without_captures_a_diagram_has_the_records(tmp_path):
     assert diagram.messages is None
     assert diagram.steps == [step for step in complete.steps if isinstance(step, Note)]
     assert {(4, "loses radio contact with 2"), (4, "opens a link to 3"), (3, "opens a link to 4")} <= {*notes(diagram)}
-    assert diagram.pairs == complete.pairs
 
 
 @pytest.mark.extended

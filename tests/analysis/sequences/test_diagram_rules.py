@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from roamcast.analysis.sequences.activities import AFTERMATH
-from roamcast.analysis.sequences.diagram import Arrow, _merge, _order_hosts, build_diagrams
+from roamcast.analysis.sequences.activities import AFTERMATH, find_activities
+from roamcast.analysis.sequences.diagram import Arrow, Principals, _merge, _order_hosts, build_part
 from roamcast.analysis.sequences.notes import Note
 from tests.analysis.support import captures as build
 from tests.analysis.support.histories import HANDOFF, OLD_LINK, REPAIR, lost, make_history, repeated, rows, sent
@@ -46,6 +46,10 @@ def test_messages_share_an_arrow_only_if_that_hides_no_order_of_interest(items, 
     assert _merge(items) == steps
 
 
+def principals(replacement) -> Principals:
+    return Principals(replacement.host, replacement.old_peer, replacement.new_link)
+
+
 def activate(path: list[int], route: list[int]):
     return sent(9.0, 4, 3, "ACTIVATE", path=path, route=route)
 
@@ -63,18 +67,18 @@ def activate(path: list[int], route: list[int]):
     ids=["links only", "host only", "path", "route", "transfer", "transfer from an earlier broker"],
 )
 def test_hosts_are_ordered_from_the_old_peer_over_the_new_link_to_the_host(replacement, messages, hosts):
-    assert _order_hosts(replacement, [Arrow([message]) for message in messages]) == hosts
+    assert _order_hosts(principals(replacement), [Arrow([message]) for message in messages]) == hosts
 
 
 def test_other_hosts_are_added_on_the_side_of_their_first_partner():
     messages = [sent(9.0, 2, 1, "UNSUB"), lost(sent(9.1, 1, 0, "UNSUB")), sent(9.2, 3, 5, "SUB")]
     steps = [*(Arrow([message]) for message in messages), Note(9.3, 6, "abandons the path")]
-    assert _order_hosts(REPAIR, steps) == [0, 1, 2, 3, 4, 5, 6]
+    assert _order_hosts(principals(REPAIR), steps) == [0, 1, 2, 3, 4, 5, 6]
 
 
 def test_a_host_that_only_hears_a_broadcast_has_no_lifeline():
     request = sent(8.6, 2, None, "RREQ")._replace(received=(0, 1))
-    assert _order_hosts(REPAIR, [Arrow([request]), Note(9.0, 1, "has reserved the path")]) == [1, 2, 3, 4]
+    assert _order_hosts(principals(REPAIR), [Arrow([request]), Note(9.0, 1, "has reserved the path")]) == [1, 2, 3, 4]
 
 
 def test_each_diagram_has_the_messages_until_some_time_after_its_last_note(tmp_path):
@@ -87,7 +91,8 @@ def test_each_diagram_has_the_messages_until_some_time_after_its_last_note(tmp_p
     (history.run.path / "captures").mkdir()
     (history.run.path / "captures/2.pcap").write_bytes(build.pcap(frames, start=times[0] - build.SECOND))
     overlapping = HANDOFF._replace(since=6.0, restored=20.0)
-    repair, handoff = build_diagrams(history, [REPAIR, overlapping])
+    activities = find_activities(history, [REPAIR, overlapping])
+    repair, handoff = (build_part(history, one, activities) for one in activities)
     assert [message.t for message in repair.messages] == [t for t in times if REPAIR.since <= t < closed + AFTERMATH]
     assert [(step.t, type(step)) for step in repair.steps] == [(8, Note), (8, Arrow), (closed, Note), (closed, Arrow)]
     assert handoff.messages == []

@@ -18,7 +18,7 @@ def cells(page: str, table: str) -> list[list[str]]:
             html.unescape(re.sub(r"<[^>]+>", "", cell)).replace("\u00a0", " ")
             for cell in re.findall(r"<td[^>]*>(.*?)</td>", row, re.S)
         ]
-        for row in re.findall(r"<tr>(.*?)</tr>", body, re.S)
+        for row in re.findall(r"<tr[^>]*>(.*?)</tr>", body, re.S)
     ]
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from copy import deepcopy
 from pathlib import Path
 
 from roamcast import topologies
@@ -20,7 +21,8 @@ def simulate(folder: Path, node: dict, positions: list = CHAIN, publish: dict | 
         "publish": [{"hosts": [0], "at": 6, "event": {"kind": "g"}} | (publish or {})],
     }
     defaults = {"run": {"duration": 8, "deadline": 1}, "mobility": {"positions": positions}, "workload": workload}
-    return runner.run(topologies.build(defaults | tables | {"node": dict(node)}), folder / "run")
+    scenario = topologies.build(deepcopy(defaults | tables | {"node": node}))  # It completes the tables in place.
+    return runner.run(scenario, folder / "run")
 
 
 def hidden_terminals(folder: Path) -> Path:
@@ -68,6 +70,26 @@ def crashes(folder: Path) -> Path:
     faults = [{"at": at, "action": action, "host": host} for at, action, host in changes]
     positions = [[0, 0], [50, 0], [0, 50], [50, 50]]
     return simulate(folder, {}, positions, run=_RUN | {"duration": 20}, faults=faults, workload=workload)
+
+
+def crashes_at_once(folder: Path) -> Path:
+    """Six of eight hosts, all in range, crash at BREAK, and start again a second later."""
+    changes = [(BREAK, "crash"), (BREAK + 1, "start")]
+    faults = [{"at": at, "action": action, "host": host} for at, action in changes for host in range(1, 7)]
+    return simulate(folder, {"strategy": "flood"}, [[10 * k, 0] for k in range(8)], _PUBLISH, run=_RUN, faults=faults)
+
+
+def split_and_merge(folder: Path) -> Path:
+    """A chain of four hosts is cut in the middle from BREAK to 16 s, so that one half elects a leader of its own."""
+    faults = [{"at": BREAK, "action": "cut", "link": [1, 2]}, {"at": 16, "action": "restore", "link": [1, 2]}]
+    return simulate(folder, {}, [*CHAIN, [300, 0]], _PUBLISH, run=_RUN | {"duration": 22}, faults=faults)
+
+
+def client_return(folder: Path) -> Path:
+    """The client of `handoff` can reach only broker 0, and not even that from BREAK to 12 s."""
+    faults = [{"at": at, "action": "cut", "link": [broker, 3]} for at, broker in ((0, 1), (0, 2), (BREAK, 0))]
+    faults.append({"at": 12, "action": "restore", "link": [0, 3]})
+    return handoff(folder, run=_RUN | {"duration": 18}, faults=faults)
 
 
 def _replacing(old: list[int], new: list[int]) -> list[dict]:

@@ -8,8 +8,7 @@ import pytest
 
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.cli.commands import explain
-from tests.analysis.support.histories import make_history, rows
-from tests.analysis.support.simulated import hidden_terminals, link_break, simulate
+from tests.analysis.support.simulated import crashes, hidden_terminals, link_break, simulate
 from tests.support.command import here
 
 COLLISION = "app at host 1: lost (radio): the frame of host 0 collided at host 1 with a frame of host 2"
@@ -71,12 +70,39 @@ def repaired(tmp_path_factory):
     return folder
 
 
-@pytest.mark.parametrize("arguments", [(), ("repairs",)])
-def test_repairs_are_listed(repaired, arguments):
+@pytest.mark.parametrize("arguments", [(), ("disruptions",)])
+def test_disruptions_are_listed_with_the_costliest_first(repaired, arguments):
     lines = here("explain", "run", *arguments, cwd=repaired).stdout.splitlines()
-    listed = lines[lines.index("Repairs (1):") + 1]
-    assert re.fullmatch(r"  repair-1 +8.00 s  the link 4–3 replaces 4–2 in \d+ ms; events: \d delayed, 0 lost", listed)
+    first = lines.index("Disruptions (2, the costliest first):") + 1
+    assert re.fullmatch(r"  disruption-1 +8.00 s  for +\d+ ms  .* over 4–3; pairs: 0 lost, [1-9] delayed", lines[first])
+    assert lines[first + 2].endswith("roamcast explain run disruption-1")
+
+
+def test_repairs_are_listed_with_their_disruption(repaired):
+    lines = here("explain", "run", "repairs", cwd=repaired).stdout.splitlines()
+    assert lines[:2] == ["Repairs (1):", "  repair-1     8.00 s  the link 4–3 replaces 4–2, in disruption-1"]
     assert lines[-1].endswith("roamcast explain run repair-1")
+
+
+def test_a_repair_has_the_times_and_the_cost_of_its_disruption(repaired):
+    whole = here("explain", "run", "disruption-1", cwd=repaired).stdout.splitlines()
+    part = here("explain", "run", "repair-1", cwd=repaired).stdout.splitlines()
+    title = "the tree link between 4 and 2 broke, until a repair over 4–3"
+    assert whole[0] == f"Disruption 1: {title}"
+    part.remove(f"part of      disruption-1: {title}")
+    assert part[1:] == whole[1:]
+    assert "cut off      4, at 8.000 s" in whole
+    assert re.fullmatch(r"  0\.1\.\d+ from 0 reached 4 after .*", whole[-1])
+
+
+def test_the_losses_of_a_host_that_was_down_are_explained(tmp_path):
+    costliest = analyse_run(crashes(tmp_path)).disruptions.nlargest(1, "lost_pairs").iloc[0]
+    overview = here("explain", "run", cwd=tmp_path).stdout
+    assert re.search(f"lost while the host was down.*; during {costliest.id}\n", overview)
+    text = here("explain", "run", costliest.id, cwd=tmp_path).stdout
+    assert re.search(f"(?s){costliest.host} goes down.*{costliest.host} starts again", text)
+    assert f"lost at      {costliest.host} ({costliest.lost_pairs})\n" in text
+    assert text.count(f" was lost for {costliest.host} (") == costliest.lost_pairs
 
 
 def test_a_repair_is_shown_as_a_sequence_diagram(repaired):
@@ -94,8 +120,15 @@ def test_a_repair_is_shown_as_a_sequence_diagram(repaired):
     assert "updates      4 SUB, 3 UNSUB" in lines
 
 
-@pytest.mark.parametrize(("name", "advice"), [("repair-2", "from repair-1 to repair-1"), ("handoff-1", "has none")])
-def test_an_unknown_repair_or_handoff_is_refused(repaired, name, advice):
+@pytest.mark.parametrize(
+    ("name", "advice"),
+    [
+        ("disruption-2", "from disruption-0 to disruption-1"),
+        ("repair-2", "from repair-1 to repair-1"),
+        ("handoff-1", "has none"),
+    ],
+)
+def test_an_unknown_id_is_refused(repaired, name, advice):
     done = here("explain", "run", name, cwd=repaired)
     assert done.returncode == 2
     assert done.stderr.endswith(f"{advice}\n")
@@ -106,19 +139,10 @@ def test_a_run_without_handoffs_says_so(repaired):
     assert (done.returncode, done.stdout) == (0, "No handoff happened in the measured window.\n")
 
 
-@pytest.mark.parametrize(
-    ("limit", "heading", "numbers"),
-    [
-        (None, "Handoffs (3):", [1, 2, 3]),
-        (3, "Handoffs (3):", [1, 2, 3]),
-        (2, "Handoffs (3, of which the 2 with the most deliveries delayed or lost):", [3, 2]),
-    ],
-)
-def test_a_shortened_list_has_the_handoffs_that_affected_most_deliveries(tmp_path, capsys, limit, heading, numbers):
-    moves = rows("device broker at moved admission_delay", *((5, k, 10.0 * k, k > 0, 0.5) for k in range(4)))
-    outcomes = rows("event source node published reason", *((str(t), 0, 5, t, "handoff") for t in (20, 30, 30.1)))
-    first = explain._print_replacements(make_history(tmp_path, moves=moves, outcomes=outcomes), "handoff", limit)
-    title, *lines = capsys.readouterr().out.splitlines()
-    assert title == heading
-    assert [line.split()[0] for line in lines] == [f"handoff-{number}" for number in numbers]
-    assert first == f"handoff-{numbers[0]}"
+def test_the_overview_lists_only_the_costliest_disruptions(repaired, monkeypatch):
+    monkeypatch.setattr(explain, "MAX_DISRUPTIONS", 1)
+    text = here("explain", "run", cwd=repaired).stdout
+    assert re.findall(r"(?m)^(?:Disruptions .*|  disruption-\d)", text) == [
+        "Disruptions (2, of which the 1 costliest):",
+        "  disruption-1",
+    ]

@@ -1,0 +1,39 @@
+"""The report's section on disruptions."""
+
+from __future__ import annotations
+
+import shutil
+
+from roamcast.analysis.pipeline.driver import analyse_run
+from roamcast.analysis.report import html
+from tests.analysis.support.pages import cells
+from tests.analysis.support.simulated import crashes, link_break
+
+
+def table(page: str, figure: str) -> list[list[str]]:
+    return cells(page.partition(f'id="{figure}"')[2], "")
+
+
+def test_the_tables_add_up_to_the_lost_pairs_of_all_subscribers(tmp_path):
+    result = analyse_run(crashes(tmp_path))
+    page = html.render(result)
+    lost = len(result.tables.read("outcomes").to_pandas().query("not local and not in_time"))
+    rows = table(page, "disruption-list")
+    *kinds, unassigned, total = table(page, "disruption-kinds")
+    assert sorted(row[0] for row in rows) == sorted(result.disruptions["id"])
+    assert [row[:2] for row in kinds] == [["host down", "3"], ["start-up", "1"]]
+    assert sum(int(row[7]) for row in rows) == sum(int(row[4]) for row in kinds) == lost - int(unassigned[4]) > 20
+    assert (total[1], total[4]) == ("4", str(lost))
+    assert f"{lost} of {result.numbers['expected_all']:.0f} pairs were" in page
+
+
+def test_the_messages_are_known_only_with_captures(tmp_path):
+    path = link_break(tmp_path)
+    result = analyse_run(path)
+    page = html.render(result)
+    sizes = [result.disruptions[f"{purpose}_bytes"].sum() for purpose in ("control", "reconciliation", "backfill")]
+    assert [row[2] for row in table(page, "disruption-traffic")] == [f"{size:,.0f}" for size in sizes]
+    assert sum(int(row[-1].replace(",", "")) for row in table(page, "disruption-list")) == sum(sizes)
+
+    shutil.rmtree(path / "captures")
+    assert "the messages of single disruptions are unknown" in html.render(analyse_run(path))
