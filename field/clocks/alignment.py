@@ -1,7 +1,7 @@
 """Estimate the offsets between node clocks from the datagrams that the nodes exchanged.
 
 A datagram sent at local time a and received at local time b bounds the offset by b - a; the reverse direction bounds it
-from the other side. For each minute, the estimate is the midpoint of the tightest bounds and the error is half their
+from the other side. The estimate follows the midpoint of the tightest bounds (drift.py), and the error is half their
 gap (as in NTP, RFC 5905, section 8). Estimates are propagated along the most accurate paths, and again for each minute,
 because hosts part and their clocks drift. Isolated incarnations are placed by their wall clocks if those are plausible,
 and are excluded otherwise.
@@ -13,7 +13,7 @@ import heapq
 import math
 from bisect import bisect_right
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from itertools import combinations, pairwise, permutations, product
@@ -23,9 +23,9 @@ import numpy as np
 
 from roamcast.field.clocks import bounds
 from roamcast.field.clocks.bounds import MAX_DRIFT, MAX_WANDER, IncarnationId, OffsetRange, Pair
-from roamcast.field.clocks.outliers import SLACK, Delays, first_and_last, informative_windows, reject_outliers
+from roamcast.field.clocks.drift import MINUTE, estimate
+from roamcast.field.clocks.outliers import SLACK, Delays, first_and_last, reject_outliers
 
-MINUTE = 60.0  # s covered by one estimate
 MAX_OVERLAP = 1.0  # s by which two incarnations of a node may appear to overlap
 MIN_WALL_TIME = 1_672_531_200.0  # Unix time of 2023-01-01; an earlier wall clock was never set
 ROUNDING = 1e-3  # s by which a datagram may seem to arrive before it was sent, on one machine
@@ -501,7 +501,7 @@ def _build_edges(
         upper, lower, rejected, uncertainty = reject_outliers(forward, backward)
         if rejected:
             outliers[a, b] = len(rejected), max(rejected)
-        edge = _estimate(upper, lower)
+        edge = _edge(upper, lower)
         if edge is not None and edge.method == ONE_WAY and not forward[0] and not backward[0]:
             edge = edge._replace(error=math.inf)  # an event may have waited for any time
         top = min((x for _, x in upper), default=math.inf)
@@ -546,31 +546,11 @@ def delays(sender: Observations, name: IncarnationId, receiver: Observations, at
     return sampled, events
 
 
-def _estimate(upper: Sequence[tuple[float, float]], lower: Sequence[tuple[float, float]]) -> _Edge | None:
+def _edge(upper: Sequence[tuple[float, float]], lower: Sequence[tuple[float, float]]) -> _Edge | None:
     """Estimate an offset from its upper and lower bounds."""
     if not upper and not lower:
         return None
     if not upper or not lower:  # one direction only: assume zero delay
         t, bound = min(upper, key=lambda x: x[1]) if upper else max(lower, key=lambda x: x[1])
         return _Edge((t,), (bound,), 1.0, ONE_WAY)
-    tops = _by_minute(upper, min)
-    floors = _by_minute(lower, max)
-    minutes = informative_windows(tops, floors, MINUTE)
-    if not minutes:  # use the closest minutes, and allow for drift between them
-        known = sorted(floors)
-        top = min(tops, key=lambda minute: _distance(known, minute))
-        floor = min(floors, key=lambda minute: abs(minute - top))
-        error = (abs(tops[top] - floors[floor]) + MAX_DRIFT * MINUTE * (abs(top - floor) - 1)) / 2
-        return _Edge(((top + floor + 1) / 2 * MINUTE,), ((tops[top] + floors[floor]) / 2,), error, DATAGRAMS)
-    at = tuple((m + 0.5) * MINUTE for m in minutes)
-    offsets = tuple((tops[m] + floors[m]) / 2 for m in minutes)
-    error = max(abs(tops[m] - floors[m]) / 2 for m in minutes)
-    return _Edge(at, offsets, error, DATAGRAMS)
-
-
-def _by_minute(samples: Sequence[tuple[float, float]], best: Callable[[float, float], float]) -> dict[int, float]:
-    tightest: dict[int, float] = {}
-    for t, bound in samples:
-        minute = int(t // MINUTE)
-        tightest[minute] = bound if minute not in tightest else best(tightest[minute], bound)
-    return tightest
+    return _Edge(*estimate(upper, lower), DATAGRAMS)

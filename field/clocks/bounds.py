@@ -54,12 +54,16 @@ class _Envelope:
 
 
 class OffsetRange:
-    """The feasible offsets of a second clock against a first. `fixed` means that both are one machine's clock."""
+    """The feasible offsets of a second clock against a first. `fixed` means that both are one machine's clock.
+
+    `likely_rate` is the drift that fits the bounds best, and `rate_error` how far the true one can be from it.
+    """
 
     def __init__(self, upper: Sequence[Bound], lower: Sequence[Bound], fixed: bool = False) -> None:
         above = np.array(sorted(upper))
         below = np.array(sorted(lower)) * (1, -1)
-        slowest, fastest = (0.0, 0.0) if fixed else _rates(_tightest(above), _tightest(below))
+        slowest, self.likely_rate, fastest = (0.0, 0.0, 0.0) if fixed else _rates(_tightest(above), _tightest(below))
+        self.rate_error = max(fastest - self.likely_rate, self.likely_rate - slowest)
         self.above = _Envelope(above, slowest, fastest)
         self.below = _Envelope(below, -fastest, -slowest)
 
@@ -69,16 +73,20 @@ def _tightest(bounds: np.ndarray) -> np.ndarray:
     return np.array([part[part[:, 1].argmin()] for part in np.array_split(bounds, min(len(bounds), MAX_RATE_SAMPLES))])
 
 
-def _rates(above: np.ndarray, below: np.ndarray) -> tuple[float, float]:
-    """Return the minimum and maximum drift rate. `below` holds the negated lower bounds."""
+def _rates(above: np.ndarray, below: np.ndarray) -> tuple[float, float, float]:
+    """Return the minimum, the likely and the maximum drift rate. `below` holds the negated lower bounds."""
     later = above[:, :1] - below[:, 0]
     gap = above[:, 1:] + below[:, 1]
-    fastest = float((gap[later > GRID_STEP] / later[later > GRID_STEP] + MAX_WANDER).min(initial=MAX_DRIFT))
-    slowest = float((gap[later < -GRID_STEP] / later[later < -GRID_STEP] - MAX_WANDER).max(initial=-MAX_DRIFT))
+    steepest = float((gap[later > GRID_STEP] / later[later > GRID_STEP] + MAX_WANDER).min(initial=np.inf))
+    flattest = float((gap[later < -GRID_STEP] / later[later < -GRID_STEP] - MAX_WANDER).max(initial=-np.inf))
+    fastest = min(steepest, MAX_DRIFT)
+    slowest = max(flattest, -MAX_DRIFT)
     if slowest > fastest:  # no crystal does that: the clock is being slewed
-        limit = max(MAX_DRIFT, abs(slowest), abs(fastest))
-        return -limit, limit
-    return slowest, fastest
+        fastest = max(MAX_DRIFT, abs(slowest), abs(fastest))
+        slowest = -fastest
+    is_steady = -np.inf < flattest <= steepest < np.inf
+    likely = (flattest + steepest) / 2 if is_steady else 0.0
+    return slowest, min(max(likely, slowest), fastest), fastest
 
 
 def errors(

@@ -85,15 +85,20 @@ def reject_outliers(forward: Delays, backward: Delays) -> Inliers:
     return Inliers(_drop_stalled(upper, 1), _drop_stalled(lower, -1), rejected, 0.0 if decisive and decided else spread)
 
 
-def informative_windows(tops: Mapping[int, float], floors: Mapping[int, float], width: float) -> list[int]:
-    """Return the windows of `width` (s) that are bounded on both sides, and tighter than their neighbors imply."""
+def informative_windows(
+    tops: Mapping[int, float], floors: Mapping[int, float], width: float, rate_error: float
+) -> list[int]:
+    """Return the windows of `width` (s) that are bounded on both sides, and tighter than their neighbors imply.
+
+    `rate_error` limits the drift that remains in the bounds.
+    """
     both = sorted(tops.keys() & floors.keys())
     loose = set()
     for windows in (both, both[::-1]):
         last = None
         for k in windows:
             if last is not None:
-                drift = MAX_DRIFT * width * (abs(k - last) + 1)
+                drift = rate_error * width * (abs(k - last) + 1)
                 top = tops[last] + drift
                 floor = floors[last] - drift
                 if floors[k] <= top and floor <= tops[k] and tops[k] - floors[k] > abs(top - floor):

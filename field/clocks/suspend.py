@@ -16,7 +16,6 @@ from typing import NamedTuple
 from roamcast.field.clocks.alignment import (
     DATAGRAMS,
     MIN_WALL_TIME,
-    MINUTE,
     ONE_WAY,
     Clock,
     Network,
@@ -24,6 +23,7 @@ from roamcast.field.clocks.alignment import (
     delays,
 )
 from roamcast.field.clocks.bounds import MAX_DRIFT, Bound, IncarnationId
+from roamcast.field.clocks.drift import MINUTE
 
 MIN_JUMP = 0.1  # s; smaller steps of a wall clock are ignored
 SLACK = 2.0  # s by which the delays on the two sides of a jump may differ

@@ -8,11 +8,16 @@ from collections.abc import Callable
 from itertools import groupby
 from typing import NamedTuple
 
-from roamcast.field.clocks.alignment import MINUTE, Clock
+import numpy as np
+
+from roamcast.field.clocks.alignment import Clock
+from roamcast.field.clocks.bounds import OffsetRange
+from roamcast.field.clocks.drift import MINUTE, estimate
 from roamcast.field.fleet import FleetError
 from roamcast.field.fleet.ssh import Connection
 
 INTERVAL = 3.0  # Seconds between comparisons, which must be well below `agent.LEASE_TIMEOUT`.
+ERROR_STEP = 0.5  # Seconds between the times at which a clock's error is evaluated.
 METHOD = "ssh"  # The manifest gives this as the way in which a device's clock was aligned.
 
 
@@ -63,13 +68,18 @@ def node_clock(samples: list[Sample], node_start: float, began: float) -> Clock:
 
     `node_start` is the node's time 0 on the device's monotonic clock, and `began` the run's on this machine's.
     """
-    best = best_samples(samples)
-    at = tuple(sample.at + sample.offset - node_start for sample in best)
-    offsets = tuple(node_start - sample.offset - began for sample in best)
-    clock = Clock(at, offsets, METHOD, max(sample.error for sample in best))
-    # Before the first and after the last of these, only the other samples can show the drift.
-    for sample in samples:
-        deviation = abs(clock.offset(sample.at + sample.offset - node_start) - (node_start - sample.offset - began))
-        if deviation - sample.error > clock.error:
-            clock = clock._replace(error=deviation + sample.error)
-    return clock
+    upper = [(sample.at, sample.offset + sample.error) for sample in samples]
+    lower = [(sample.at, sample.offset - sample.error) for sample in samples]
+    fitted = estimate(upper, lower)
+
+    # The node may have run for one more interval after the last comparison.
+    times = np.arange(samples[0].at, samples[-1].at + INTERVAL + ERROR_STEP, ERROR_STEP)
+    fitted_offsets = np.interp(times, fitted.at, fitted.offsets)
+    feasible = OffsetRange(upper, lower)
+    too_low = feasible.above.at(times) - fitted_offsets
+    too_high = feasible.below.at(times) + fitted_offsets
+    error = float(np.maximum(too_low, too_high).max())
+
+    at = tuple(t + offset - node_start for t, offset in zip(fitted.at, fitted.offsets, strict=True))
+    offsets = tuple(node_start - offset - began for offset in fitted.offsets)
+    return Clock(at, offsets, METHOD, error)

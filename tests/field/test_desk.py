@@ -59,8 +59,8 @@ def test_a_scenario_that_a_schedule_cannot_express_is_refused(tmp_path, key, val
 @pytest.mark.parametrize(
     ("start", "code", "message"),
     [
-        (10.08, 0, "kept in step to 80.0 ± 8.0 ms"),
-        (10.12, 3, "NOT VALID: node 1 followed the trace 120 ± 8 ms behind node 0"),
+        (10.08, 0, "kept in step to 80.0 ± 5.2 ms"),
+        (10.12, 3, "NOT VALID: node 1 followed the trace 120 ± 5 ms behind node 0"),
         (None, 3, "NOT VALID: node 1 ran without a contact schedule"),
     ],
 )

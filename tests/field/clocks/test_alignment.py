@@ -27,6 +27,17 @@ def test_two_drifting_clocks_are_aligned():
     assert max(field.errors(clocks).values()) < min(0.02, clocks[1, 9].error + 0.005)
 
 
+@pytest.mark.parametrize("until", [20, 70, 600])
+@pytest.mark.parametrize("ppm", [80, -80])
+def test_drift_is_corrected_up_to_both_ends_of_a_walk(until, ppm):
+    field = Field({A: (0.0, 1.0), B: (1.0, 1 + ppm * 1e-6)}, until=until)
+    for a, b in permutations(field.clocks):
+        field.talk(a, b, every=0.5, delay=0.0005, jitter=0.001)
+    clocks = align(field.incarnations).clocks
+    assert field.errors(clocks)[B] < 0.0003
+    assert clocks[B].error < 0.0012
+
+
 def test_over_several_hops_and_incarnations_the_most_accurate_path_is_taken():
     field = Field(
         {(0, 1): (0.0, 1.0), (1, 1): (20.0, 1 - 20e-6), (2, 1): (50.0, 1 + 20e-6), (1, 2): (900.0, 1.0)}, until=1800
