@@ -104,12 +104,12 @@ def find(patterns: Iterable[PathLike]) -> Iterator[AnyPath]:
 
 
 def _runs_below(folder: AnyPath, depth: int) -> Iterator[AnyPath]:
-    """Yield the run directories and the finished studies down to `depth` levels."""
+    """Yield the run directories and the studies with finished runs down to `depth` levels."""
     children: list[AnyPath] = [*folder.iterdir()]
     for child in sorted(children, key=lambda child: (len(child.name), child.name)):  # s2 before s10
         if child.name.startswith("."):
             continue
-        if _is_run(child) or (child / study_table.NAME).is_file():
+        if _is_run(child) or _has_finished_runs(child):
             yield child
         elif depth > 1 and child.is_dir() and not is_study(child) and not is_warehouse(child):
             yield from _runs_below(child, depth - 1)
@@ -117,6 +117,13 @@ def _runs_below(folder: AnyPath, depth: int) -> Iterator[AnyPath]:
 
 def _is_run(path: AnyPath) -> bool:
     return (path / "scenario.toml").exists() or (path / "manifest.json").exists()
+
+
+def _has_finished_runs(path: AnyPath) -> bool:
+    """Return whether the folder is a study with results. It lacks its table while a sweep extends it."""
+    if (path / study_table.NAME).is_file():
+        return True
+    return path.is_dir() and is_study(path) and bool(Warehouse(path / study_table.WAREHOUSE).run_ids())
 
 
 def _has_kept_runs(path: AnyPath) -> bool:
@@ -272,7 +279,7 @@ def read_study(folder: AnyPath) -> tuple[list[RunSummary], list[str]]:
     """Return the runs of a study in its order, and one line for each failed run. Raises AnalysisError."""
     warehouse = Warehouse(folder / study_table.WAREHOUSE)
     warehouse.version()  # refuses a newer one
-    if not (folder / study_table.NAME).is_file() and warehouse.run_ids():
+    if not (folder / study_table.NAME).is_file() and _has_finished_runs(folder):
         return _read_unfinished_study(folder), []
     table = study_table.read(folder)
     name = table.study or folder.name

@@ -175,17 +175,23 @@ class RunTables:
 
     def sources(self, table: str) -> Sequence[AnyPath | Slice]:
         """Return the places of a table's rows in order: the run's own files, or else slices of merged ones."""
+        return self.locate(table)[0]
+
+    def locate(self, table: str) -> tuple[Sequence[AnyPath | Slice], dict[str, Any]]:
+        """Return the `sources` of a table, and the marker that led to them, which is empty without a commit."""
         files = self.files(table)  # first, because a compaction changes the marker before it deletes them
-        if not (merged := (self.marker() or {}).get("merged")):
-            return files
+        marker = self.marker() or {}
+        if not (merged := marker.get("merged")):
+            return files, marker
         folder = table_folder(self.root, table)
         slices = [Slice(folder / name, *rows) for name, *rows in merged["slices"].get(table, ())]
-        return slices if slices and slices[0].path.is_file() else []  # users delete tables to save space
+        is_present = slices and slices[0].path.is_file()  # users delete tables to save space
+        return slices if is_present else [], marker
 
     def batches(self, table: str, columns: Sequence[str] | None = None) -> Iterator[pa.Table]:
         """Yield a table in parts of at most BATCH_ROWS rows, without `run_id`."""
-        marker = self.marker() or {}
-        for source in self.sources(table):
+        sources, marker = self.locate(table)
+        for source in sources:
             if not migrations.is_earlier(marker):
                 yield from read_batches(source, columns)
                 continue
@@ -196,8 +202,8 @@ class RunTables:
     def schema(self, table: str) -> pa.Schema:
         """Return the table's columns without `run_id`, followed by any that only an earlier version stored."""
         schema = arrow_schema(table) if is_current_table(table) else pa.schema([])
-        marker = self.marker() or {}
-        if not migrations.is_earlier(marker) or not (sources := self.sources(table)):
+        sources, marker = self.locate(table)
+        if not sources or not migrations.is_earlier(marker):
             return schema
         first = sources[0]
         stored = _stored_schema(first.path if isinstance(first, Slice) else first)

@@ -37,10 +37,11 @@ def read_parquet(
     sources = []
     earlier = []
     for tables in partitions:
-        if is_earlier(tables.marker() or {}):
+        own, marker = tables.locate(table)
+        if is_earlier(marker):
             earlier.append(tables)
         else:
-            sources += [(tables.run_id, source) for source in tables.sources(table)]
+            sources += [(tables.run_id, source) for source in own]
     frame = _read_sources(spark, sources, schema, through_arrow)
     return frame.union(_read_earlier(spark, earlier, table, schema)) if earlier else frame
 

@@ -19,6 +19,7 @@ from roamcast.analysis.spark.parquet import from_arrow, read_parquet
 from roamcast.analysis.spark.session import is_connect
 from roamcast.analysis.sql import VIEWS, functions
 from roamcast.analysis.sql.comments import add_comments
+from roamcast.migrations.tables import is_earlier
 
 CAPTURE_VIEWS = ("frames", "airtime")
 NAMES = (*TABLES, *VIEWS, "bins", *CAPTURE_VIEWS)  # besides the kinds of records
@@ -122,8 +123,8 @@ class Views:
                     raise AnalysisError(f"{name}: a run has no captures ({run}); {remedy}")
             return capture_tables.view(self.spark, name, folders)
         if name in self._stored:
-            partitions = catalog.partitions(self._runs, name)
-            return read_parquet(self.spark, partitions, name, common_schema(partitions, name))
+            earlier = [run.tables for run in self._runs if run.tables and is_earlier(run.marker)]
+            return read_parquet(self.spark, catalog.partitions(self._runs, name), name, common_schema(earlier, name))
         raise AnalysisError(f"{name}: no such table; give a kind of record, or one of {', '.join(NAMES)}")
 
 

@@ -128,7 +128,11 @@ def test_queries_find_the_stored_ratios_beside_new_runs(archive, stored, fresh, 
     ratios = {run.run_id: run.metrics["ratio"] for run in results.runs}
     assert dict(results.sql("SELECT run_id, ratio FROM runs").collect()) == ratios
     if version_of(archive):
-        assert dict(results.sql("SELECT run_id, ratio FROM delivery_ratio").collect()) == ratios
+        pairs = "SELECT run_id, avg(int(in_time)) FROM outcomes WHERE in_window AND NOT local GROUP BY ALL"
+        assert dict(results.sql(pairs).collect()) == ratios
+        assert len(results.chart(over="time").points)
+        kept = roamcast.load(stored / "kept")
+        assert kept.sql("SELECT ratio FROM delivery_ratio").first().ratio == kept.runs[0].metrics["ratio"]
         [[outages]] = results.sql("SELECT count(*) FROM outages WHERE in_window IS NOT NULL").collect()
         assert outages >= len(pd.read_parquet(stored / "study/tables/outages")) > 0
 

@@ -16,6 +16,7 @@ from roamcast.analysis.sequences.attribution import TYPES
 from roamcast.emulation import runner
 from roamcast.emulation.capture.control import ROUTINE_TYPES
 from roamcast.experiments.studies import backends
+from roamcast.experiments.studies.stored_runs import StoredRuns
 from tests.support.inputs.study import STUDY, sweep_in_turn, write_study
 
 MOVING = """
@@ -76,6 +77,7 @@ def test_the_table_of_runs_is_derived_again_from_the_markers(tmp_path):
     assert derived == {path: path.read_bytes() for path in derived}
 
 
+@pytest.mark.extended
 def test_an_extension_that_is_cut_short_has_its_finished_runs_or_no_table(tmp_path):
     out = tmp_path / "out"
     write_study(tmp_path, ONE_RUN)
@@ -93,6 +95,7 @@ def test_an_extension_that_is_cut_short_has_its_finished_runs_or_no_table(tmp_pa
     assert not list((tmp_path / "killed").glob("runs.*"))
     with pytest.raises(ValueError, match="UNFINISHED"):
         pd.read_parquet(tmp_path / "killed/tables/outcomes")
+    assert len(roamcast.load(tmp_path).metrics()) == 4
     for folder in (out, tmp_path / "killed"):
         results = roamcast.load(folder)
         assert [run.seed for run in results.runs] == [1, 2]
@@ -100,6 +103,20 @@ def test_an_extension_that_is_cut_short_has_its_finished_runs_or_no_table(tmp_pa
         assert sweep_in_turn(tmp_path / "mine.toml", folder).done == 1
         assert "the sweep is not complete" not in str(roamcast.load(folder))
         assert pd.read_parquet(folder / "tables/outcomes")["run_id"].nunique() == 3
+
+
+def test_a_run_that_is_committed_just_before_ctrl_c_is_in_the_table(tmp_path, monkeypatch):
+    def store_and_interrupt(*arguments, **entries):
+        store(*arguments, **entries)
+        raise KeyboardInterrupt
+
+    store = StoredRuns.store
+    monkeypatch.setattr(StoredRuns, "store", store_and_interrupt)
+    write_study(tmp_path)
+    with pytest.raises(KeyboardInterrupt):
+        sweep_in_turn(tmp_path / "mine.toml", tmp_path / "out")
+    assert len(pd.read_csv(tmp_path / "out/runs.csv")) == 1
+    assert "it lacks 3 of its runs" in str(roamcast.load(tmp_path / "out"))
 
 
 @pytest.mark.parametrize(("outcome", "is_valid"), [("complete", True), ("running", False), ("disk_full", False)])
