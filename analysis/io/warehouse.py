@@ -184,7 +184,8 @@ class RunTables:
         if not (merged := marker.get("merged")):
             return files, marker
         folder = table_folder(self.root, table)
-        slices = [Slice(folder / name, *rows) for name, *rows in merged["slices"].get(table, ())]
+        listed = merged["slices"].get(table) or migrations.implied_slices(marker, table)
+        slices = [Slice(folder / name, *rows) for name, *rows in listed]
         is_present = slices and slices[0].path.is_file()  # users delete tables to save space
         return slices if is_present else [], marker
 
@@ -283,6 +284,11 @@ class RunTables:
         """Return whether the tables are committed, and a new analysis of `run` would give the same."""
         marker = self.marker()
         return marker is not None and marker.get("inputs") == input_fingerprint(run) and bool(self.sources("outcomes"))
+
+    def is_outdated(self, run: Run) -> bool:
+        """Return whether the run or the analysis has changed since the commit. A copy's new file times do not count."""
+        stored = (self.marker() or {}).get("inputs", "")
+        return not stored.startswith(_content_digest(run))
 
 
 def table_folder(root: AnyPath, table: str) -> AnyPath:
@@ -385,11 +391,19 @@ def begin_analysis(run: Run, tables: RunTables) -> str:
 
 def input_fingerprint(run: Run) -> str:
     """Return a digest of everything that an analysis depends on. Large files count by size and modification time."""
-    captures = [*(run.path / "captures").glob("*"), *(run.path / "control").glob("*")]
-    paths = [*run.logs, *run.path.glob("trace.*"), *captures]
-    files = sorted((path.name, (status := path.stat()).st_size, status.st_mtime_ns) for path in paths)
+    times = sorted((path.name, path.stat().st_mtime_ns) for path in _input_files(run))
+    return f"{_content_digest(run)}-{_digest(times)[:16]}"
+
+
+def _content_digest(run: Run) -> str:
+    sizes = sorted((path.name, path.stat().st_size) for path in _input_files(run))
     metric_plugins = sorted(map(plugins.source_digest, plugins.discover(METRIC_PLUGINS)))
-    return _digest([SCHEMA_VERSION, _record_schema_digest(), metric_plugins, run.scenario, run.manifest, files])
+    return _digest([SCHEMA_VERSION, _record_schema_digest(), metric_plugins, run.scenario, run.manifest, sizes])
+
+
+def _input_files(run: Run) -> list[AnyPath]:
+    captures = [*(run.path / "captures").glob("*"), *(run.path / "control").glob("*")]
+    return [*run.logs, *run.path.glob("trace.*"), *captures]
 
 
 def read_batches(source: AnyPath | Slice, columns: Sequence[str] | None = None) -> Iterator[pa.Table]:

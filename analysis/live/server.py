@@ -242,7 +242,7 @@ def _read_entry(folder: Path, name: str) -> RunEntry:
         run = read(path)
         tables = find_tables(run)
         marker = tables.marker()
-        if marker and not is_earlier(marker) and not tables.is_current(run):
+        if marker and not is_earlier(marker) and tables.is_outdated(run):
             marker = None
         started = run.manifest.get("started")
         date = f"{datetime.fromisoformat(started).astimezone(UTC):%Y-%m-%d %H:%M}" if started else ""

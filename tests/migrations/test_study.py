@@ -222,3 +222,13 @@ def test_a_table_of_runs_tells_its_version_without_its_study(archive, tmp_path):
     runs, _ = catalog.read_study(tmp_path / "alone")
     version = 16 if version_of(archive) == 18 else version_of(archive)  # the two have the same columns
     assert [run.marker["schema_version"] for run in runs] == [version] * 4
+
+
+@pytest.mark.extended
+def test_reading_a_kept_run_loses_neither_its_report_nor_the_tables_of_its_study(tmp_path, spark):
+    study = unpack(EARLIER[-1], tmp_path) / "kept"
+    [run] = study.glob("runs/*")
+    tables = content(study / "tables")
+    [loaded] = roamcast.load(run, spark=spark).runs
+    assert loaded.report == run / "report.html"
+    assert content(study / "tables") == tables

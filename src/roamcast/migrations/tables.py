@@ -46,6 +46,13 @@ def table_names(version: int = TABLES.version) -> list[str]:
     return [name for first, names in RELEASED_TABLES.items() if first <= version for name in names]
 
 
+def implied_slices(marker: Marker, table: str) -> list[tuple[str, int, int, int]]:
+    """Return the slices of a table that a merged run does not list. An empty one keeps a retired table's columns."""
+    if not is_earlier(marker) or table not in table_names(version_of(marker)):
+        return []
+    return [(f"merged-{marker['merged']['generation']}-0.parquet", 0, 0, 0)]
+
+
 def upgrade_marker(marker: Marker) -> Marker:
     """Return a commit marker with today's entries and names. Its version stays that of its analysis."""
     if not is_earlier(marker):

@@ -119,6 +119,8 @@ def test_the_state_of_a_run(tmp_path, change, state):
     [entry] = server.list_runs(tmp_path)
     assert (entry.state, entry.ratio) == (state, ratio)
     (path / "report.html").touch()
+    (path / "nodes" / "0.jsonl").touch()  # as copying the run does
+    assert server.list_runs(tmp_path)[0].state == state
     (path / "nodes" / "0.jsonl").write_text("")
     [entry] = server.list_runs(tmp_path)
     assert "out of date" in entry.state
