@@ -127,8 +127,8 @@ class _RecordStep(NamedTuple):
         for names in self.fields.values():
             yield from names
         for places in self.values.values():
-            for _, names in places:
-                yield from names
+            for _, renamed in places:
+                yield from renamed
 
     def apply(self, record: Tables) -> Tables:
         kind = record["kind"] = self.kinds.get(record["kind"], record["kind"])

@@ -1,6 +1,7 @@
 """What a study stores: one source of results, runs that no sweep rewrites, and no wrong count when it is cut short."""
 
 import shutil
+from types import SimpleNamespace
 
 import pandas as pd
 import pytest
@@ -12,7 +13,7 @@ from roamcast.analysis.io.run import read
 from roamcast.analysis.io.schema import RUN_TABLES, TABLES
 from roamcast.analysis.io.warehouse import Warehouse, find_tables
 from roamcast.analysis.pipeline.driver import analyse_run
-from roamcast.analysis.sequences.attribution import TYPES
+from roamcast.analysis.sequences.attribution import types_of
 from roamcast.emulation import runner
 from roamcast.emulation.capture.control import ROUTINE_TYPES
 from roamcast.experiments.studies import backends
@@ -62,8 +63,9 @@ def test_a_kept_run_is_as_it_was_recorded_and_gives_the_tables_of_its_study_agai
     assert own_rows(captured) == own_rows(swept)
 
 
-def test_the_control_messages_include_all_that_the_analysis_attributes():
-    assert set(ROUTINE_TYPES).isdisjoint(set().union(*TYPES.values()))
+@pytest.mark.parametrize("is_client", [False, True])
+def test_the_control_messages_include_all_that_the_analysis_attributes(is_client):
+    assert types_of(SimpleNamespace(is_client=is_client)).isdisjoint(ROUTINE_TYPES)
 
 
 def test_the_table_of_runs_is_derived_again_from_the_markers(tmp_path):
