@@ -42,8 +42,6 @@ MAX_SILENCE: Final = 1.2
 # Unicasts need many retries if they take this multiple of their nominal airtime. Each further one then makes others
 # fail too.
 RETRY_FACTOR: Final = 2.5
-# From this share of the time around a node, many retries show hidden terminals, and not just weak links.
-CONTENDED_LOAD: Final = 0.3
 
 
 class Load(NamedTuple):
@@ -141,10 +139,6 @@ class ChannelLoad(Component):
     def has_many_retries(self) -> bool:
         """Return whether this node's unicasts have lately needed many retries."""
         return self._monitor.unicast_factor(self._env.now()) >= RETRY_FACTOR
-
-    def is_contended(self) -> bool:
-        """Return whether the channel is so loaded that further unicasts would mostly cause further retries."""
-        return self.has_many_retries() and self.neighborhood().total() >= CONTENDED_LOAD
 
     def senders(self) -> tuple[float, int]:
         """Return the number of hosts around here that send recovery, and the number of those that could.

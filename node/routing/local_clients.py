@@ -280,6 +280,11 @@ class LocalClients:
         self._routing.publish(event if self._signer is None else self._signer.sign(event))
         return event_id
 
+    def take_number(self) -> int:
+        """Return the next sequence number, which no event will then have."""
+        self._sequence = min(self._sequence + 1, MAX_SEQUENCE)
+        return self._sequence
+
     def _complete(self, options: EventOptions, attributes: Attributes) -> EventOptions:
         """Check a publisher's options, and fill in the key and the revision of a retained event."""
         try:

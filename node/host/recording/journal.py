@@ -229,9 +229,9 @@ class JournaledBroker(Broker):
         self._input("detach", client=client)
         super().detach(client)
 
-    def resume(self, client: str, on_update: OnUpdate) -> None:
-        self._input("resume", client=client)
-        super().resume(client, on_update)
+    def resume(self, client: str, on_update: OnUpdate, max_wait: float | None = None) -> None:
+        self._input("resume", client=client, max_wait=max_wait)
+        super().resume(client, on_update, max_wait)
 
     def seek(self, client: str, cursor: str) -> None:
         self._input("seek", client=client, cursor=cursor)

@@ -276,7 +276,7 @@ class _Incarnation:
             case "detach":
                 return _request(broker.detach, line["client"])
             case "resume":
-                return _request(broker.resume, line["client"], lambda update: None)
+                return _request(broker.resume, line["client"], lambda update: None, line.get("max_wait"))
             case "seek":
                 return _request(broker.seek, line["client"], line["cursor"])
             case "grant":

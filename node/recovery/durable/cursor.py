@@ -30,14 +30,6 @@ class LogPosition(NamedTuple):
     sequence: int
 
 
-class Registration(NamedTuple):
-    """The result of reading a log to its end with one set of filters."""
-
-    filters: str  # a digest
-    epoch: Epoch
-    slot: int
-
-
 class Cursor:
     """The position from which to fetch, and the numbers that are *handled*: delivered, or known not to match.
 
@@ -49,25 +41,23 @@ class Cursor:
     def __init__(self, publisher: NodeId) -> None:
         self.publisher = publisher
         self.position: LogPosition | None = None
-        self.registration: Registration | None = None
         self.epochs_ahead: list[Epoch] = []
         self._ranges: dict[Epoch, list[tuple[int, int]]] = {}  # sorted, and both ends are included
 
     def encode(self) -> str:
         """Return the text that a program stores."""
         ranges = list(self._ranges.items())
-        return compact_json.dumps([self.publisher, self.position, self.registration, self.epochs_ahead, ranges])
+        return compact_json.dumps([self.publisher, self.position, self.epochs_ahead, ranges])
 
     @classmethod
     def decode(cls, text: str) -> Cursor:
         """Return the cursor for a result of `encode`. Raises ValueError."""
         try:
-            publisher, position, registration, ahead, ranges = json.loads(text)
+            # Cursors that were stored up to wire version 11 have a further item, which no longer matters.
+            publisher, position, *_, ahead, ranges = json.loads(text)
             cursor = cls(_number(publisher))
             if position is not None:
                 cursor.position = LogPosition(_number(position[0], lowest=1), _number(position[1]))
-            if registration is not None:
-                cursor.registration = Registration(str(registration[0]), *map(_number, registration[1:]))
             cursor.epochs_ahead = list(map(_number, ahead))
             for epoch, spans in ranges:
                 cursor._ranges[_number(epoch)] = [(_number(first), _number(last)) for first, last in spans]
@@ -93,6 +83,13 @@ class Cursor:
         position = self.position
         return bool(self.epochs_ahead) or (position is not None and self.highest(position.epoch) > position.sequence)
 
+    def handled_ahead(self) -> list[tuple[Epoch, int, int]]:
+        """Return the epoch, the first and the last number of each run of handled events beyond the position."""
+        runs = [(epoch, *run) for epoch in self.epochs_ahead for run in self._ranges.get(epoch, ())]
+        if (at := self.position) is None:
+            return runs
+        return [(at.epoch, low, high) for low, high in self._ranges.get(at.epoch, ()) if low > at.sequence] + runs
+
     def is_overtaken(self, event: LogPosition) -> bool:
         """Return whether a later event may have been delivered. Only the publisher knows the order of its epochs."""
         is_past_epoch = event.epoch in self._ranges and not self.is_in(event.epoch)
@@ -103,7 +100,7 @@ class Cursor:
         )
 
     def advance(self, to: LogPosition) -> None:
-        """Move the position forward, over events that are all handled."""
+        """Move the position forward over events that are all handled, and on over those that were handled before."""
         first = 0
         if self.position is not None and self.is_in(to.epoch):
             first = self.position.sequence + 1
@@ -111,6 +108,9 @@ class Cursor:
             self.mark(self.position.epoch, self.position.sequence + 1, MAX_SEQUENCE)
         self.skip(to)
         self.mark(to.epoch, first, to.sequence)
+        for low, high in self._ranges.get(to.epoch, ()):
+            if low <= to.sequence + 1 <= high:
+                self.skip(LogPosition(to.epoch, high))
 
     def skip(self, to: LogPosition) -> None:
         """Move the position forward over a gap, whose events may still arrive by another way."""

@@ -9,6 +9,9 @@ A fetcher is in one of three states. scheduler.py decides when a request is sent
 A request leads from any state to WAITING, and a reply to IDLE. The stream starts no further fetch while WAITING, so the
 requests to an absent publisher come to an end.
 
+A request names the version of the subscriber's filters. A publisher that lacks it says which one it has, and the next
+request brings the changes. So no state depends on a message that may be lost or repeated.
+
 A reply counts only if the subscriptions and the position's epoch are still those of its request. Within an epoch, it
 moves the position back only if the position lies beyond the log's end, which takes a forgery. At most one large event
 is partly received, and its bytes are charged to the subscriber's `room`. A request drops them if the position has moved
@@ -17,14 +20,14 @@ on.
 
 from __future__ import annotations
 
+import math
 from enum import auto
-from itertools import islice
 from typing import NamedTuple
 
 from roamcast.node import schema, wire
 from roamcast.node.environment import Runtime
-from roamcast.node.recovery.durable.cursor import Cursor, LogPosition, Registration
-from roamcast.node.recovery.durable.filter_upload import NO_FILTERS, FilterSet, next_upload
+from roamcast.node.recovery.durable.cursor import Cursor, LogPosition
+from roamcast.node.recovery.durable.own_filters import changes_message
 from roamcast.node.recovery.durable.reorder_buffer import ReorderBuffer
 from roamcast.node.recovery.durable.reply_entry import GAPS, Entry, Kind
 from roamcast.node.recovery.durable.sink import Arrival, Sink
@@ -32,7 +35,7 @@ from roamcast.node.types import Epoch, NodeId
 from roamcast.node.util.fsm import State
 from roamcast.node.wire.events import decode_event
 
-# A request lists at most this many held events, as its schema allows. The log sends the others again.
+# A request lists at most this many runs of events, as its schema allows. The log sends the others again.
 MAX_LISTED = schema.bound("LOG_REQUEST", "held")
 
 
@@ -50,9 +53,7 @@ class Request(NamedTuple):
     message: wire.LogRequest
     sent_at: float  # s
     timeout: float  # s
-    digest: str
-    wanted: FilterSet  # the subscriber's
-    uploaded: FilterSet  # the filters that the publisher should have afterwards
+    revision: int  # of the filters
     highest: dict[Epoch, int]  # of the handled and held events
     heartbeat: wire.Heartbeat | None
 
@@ -74,16 +75,17 @@ class Fetcher:
         self._buffer = buffer
         self._partial = b""  # the start of the large event after `_partial_after`
         self._partial_after: LogPosition | None = None
-        self._uploaded = NO_FILTERS  # as confirmed by the publisher
-        self._known_epochs: set[Epoch] = set()  # at that confirmation
+        self._lacks_after: int | None = None  # the version of the filters at the publisher, if that lacks changes
+        self._answered_revision = 0  # of the filters
+        self._notified_in: Epoch | None = None  # the publisher's epoch at the last notice of a restored log
 
     def close(self) -> None:
         """Drop a partly received event."""
         self._set_partial(b"")
 
-    def progress(self) -> tuple[LogPosition | None, int, int]:
-        """Return the position, the bytes that have arrived of the next event, and the hash of the uploaded filters."""
-        return self._cursor.position, len(self._partial), self._uploaded.hash
+    def progress(self) -> tuple[object, ...]:
+        """Return the position, the bytes that have arrived of the next event, and the state of the filters' upload."""
+        return self._cursor.position, len(self._partial), self._lacks_after, self._answered_revision
 
     def publisher_heard(self) -> None:
         """Note a new event or a heartbeat of the publisher."""
@@ -111,44 +113,45 @@ class Fetcher:
         epochs = [*cursor.epochs_ahead, *buffer.epochs()]
         if heartbeat_epoch is not None:
             epochs.append(heartbeat_epoch)
-        # A publisher that has restarted has forgotten all filters.
-        base = self._uploaded if self._known_epochs.issuperset(epochs) else NO_FILTERS
-        wanted = self._sink.filters
-        upload = next_upload(base, wanted)
-        held = ((epoch, sequence) for epoch in buffer.epochs() for sequence in buffer.numbers(epoch))
+        filters = self._sink.filters
+        uptime = self._sink.uptime()
+        filters.issue(uptime)
+        upload = b""
+        if self._lacks_after is not None and self._lacks_after < filters.announcement.version:
+            upload = wire.encode_message(changes_message(filters.announcement, self._lacks_after, uptime))
+        held = [(epoch, sequence, sequence) for epoch in buffer.epochs() for sequence in buffer.numbers(epoch)]
         message = wire.LogRequest(
             subscriber=local,
             publisher=cursor.publisher,
             request=number,
             is_retry=False,
-            filters_hash=wanted.hash,
-            base=base.hash,
-            is_delta=upload.is_delta,
-            changes=upload.changes,
+            generation=filters.announcement.generation,
+            version=filters.announcement.version,
+            tag=filters.tag,
+            filters=upload,
+            deadline=math.ceil(self._sink.uptime(timeout) * 1000),
             position=None if cursor.position is None else (cursor.position.epoch, cursor.position.sequence),
             age=self._sink.age(timeout) if cursor.position is None else 0,
-            held=tuple(islice(held, MAX_LISTED)),
+            held=tuple([*cursor.handled_ahead(), *held][:MAX_LISTED]),
             received_bytes=len(self._partial),
             max_bytes=max_bytes,
         )
         highest = {epoch: max([cursor.highest(epoch), *buffer.numbers(epoch)]) for epoch in epochs}
-        return Request(message, self._env.now(), timeout, self._sink.digest, wanted, upload.result, highest, heartbeat)
+        return Request(message, self._env.now(), timeout, filters.revision, highest, heartbeat)
 
     def reply_received(self, request: Request, reply: wire.LogReply, uptime: float) -> bool:
         """Deliver a batch. Return False if there is none, or it is outdated or invalid. `uptime` (s) is the host's."""
         self.state = FetchState.IDLE
-        self._known_epochs = {*request.highest, reply.end[0]}
-        if reply.filters_hash != request.message.filters_hash:
-            self._uploaded = request.uploaded if reply.filters_hash == request.uploaded.hash else NO_FILTERS
+        self._lacks_after = reply.lacks_after
+        self._answered_revision = request.revision
+        if reply.lacks_after is not None:
             return False
-        self._uploaded = request.wanted
         cursor = self._cursor
         asked_at = request.message.position
         is_in_same_epoch = cursor.position is None if asked_at is None else cursor.is_in(asked_at[0])
-        if request.digest != self._sink.digest or not is_in_same_epoch:  # the reply would move the position back
+        if request.revision != self._sink.filters.revision or not is_in_same_epoch:
             return False
         end = LogPosition(*reply.end)
-        self._buffer.name_slot(end.epoch, reply.slot)
         if request.highest.get(end.epoch, 0) > end.sequence:
             cursor.rewind(end)
             self._buffer.drop_beyond(end)
@@ -169,7 +172,7 @@ class Fetcher:
         """Go to the start of a log that lacks the position's epoch. Its events may precede those already delivered."""
         after = self._cursor.position
         self._cursor.skip(LogPosition(start.epoch, start.sequence))
-        self._buffer.restored_in = current
+        self._buffer.restored_in = self._notified_in = current
         before = LogPosition(current, 1 + (start.sequence if start.epoch == current else 0))
         self._buffer.report_gap(after, before, "log_lost")
 
@@ -179,6 +182,9 @@ class Fetcher:
         position = LogPosition(entry.epoch, entry.sequence)
         if entry.kind in GAPS:
             self._skip_gap(position, Kind(entry.kind), published_at)
+            return True
+        if entry.kind == Kind.RESTORED:
+            self._pass_marker(position, published_at)
             return True
         if position in buffer:
             buffer.deliver_in_turn(buffer.take(position)._replace(published_at=published_at))
@@ -214,12 +220,18 @@ class Fetcher:
         if published_at >= self._sink.first_start():
             self._buffer.report_gap(after, LogPosition(last.epoch, last.sequence + 1), kind.name.lower())
 
+    def _pass_marker(self, marker: LogPosition, restored_at: float) -> None:
+        """Report a restore that another subscriber has revealed. The log cannot tell which events it has forgotten."""
+        is_new = not self._cursor.is_handled(marker) and marker.epoch != self._notified_in
+        self._cursor.advance(marker)
+        if is_new and restored_at >= self._sink.first_start():
+            self._buffer.report_gap(None, LogPosition(marker.epoch, 1), "log_lost")
+
     def _finish(self, request: Request, reply: wire.LogReply) -> None:
         """At the log's end, settle the epochs that were known at the request and are not the current one."""
         cursor = self._cursor
         buffer = self._buffer
         current = reply.end[0]
-        cursor.registration = Registration(request.digest, current, reply.slot)
         buffer.restored_in = None
         for epoch in request.highest:
             if epoch != current:

@@ -16,6 +16,7 @@ class Kind(IntEnum):
     OVERFLOW = 3
     EXPIRED = 4
     LOG_LOST = 5
+    RESTORED = 6  # the log has forgotten events from before the start of this epoch, whose age the entry has
 
 
 # These kinds of entry stand for a span of missing events.

@@ -6,7 +6,6 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.link.airtime import broadcast_cost, transfer_cost
-from roamcast.node.link.channel_load import CONTENDED_LOAD
 from roamcast.node.link.discovery.neighbors import MAX_NEIGHBORS
 from roamcast.node.types import Peer
 from tests.node.support.recovery.budget_nodes import BudgetHost, report
@@ -33,17 +32,13 @@ def test_retries_and_slow_rates_add_to_the_load_and_the_price_of_unicasts_only()
     assert host.load.broadcast_airtime(500) == broadcast_cost(wire.overhead() + 500, 6e6)
 
 
-@pytest.mark.parametrize("is_loaded", [False, True])
-def test_many_retries_show_contention_only_on_a_loaded_channel_and_only_while_they_last(is_loaded):
+def test_many_retries_count_only_while_they_last():
     host = BudgetHost()
-    load = CONTENDED_LOAD * (0.75 if is_loaded else 0.25)
-    host.add_neighbors(1, report(fresh=load, recovery=load))
     for has_retries in (False, True, False, True):
         for _ in range(40):
             host.monitor.sample_unicast(0.01, math.inf if has_retries else 0.01, host.now())
             host.run(0.5)
         assert host.load.has_many_retries() == has_retries
-        assert host.load.is_contended() == (has_retries and is_loaded)
 
 
 def test_messages_that_count_as_recovery_are_not_fresh():

@@ -4,8 +4,7 @@ Our addition; docs/concepts/shortest-path.md describes it. Linux's batman-adv ma
 
     strategy      decides for each event, and forwards it
     host_filters  every host's filters
-    announcement  one host's filters, as a sequence of changes
-    filter_flood  broadcasts those changes
+    filter_flood  broadcasts their changes (routing/announcements/versioned.py)
     distances     how far each host is, from this node and from its neighbors
     links         the cost of the link to each neighbor
     next_hops     divides an event's targets among the neighbors

@@ -15,7 +15,7 @@ from roamcast.node import wire
 from roamcast.node.base.interfaces import Broadcaster
 from roamcast.node.link.airtime import broadcast_cost
 from roamcast.node.link.unicast.one_hop import OneHopTransport
-from roamcast.node.strategies.mesh.shortest_path.announcement import Announcement
+from roamcast.node.routing.announcements.versioned import Announcement
 from roamcast.node.strategies.mesh.shortest_path.distances import DistanceTable
 from roamcast.node.strategies.mesh.two_hop import TwoHopNeighbors
 from roamcast.node.types import NodeId

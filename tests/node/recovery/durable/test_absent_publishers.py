@@ -5,10 +5,10 @@ from unittest.mock import patch
 
 import pytest
 
+from roamcast.node.recovery.durable.chain_table import ChainTable
 from roamcast.node.recovery.durable.gap import Gap
 from roamcast.node.recovery.durable.participant import HEARTBEAT_INTERVAL, LINGER
 from roamcast.node.recovery.durable.scheduler import FetchScheduler
-from roamcast.node.recovery.durable.silence import SilenceTable
 from roamcast.node.recovery.durable.stream import MAX_WAIT
 from roamcast.node.roaming.device import STOP_DEADLINE, STOP_POLL_INTERVAL
 from tests.node.support.recovery.durable_world import READER, DurableWorld, chain, publish_unrouted, subscribed_chain
@@ -72,9 +72,9 @@ def test_a_new_subscription_gets_no_notice_for_a_publisher_that_died_before():
     assert not program.gaps
 
 
-def test_a_subscriber_without_a_slot_gets_a_notice_only_when_the_heartbeats_end(monkeypatch):
+def test_a_subscriber_without_a_link_gets_a_notice_only_when_the_heartbeats_end(monkeypatch):
     monkeypatch.setattr(FetchScheduler, "heartbeat_received", lambda self, stream: None)
-    monkeypatch.setattr(SilenceTable, "take_new_slots", lambda self: b"")
+    monkeypatch.setattr(ChainTable, "for_heartbeat", lambda *arguments: b"")
     world = chain(2)
     program = world.subscribe(1)
     world.run(2)

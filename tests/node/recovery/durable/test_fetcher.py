@@ -7,12 +7,12 @@ from roamcast.node.filters import parse
 from roamcast.node.recovery.durable.reply_entry import Kind
 from roamcast.node.recovery.durable.scheduler import MIN_PAUSE
 from roamcast.node.recovery.durable.stream import MAX_WAIT, REORDER_DELAY
-from tests.node.support.recovery.lone_subscriber import FILTERS, LoneSubscriber, entry, event, heartbeat
+from tests.node.support.recovery.lone_subscriber import LoneSubscriber, entry, event, heartbeat, log_reply
 
 
 def fetching(position=(1, 0)):
     """Return a subscriber that has just sent a request."""
-    return LoneSubscriber(position, has_slot=False, must_fetch=True)
+    return LoneSubscriber(position, must_fetch=True)
 
 
 def test_a_backlog_is_read_batch_by_batch_until_the_logs_end():
@@ -51,11 +51,28 @@ def test_a_batch_fills_reported_holes_with_late_events_and_moves_past_the_delive
     assert node.output == ["1.1 late", "expired between 1.2 and 1.4", "1.4"]
 
 
-@pytest.mark.parametrize(("position", "output"), [(None, []), ((1, 0), ["1.1"])])
-def test_an_event_that_seems_older_than_the_subscription_is_skipped_only_before_the_registration(position, output):
-    node = LoneSubscriber(position, must_fetch=True)
-    node.answer(entry(1, age=11_000))
+@pytest.mark.parametrize("position", [None, (1, 0)])
+@pytest.mark.parametrize(("age", "output"), [(11_000, []), (9000, ["1.1"])])
+def test_an_event_that_is_surely_older_than_the_subscription_is_skipped(position, age, output):
+    node = fetching(position)
+    node.answer(entry(1, age=age))
     assert node.output == output
+
+
+@pytest.mark.parametrize(("round_trip", "position"), [(0.5, (1, 5)), (1.5, (1, 0))])
+def test_a_reply_that_omits_old_matches_counts_only_by_the_requests_deadline(round_trip, position):
+    node = fetching()
+    first = node.requests[0]
+    node.run(round_trip)
+    node.scheduler.reply_received(log_reply(first, (1, 5), needs_deadline=True), node.time)
+    assert node.cursor.position == position
+
+
+@pytest.mark.parametrize(("age", "notices"), [(9000, ["log_lost between the start and 2.1"]), (11_000, [])])
+def test_a_restore_is_reported_unless_it_precedes_the_subscription(age, notices):
+    node = fetching()
+    node.answer(entry(1), entry(3, epoch=2, kind=Kind.RESTORED, age=age), entry(4, epoch=2))
+    assert node.output == ["1.1", *notices, "2.4"]
 
 
 def test_a_large_event_is_put_together_from_its_parts():
@@ -93,7 +110,7 @@ def test_a_reply_for_other_subscriptions_is_ignored_and_the_request_is_repeated(
     node.run(2 * MIN_PAUSE)
     assert (node.output, node.lag()) == ([], 0)
     assert [request.position for request in node.requests] == [(1, 0), (1, 0)]
-    assert [request.filters_hash for request in node.requests] == [FILTERS.hash, node.subscriber.filters.hash]
+    assert [request.version for request in node.requests] == [1, 2]
 
 
 @pytest.mark.parametrize("kind", [Kind.OVERFLOW, Kind.EXPIRED, Kind.LOG_LOST])
@@ -144,7 +161,7 @@ def test_an_epoch_that_the_log_has_forgotten_is_reported_at_the_logs_end(has_tim
     if has_timed_out:
         node.run(MAX_WAIT)
         node.output.clear()
-        node.hear(heartbeat(0, epoch=3, previous=(1, 5)))
+        node.hear(heartbeat(0, epoch=3, previous=(1, 5), silences=b""))
     node.answer(position=(3, 0))
     assert node.output == ["log_lost between 2.0 and 3.1"] + ([] if has_timed_out else ["2.4 late"])
     node.requests.clear()
@@ -153,14 +170,14 @@ def test_an_epoch_that_the_log_has_forgotten_is_reported_at_the_logs_end(has_tim
 
 
 def test_a_held_event_beyond_the_end_of_an_epoch_that_the_log_knows_causes_no_notice():
-    node = LoneSubscriber((1, 5), has_slot=False)
+    node = LoneSubscriber((1, 5), is_linked=False)
     node.receive(9)
     node.answer(entry(1, epoch=2))
     assert node.output == ["2.1"]
 
 
 def test_a_held_event_beyond_the_logs_end_is_dropped_as_a_forgery():
-    node = LoneSubscriber(has_slot=False)
+    node = LoneSubscriber(is_linked=False)
     node.receive(2, 1000)
     node.answer(entry(1), entry(2, kind=Kind.HELD))
     node.run(2 * MAX_WAIT)

@@ -7,10 +7,12 @@ from typing import NamedTuple
 
 import pytest
 
+from roamcast.node.recovery.durable import chain_table
 from roamcast.node.recovery.durable.participant import HEARTBEAT_INTERVAL
 from roamcast.node.recovery.durable.stream import MAX_WAIT
 from roamcast.node.routing.local_clients import StorageUnavailableError
 from tests.node.support.recovery.durable_world import DurableWorld
+from tests.node.support.recovery.silence_oracle import checked_silences
 from tests.node.support.strategies.adaptive_world import leave_tree
 
 FILTERS = {"n = 1": {1}, "n = 2": {2}, "n > 3": {4, 5}, "n < 3": {0, 1, 2}, "n exists": set(range(6))}
@@ -344,9 +346,52 @@ class ManyFiltersHistory(History):
                 self.withdrawn.add((host, n))
 
 
+class ChangingHistory(History):
+    """Subscribers with short and long waits replace their ranges between events, and at every distance from them.
+
+    Each host's clock is far from the others', and heartbeats have one link, so that most subscribers get hints.
+    """
+
+    values = range(24)
+
+    def __init__(self, seed):
+        super().__init__(seed)
+        self.world.max_waits = {host: self.rng.choice([None, None, 0.0, 2.0]) for host in self.hosts}
+        for host in self.hosts:
+            self.world.crash(host)
+            self.world.power_on(host, uptime=self.rng.choice([0.0, 900.0, 3e7]))
+
+    def weights(self):
+        return super().weights() | {self.subscribe: 16, self.publish_many: 1, self.move: 3}
+
+    def publish_many(self, host):
+        for _ in range(8):
+            self.publish(host)
+
+    def subscribe(self, host):
+        """Add or withdraw a few ranges. Only the subscriptions that last to the end are owed their events."""
+        program = self.world.programs.get(host)
+        if program is not None and program.node is None:
+            return
+        for low in self.rng.sample(self.values[::2], self.rng.choice([1, 1, 4])):
+            text = f"n >= {low} and n < {low + 2}"
+            pairs = [(host, low), (host, low + 1)]
+            if pairs[0] not in self.subscribed_at:
+                program = self.world.subscribe(host, text)
+                self.subscribed_at.update(dict.fromkeys(pairs, self.world.time))
+            elif len(program.checkpoint.subscriptions) > 1:
+                program.unsubscribe(text)
+                self.withdrawn.update(pairs)
+                for pair in pairs:
+                    del self.subscribed_at[pair]
+        self.world.run(self.rng.choice([0.0001, 0.05, 0.2]))
+        self.publish(self.rng.choice(list(self.world.brokers)))
+
+
 def check_history(seed, kind=History):
-    history = kind(seed)
-    history.run()
+    with checked_silences(lambda: history.world.time):
+        history = kind(seed)
+        history.run()
     for host, program in history.world.programs.items():
         history.check_safety(host, program)
         history.check_completeness(host, program)
@@ -362,6 +407,12 @@ def test_each_event_is_delivered_or_reported(seed):
 @pytest.mark.seeds(24)
 def test_each_event_is_delivered_or_reported_despite_the_faults_of_a_raspberry_pi(seed):
     check_history(seed, PiHistory)
+
+
+@pytest.mark.seeds(6, extended=24)
+def test_each_event_is_delivered_or_reported_while_filters_change_between_events(seed, monkeypatch):
+    monkeypatch.setattr(chain_table, "HEARTBEAT_LINKS", 1)
+    check_history(seed, ChangingHistory)
 
 
 @pytest.mark.seeds(2, extended=12)

@@ -3,14 +3,12 @@
 import pytest
 
 from roamcast.node.filters import parse
-from roamcast.node.recovery.durable.filter_upload import FilterSet
-from roamcast.node.recovery.durable.log import MAX_RECENT
 from roamcast.node.recovery.durable.log_server import MAX_BATCH_BYTES, MAX_ENTRIES
 from roamcast.node.recovery.durable.reply_entry import Entry, Kind
 from roamcast.node.storage import ROW_OVERHEAD, TRUNCATION
 from roamcast.node.wire.events import MAX_AGE
 from tests.node.support.recovery.lone_publisher import LonePublisher
-from tests.node.support.recovery.lone_subscriber import PUBLISHER, log_request
+from tests.node.support.recovery.lone_subscriber import PUBLISHER, log_request, own_filters
 
 A = parse("kind = 'a'")
 
@@ -18,7 +16,7 @@ A = parse("kind = 'a'")
 class Publisher(LonePublisher):
     def ask(self, position=None, age=MAX_AGE, held=(), received_bytes=0, max_bytes=1 << 15):
         """Return the kind and sequence number of each entry of the reply."""
-        request = log_request(5, PUBLISHER, FilterSet.of([A]), position=position, age=age, held=held)
+        request = log_request(5, PUBLISHER, own_filters(5, A), position=position, age=age, held=held)
         request = request._replace(received_bytes=received_bytes, max_bytes=max_bytes)
         self.reply = self.answer(request)
         self.entries = [Entry(*entry) for entry in self.reply.entries]
@@ -35,7 +33,7 @@ def test_a_reply_has_the_matching_events_after_the_position_in_all_incarnations(
     publisher.boot(epoch=2)
     assert publisher.log.previous == (1, 4)
     publisher.publish("aab")
-    assert publisher.ask((1, 1), held=((2, 1),)) == [*events(2, 4), ("HELD", 1), *events(2)]
+    assert publisher.ask((1, 1), held=((2, 1, 1),)) == [*events(2, 4), ("HELD", 1), *events(2)]
     assert (publisher.reply.position, publisher.reply.is_last) == ((2, 3), True)
 
 
@@ -120,9 +118,21 @@ def test_an_event_that_exceeds_the_requested_bytes_comes_in_parts():
     assert publisher.entries[0].data == data[-1:]
 
 
-@pytest.mark.parametrize(("others", "sequence"), [(MAX_RECENT - 1, 2), (MAX_RECENT + 3, 5)])
-def test_the_last_match_is_exact_among_the_recent_events_and_an_upper_bound_before(others, sequence):
+@pytest.mark.parametrize(("deadline", "sequences"), [(501_500, [3]), (502_500, [2, 3]), (504_000, [1, 2, 3])])
+def test_a_reply_omits_the_matches_that_precede_their_filter_if_it_arrives_by_the_deadline(deadline, sequences):
     publisher = Publisher()
-    start = publisher.time
-    publisher.publish("ba" + "b" * others)
-    assert publisher.log.last_match([A]) == (sequence, start + sequence - 1)
+    publisher.publish("aaa")
+    filters = own_filters(5, A, start=500.0, now=500.0)
+    reply = publisher.answer(log_request(5, PUBLISHER, filters, position=(1, 0), deadline=deadline))
+    assert ([entry[2] for entry in reply.entries], reply.needs_deadline) == (sequences, len(sequences) < 3)
+
+
+@pytest.mark.parametrize(
+    ("position", "held", "is_revealed"),
+    [(None, (), False), ((1, 9), ((2, 1, 1),), False), ((8, 1), (), True), ((1, 1), ((8, 1, 1),), True)],
+)
+def test_a_request_that_names_an_unknown_epoch_reveals_a_restore(position, held, is_revealed):
+    publisher = Publisher()
+    publisher.publish()
+    publisher.boot(epoch=2)
+    assert publisher.server.reveals_restore(log_request(5, PUBLISHER, position=position, held=held)) == is_revealed

@@ -2,7 +2,7 @@
 
 import pytest
 
-from roamcast.node.recovery.durable import silence
+from roamcast.node.base import capacity
 from roamcast.node.recovery.durable.cursor import LogPosition
 from roamcast.node.recovery.durable.gap import Gap
 from roamcast.node.recovery.durable.participant import HEARTBEAT_INTERVAL
@@ -143,7 +143,7 @@ def test_an_announced_subscription_needs_no_request(monkeypatch, restarts):
     assert program.ids == expected
 
 
-def test_a_publisher_of_only_hidden_events_names_the_slot_and_gets_no_probe():
+def test_a_publisher_of_only_hidden_events_gets_no_probe():
     world = chain(3)
     world.publish(n=0)
     program = world.subscribe(2)
@@ -200,8 +200,8 @@ def test_a_heartbeat_reveals_a_lost_final_event():
     assert program.ids == [lost]
 
 
-def test_a_subscriber_whose_slot_was_evicted_loses_nothing(monkeypatch):
-    monkeypatch.setattr(silence, "MAX_SLOTS", 1)
+def test_a_subscriber_whose_chain_was_evicted_loses_nothing(monkeypatch):
+    monkeypatch.setattr(capacity, "DURABLE_SUBSCRIBERS", 1)
     world, program = subscribed_chain()
     world.subscribe(1, "n = 9")
     world.run(3)

@@ -5,9 +5,9 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.recovery.durable.participant import ABSENCE, HEARTBEAT_INTERVAL, LINGER, TRIGGER_DELAY, TRIGGERS
 from tests.node.support.recovery.durable_world import READER, DurableWorld
-from tests.node.support.recovery.lone_subscriber import FILTER, PUBLISHER, cursor_at, heartbeat, log_request
+from tests.node.support.recovery.lone_subscriber import PUBLISHER, cursor_at, heartbeat, log_request
 
-SUBSCRIBER_HEARTBEAT = heartbeat(None, has_subscribers=True, filters=(FILTER,))
+SUBSCRIBER_HEARTBEAT = heartbeat(None, versions=((1, 0),))
 
 
 class Node(DurableWorld):
@@ -62,7 +62,7 @@ def test_a_device_is_told_of_subscribers_only_while_they_are_present():
     assert node.durable.greeting() == []
     node.durable.received(SUBSCRIBER_HEARTBEAT)
     node.run(ABSENCE - 1)
-    assert node.durable.greeting() == [SUBSCRIBER_HEARTBEAT._replace(filters=(), route=())]
+    assert node.durable.greeting() == [SUBSCRIBER_HEARTBEAT._replace(route=())]
     node.run(2)
     assert node.durable.greeting() == []
 

@@ -5,11 +5,11 @@ from itertools import pairwise
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.link.channel_load import REPORT_LIFETIME
 from roamcast.node.link.recovery_budget import SPECULATIVE_BURST_TIME, SPECULATIVE_SHARE
 from roamcast.node.recovery.durable.cursor import Cursor
 from roamcast.node.recovery.durable.log_server import MAX_BATCH_BYTES
 from roamcast.node.recovery.durable.scheduler import (
+    LOADED_DELAY,
     MAX_PAUSE,
     MESSAGE_BYTES,
     MIN_BATCH_BYTES,
@@ -18,8 +18,10 @@ from roamcast.node.recovery.durable.scheduler import (
     TURN_TIME,
 )
 from roamcast.node.recovery.durable.stream import REORDER_DELAY
-from tests.node.support.recovery.budget_nodes import Charges, cause_retries, saturate
+from tests.node.support.recovery.budget_nodes import Charges, saturate
 from tests.node.support.recovery.lone_subscriber import LoneSubscriber, entry, heartbeat
+
+OTHER_TAG = 1
 
 
 def answer_after(node, round_trip):
@@ -77,11 +79,11 @@ def test_the_streams_take_turns_unless_their_requests_wait_for_a_route(has_route
 
 
 def test_a_request_pays_for_a_full_batch_in_advance_and_gets_the_unused_part_back():
-    node = LoneSubscriber(has_slot=False)
+    node = LoneSubscriber(is_linked=False)
     airtime = node.budget.load.unicast_airtime
     charges = Charges(node.budget)
     node.receive(2)
-    asking = airtime(MESSAGE_BYTES + len(node.requests[0].changes))
+    asking = airtime(MESSAGE_BYTES + len(node.requests[0].filters))
     assert charges.recovery == pytest.approx(asking + airtime(MIN_BATCH_BYTES))
     reply = node.answer(entry(1, size=300))
     assert charges.recovery == pytest.approx(asking + airtime(len(wire.encode_message(reply))))
@@ -89,21 +91,21 @@ def test_a_request_pays_for_a_full_batch_in_advance_and_gets_the_unused_part_bac
 
 
 def test_a_probe_is_speculation_on_every_hop_and_for_every_subscriber_and_is_not_repeated():
-    node = LoneSubscriber(has_slot=False)
+    node = LoneSubscriber()
     node.subscriber_count = 5
     charges = Charges(node.budget)
-    node.hear(heartbeat(5, route=(7, 8, 9)))
+    node.hear(heartbeat(5, tag=OTHER_TAG, route=(7, 8, 9)))
     node.run(30)
     airtime = node.budget.load.unicast_airtime
-    round_trip = airtime(MESSAGE_BYTES + len(node.requests[0].changes)) + airtime(MESSAGE_BYTES)
+    round_trip = airtime(MESSAGE_BYTES + len(node.requests[0].filters)) + airtime(MESSAGE_BYTES)
     assert charges.speculation == pytest.approx(3 * 5 * round_trip)
     assert len(node.requests) == 1
 
 
 def test_a_probe_waits_for_the_budget_and_not_for_the_next_heartbeat():
-    node = LoneSubscriber(has_slot=False)
+    node = LoneSubscriber()
     node.budget.charge_speculative(SPECULATIVE_SHARE * (SPECULATIVE_BURST_TIME + 3))
-    node.hear(heartbeat(5))
+    node.hear(heartbeat(5, tag=OTHER_TAG))
     node.run(2)
     assert not node.requests
     node.run(10)
@@ -111,9 +113,9 @@ def test_a_probe_waits_for_the_budget_and_not_for_the_next_heartbeat():
 
 
 def test_a_probe_needs_room_for_speculation_but_a_known_hole_does_not():
-    node = LoneSubscriber(has_slot=False)
+    node = LoneSubscriber()
     node.budget.charge_speculative(100.0)
-    node.hear(heartbeat(5))
+    node.hear(heartbeat(5, tag=OTHER_TAG))
     node.run(5)
     assert not node.requests
     node.receive(6)
@@ -121,38 +123,19 @@ def test_a_probe_needs_room_for_speculation_but_a_known_hole_does_not():
 
 
 def test_a_heartbeat_that_shows_nothing_new_costs_no_probe():
-    node = LoneSubscriber((1, 5), has_slot=False)
+    node = LoneSubscriber((1, 5))
     charges = Charges(node.budget)
-    node.hear(heartbeat(5))
+    node.hear(heartbeat(5, tag=OTHER_TAG))
     assert (node.requests, charges.speculation) == ([], 0)
 
 
 @pytest.mark.parametrize(
-    ("has_retries", "is_loaded", "was_up_to_date", "is_speculative"),
-    [(True, True, True, True), (False, True, True, False), (True, False, True, False), (True, True, False, False)],
+    ("is_loaded", "max_wait", "delay"), [(False, None, REORDER_DELAY), (True, None, LOADED_DELAY), (True, 4.0, 2.0)]
 )
-def test_on_a_contended_channel_a_stream_that_has_been_up_to_date_fetches_as_speculation(
-    has_retries, is_loaded, was_up_to_date, is_speculative
-):
-    node = LoneSubscriber((1, 0) if was_up_to_date else None)
-    if has_retries:
-        cause_retries(node.monitor, node.time)
+def test_on_a_loaded_channel_a_request_leaves_the_routing_more_time_to_fill_a_hole(is_loaded, max_wait, delay):
+    node = LoneSubscriber(max_wait=max_wait)
     if is_loaded:
         saturate(node.budget.load)
-    charges = Charges(node.budget)
     node.receive(2)
-    node.run(REORDER_DELAY)
-    assert node.requests
-    assert (charges.speculation > 0) == is_speculative
-
-
-def test_a_speculative_fetch_waits_until_the_channel_is_no_longer_contended():
-    node = LoneSubscriber()
-    cause_retries(node.monitor, node.time)
-    saturate(node.budget.load)
-    node.budget.charge_speculative(100.0)
-    node.receive(2)
-    node.run(REORDER_DELAY + RETRY_DELAYS[0])
-    assert not node.requests
-    node.run(REPORT_LIFETIME)
-    assert node.requests
+    node.run(delay)
+    assert node.request_times == [delay]

@@ -1,24 +1,27 @@
 """When a stream delivers, fetches, and stops waiting. Times are in seconds."""
 
+import math
+
 import pytest
 
 from roamcast.node.filters import parse
+from roamcast.node.recovery.durable import links
 from roamcast.node.recovery.durable.participant import HEARTBEAT_INTERVAL
 from roamcast.node.recovery.durable.reply_entry import Kind
 from roamcast.node.recovery.durable.scheduler import RETRY_DELAYS
-from roamcast.node.recovery.durable.silence import NEW_SLOT
 from roamcast.node.recovery.durable.stream import MAX_WAIT, MIN_REQUESTS, REORDER_DELAY, RETRY_MARGIN
 from roamcast.node.wire.events import size_of
 from tests.node.support.recovery.lone_subscriber import (
     ASKING_TIME,
-    FILTERS,
     PUBLISHER,
-    SLOT,
+    TAG,
     LoneSubscriber,
     entry,
     event,
     heartbeat,
 )
+
+OTHER_TAG = 1
 
 
 def assert_output_after(node, seconds, expected):
@@ -42,18 +45,18 @@ def test_events_that_the_routing_reorders_or_repeats_arrive_in_order_without_a_r
     assert (node.output, node.requests, node.subscriber.room) == (["1.1", "1.2", "1.3", "1.4"], [], room)
 
 
-@pytest.mark.parametrize(("has_slot", "delay"), [(True, REORDER_DELAY), (False, 0.0)])
-def test_a_request_waits_for_the_routing_only_if_the_hole_is_known_to_match(has_slot, delay):
-    node = LoneSubscriber(has_slot=has_slot)
-    node.receive(4, 2)
+@pytest.mark.parametrize(("tag", "delay"), [(TAG, REORDER_DELAY), (OTHER_TAG, 0.0)])
+def test_a_request_waits_for_the_routing_only_if_the_hole_is_known_to_match(tag, delay):
+    node = LoneSubscriber()
+    node.receive(4, 2, hidden=0, tag=tag)
     node.run(delay)
     assert node.request_times == [delay]
-    assert (node.requests[0].position, node.requests[0].held) == ((1, 0), ((1, 2), (1, 4)))
+    assert (node.requests[0].position, node.requests[0].held) == ((1, 0), ((1, 2, 2), (1, 4, 4)))
 
 
 def test_hidden_events_are_no_hole():
     node = LoneSubscriber()
-    node.receive(3, silence=[SLOT, 2])
+    node.receive(3, hidden=2)
     node.hear(heartbeat(5, hidden=2))
     node.run(2 * MAX_WAIT)
     assert (node.output, node.requests, node.cursor.position) == (["1.3"], [], (1, 5))
@@ -66,7 +69,7 @@ def test_a_heartbeat_with_one_matching_event_causes_a_request():
     assert (node.request_times, node.cursor.position) == ([REORDER_DELAY], (1, 0))
 
 
-@pytest.mark.parametrize(("spare", "held"), [(0, ((1, 2),)), (-1, ())])
+@pytest.mark.parametrize(("spare", "held"), [(0, ((1, 2, 2),)), (-1, ())])
 def test_an_event_that_finds_no_room_is_left_to_a_request(spare, held):
     node = LoneSubscriber()
     node.subscriber.room = size_of(event(2)) + spare
@@ -97,7 +100,7 @@ def test_an_old_event_in_turn_does_not_end_the_reading_of_a_backlog(has_answered
 
 def test_the_publishers_latest_event_in_turn_ends_the_reading_of_the_log():
     node = LoneSubscriber(must_fetch=True)
-    node.receive(9, silence=[SLOT, 8])
+    node.receive(9, hidden=8)
     node.run(2 * MAX_WAIT)
     assert (node.output, len(node.requests)) == (["1.9"], 1)
 
@@ -111,7 +114,7 @@ def test_an_event_in_turn_needs_no_room():
 
 
 def test_a_replaced_stream_returns_the_room_of_its_held_and_partly_received_events_and_falls_silent():
-    node = LoneSubscriber(has_slot=False)
+    node = LoneSubscriber(is_linked=False)
     room = node.subscriber.room
     node.receive(2, 3)
     node.answer(entry(1)._replace(kind=Kind.PART.value), position=(1, 0), end=(1, 3))
@@ -150,6 +153,7 @@ def test_a_heartbeat_that_overtakes_a_reply_causes_another_request():
 def test_a_heartbeat_of_an_earlier_incarnation_causes_only_one_request():
     node = LoneSubscriber(position=(2, 3))
     node.hear(heartbeat(9, epoch=1))
+    node.run(REORDER_DELAY)
     node.answer(position=(2, 3))
     node.run(2 * MAX_WAIT)
     assert (node.output, len(node.requests)) == ([], 1)
@@ -164,17 +168,19 @@ def test_only_a_fresh_event_shows_how_far_the_subscriber_lags():
 
 # ---- the first contact, and restarts of the publisher
 @pytest.mark.parametrize(
-    ("filters", "seconds", "is_delivered"),
+    ("link", "is_delivered"),
     [
-        pytest.param(FILTERS.short_hash, 20, True, id="silence since before the subscription"),
-        pytest.param(FILTERS.short_hash, 5, False, id="a match during the subscription"),
-        pytest.param(0, 20, False, id="slot of other filters"),
+        pytest.param({"hidden": math.inf}, True, id="no match ever"),
+        pytest.param({"hidden": 0, "idle": 20, "tag": OTHER_TAG}, True, id="no event since before the subscription"),
+        pytest.param({"hidden": 3, "idle": 5}, False, id="a match that may be due"),
+        pytest.param({"hidden": math.inf, "tag": OTHER_TAG}, False, id="the link of other filters"),
     ],
 )
-def test_a_first_event_needs_no_request_if_it_names_the_slot_and_nothing_is_due_before(filters, seconds, is_delivered):
+def test_a_first_event_needs_no_request_if_nothing_is_due_before(link, is_delivered):
     node = LoneSubscriber(position=None)
-    node.receive(9, silence=[SLOT, 3, filters, seconds])
-    assert (node.output, len(node.requests)) == ((["1.9"], 0) if is_delivered else ([], 1))
+    node.receive(9, **link)
+    node.run(REORDER_DELAY)
+    assert (node.output, bool(node.requests)) == ((["1.9"], False) if is_delivered else ([], True))
 
 
 @pytest.mark.parametrize(
@@ -197,46 +203,95 @@ def test_a_heartbeat_releases_the_first_event_of_an_epoch_if_nothing_is_missing_
 def test_a_first_heartbeat_does_not_make_the_events_before_the_subscription_due():
     node = LoneSubscriber(position=None)
     node.hear(heartbeat(9))
-    assert [request.position for request in node.requests] == [None]
-
-
-# ---- named slots
-NAME = NEW_SLOT.pack(0, FILTERS.short_hash)
-
-
-@pytest.mark.parametrize("position", [None, (1, 0)])
-@pytest.mark.parametrize(("name", "probes"), [(NAME, 0), (NEW_SLOT.pack(0, 1), 1), (b"", 1)])
-def test_a_heartbeat_that_names_the_slot_avoids_the_probe(position, name, probes):
-    node = LoneSubscriber(position, has_slot=False)
-    node.hear(heartbeat(5, hidden=5, new_slots=name))
-    node.run(HEARTBEAT_INTERVAL)
-    assert (len(node.requests), node.cursor.position) == (probes, position if probes else (1, 5))
-
-
-@pytest.mark.parametrize(("hidden", "previous"), [(4, None), (5, (9, 3))])
-def test_a_named_slot_does_not_skip_an_earlier_match_or_an_earlier_epoch(hidden, previous):
-    node = LoneSubscriber(position=None)
-    node.hear(heartbeat(5, hidden=hidden, previous=previous, new_slots=NAME))
     node.run(REORDER_DELAY)
     assert [request.position for request in node.requests] == [None]
 
 
-@pytest.mark.parametrize(("change", "position"), [("none", (1, 9)), ("filters", (1, 5)), ("epoch", (2, 0))])
-def test_a_named_slot_holds_only_for_its_filters_and_its_epoch(change, position):
-    node = LoneSubscriber(has_slot=False)
-    node.hear(heartbeat(5, hidden=5, new_slots=NAME))
-    if change == "filters":
-        node.subscriber.subscribe(parse("m > 0"), None)
-    node.hear(heartbeat(9, epoch=2, previous=(1, 5), hidden=9) if change == "epoch" else heartbeat(9, hidden=9))
-    assert (node.cursor.position, len(node.requests)) == (position, change != "none")
+# ---- links and hints in heartbeats
+@pytest.mark.parametrize("position", [None, (1, 0)])
+@pytest.mark.parametrize(("tag", "probes"), [(TAG, 0), (OTHER_TAG, 1)])
+def test_a_heartbeat_with_a_link_avoids_the_probe(position, tag, probes):
+    node = LoneSubscriber(position)
+    node.hear(heartbeat(5, hidden=math.inf, tag=tag))
+    node.run(HEARTBEAT_INTERVAL)
+    assert (len(node.requests), node.cursor.position) == (probes, position if probes else (1, 5))
 
 
-def test_the_first_reply_of_a_backlog_names_the_slot():
-    node = LoneSubscriber(has_slot=False, must_fetch=True)
+@pytest.mark.parametrize(("last_match", "asks"), [(2, False), (3, True)])
+def test_a_hint_tells_whether_to_ask_but_does_not_move_the_position(last_match, asks):
+    node = LoneSubscriber((1, 2))
+    node.hear(heartbeat(5, silences=links.encode(5, 0, [], [links.Link(TAG, last_match)])))
+    node.run(REORDER_DELAY)
+    assert (bool(node.requests), node.cursor.position, node.lag()) == (asks, (1, 2), 3 if asks else 0)
+
+
+@pytest.mark.parametrize(("hidden", "previous"), [(4, None), (5, (9, 3))])
+def test_a_link_does_not_skip_an_earlier_match_or_an_earlier_epoch(hidden, previous):
+    node = LoneSubscriber(position=None)
+    node.hear(heartbeat(5, hidden=hidden, previous=previous))
+    node.run(REORDER_DELAY)
+    assert [request.position for request in node.requests] == [None]
+
+
+@pytest.mark.parametrize(("hidden", "position"), [(9, (2, 9)), (11, (2, 9)), (8, (2, 0))])
+def test_a_link_reaches_across_the_publishers_restart(hidden, position):
+    node = LoneSubscriber((1, 5))
+    node.hear(heartbeat(9, epoch=2, previous=(1, 5), hidden=hidden))
+    assert node.cursor.position == position
+
+
+@pytest.mark.parametrize(("hidden", "position"), [(11, (2, 9)), (10, (1, 3))])
+def test_the_last_events_before_a_restart_need_no_request_if_they_are_hidden(hidden, position):
+    node = LoneSubscriber((1, 3))
+    node.hear(heartbeat(9, epoch=2, previous=(1, 5), hidden=hidden))
+    assert node.cursor.position == position
+
+
+@pytest.mark.parametrize(("age", "position"), [(0, (1, 0)), (3000, (1, 9))])
+def test_a_link_that_lacks_a_filter_holds_only_if_it_is_older_than_that_filter(age, position):
+    node = LoneSubscriber()
+    node.subscriber.subscribe(parse("m > 0"), None)
+    node.run(2)
+    node.hear(heartbeat(9, hidden=9, age=age))
+    assert node.cursor.position == position
+
+
+def test_an_event_that_links_to_the_first_reply_of_a_backlog_ends_that_backlog():
+    node = LoneSubscriber(must_fetch=True)
     node.answer(entry(1), end=(1, 8))
-    node.receive(9, silence=[SLOT, 7])
+    node.receive(9, hidden=7)
     node.run(2 * MAX_WAIT)
     assert (node.output, len(node.requests)) == (["1.1", "1.9"], 1)
+
+
+# ---- a chosen wait
+@pytest.mark.parametrize("max_wait", [0.5, 5.0, 100.0])
+def test_later_events_wait_as_long_as_the_subscriber_has_chosen(max_wait):
+    node = LoneSubscriber(max_wait=max_wait)
+    ration_requests(node, 0)
+    node.receive(2)
+    assert_output_after(node, max_wait, ["congestion between 1.0 and 1.2", "1.2"])
+    node.receive(3, 1)
+    assert node.output[2:] == ["1.3", "1.1 late"]
+
+
+def test_without_a_wait_no_event_is_held_and_the_missing_ones_are_still_fetched():
+    node = LoneSubscriber(max_wait=0.0)
+    node.receive(2, 4)
+    assert node.output == ["congestion between 1.0 and 1.2", "1.2", "congestion between 1.2 and 1.4", "1.4"]
+    node.run(REORDER_DELAY)
+    node.answer(entry(1), entry(2, kind=Kind.HELD), entry(3), entry(4, kind=Kind.HELD))
+    assert (node.output[4:], node.cursor.position) == (["1.1 late", "1.3 late"], (1, 4))
+
+
+def test_a_short_wait_does_not_begin_anew_with_each_event_of_a_backlog():
+    node = LoneSubscriber(max_wait=5.0)
+    node.receive(9)
+    for sequence in (1, 2):
+        node.run(2)
+        node.receive(sequence)
+    node.run(1.1)
+    assert node.output[-1] == "1.9"
 
 
 # ---- timeout or congestion
@@ -293,8 +348,8 @@ def test_without_held_events_no_notice_comes_until_there_has_been_room_to_ask():
 
 
 def test_a_lost_probe_causes_no_notice():
-    node = LoneSubscriber(has_slot=False)
-    node.hear(heartbeat(5))
+    node = LoneSubscriber()
+    node.hear(heartbeat(5, tag=OTHER_TAG))
     node.run(MAX_WAIT - 2 * REORDER_DELAY)
     assert len(node.requests) == 1
     node.run(2 * REORDER_DELAY)
@@ -313,7 +368,7 @@ def test_one_notice_covers_all_holes_and_the_missing_events_can_still_arrive_lat
     assert_output_after(node, MAX_WAIT - 20, ["timeout between 1.1 and 1.6", "1.3", "1.6", "1.7"])
     node.output.clear()
     node.receive(8, 4, 2, 3)
-    assert (node.output, node.cursor.position) == (["1.8", "1.4 late", "1.2 late"], (1, 2))
+    assert (node.output, node.cursor.position) == (["1.8", "1.4 late", "1.2 late"], (1, 4))
 
 
 def test_the_wait_starts_with_the_first_held_event_and_again_with_each_delivery():
@@ -343,7 +398,7 @@ def test_a_recovered_event_of_an_unknown_epoch_is_late_because_it_may_precede_th
 
 def test_events_that_were_hidden_before_a_delivery_beyond_a_hole_are_not_missing():
     node = LoneSubscriber()
-    node.receive(4, silence=[SLOT, 2])
+    node.receive(4, hidden=2)
     node.run(MAX_WAIT)
     assert [sequence for sequence in range(1, 6) if node.cursor.is_handled(event(sequence))] == [2, 3, 4]
 
@@ -361,13 +416,13 @@ def test_the_first_heartbeat_that_shows_missing_events_starts_the_wait_and_they_
 
 
 @pytest.mark.parametrize(("may_probe", "wait"), [(True, MAX_WAIT - 15), (False, MAX_WAIT)])
-def test_without_a_slot_the_wait_starts_with_the_first_probe_or_else_with_the_last_heartbeat(may_probe, wait):
-    node = LoneSubscriber(has_slot=False)
+def test_without_a_link_the_wait_starts_with_the_first_probe_or_else_with_the_last_heartbeat(may_probe, wait):
+    node = LoneSubscriber()
     if not may_probe:
         node.budget.charge_speculative(100.0)
-    node.hear(heartbeat(5))
+    node.hear(heartbeat(5, tag=OTHER_TAG))
     node.run(15)
-    node.hear(heartbeat(5))
+    node.hear(heartbeat(5, tag=OTHER_TAG))
     node.run(wait - 0.25)
     assert not node.output
     node.run(ASKING_TIME)

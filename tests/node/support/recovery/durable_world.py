@@ -10,6 +10,7 @@ from roamcast.node.broker.broker import Broker
 from roamcast.node.client.checkpoint import Checkpoint
 from roamcast.node.client.inbox import Inbox
 from roamcast.node.client.received import Received
+from roamcast.node.filters import parse
 from roamcast.node.host.control.protocol import BEFORE_BOOT
 from roamcast.node.roaming.device import TOKEN_BYTES, Device
 from roamcast.node.storage import LOG, StorageError
@@ -39,7 +40,7 @@ class Program:
         self._inbox = Inbox(self.checkpoint, self.gaps.append)
         node = self.node = self._world.brokers[self._host]
         node.attach(READER, lambda event: self.stored.append(id_text(event)))
-        node.resume(READER, self._on_update)
+        node.resume(READER, self._on_update, self._world.max_waits.get(self._host))
         for cursor in self._inbox.resume():
             node.seek(READER, cursor)
         for text, start in self.checkpoint.subscriptions.items():
@@ -56,7 +57,7 @@ class Program:
 
     def unsubscribe(self, text):
         self.node.unsubscribe(READER, text)
-        self.checkpoint.unsubscribed(text)
+        self.checkpoint.unsubscribed(str(parse(text)))
 
     def _on_update(self, update):
         content = update.gap
@@ -86,6 +87,7 @@ class DurableWorld(RadioWorld):
 
     def __init__(self, hosts, devices=(), **options):
         self.programs = {}
+        self.max_waits = {}  # s, by host
         self.acknowledged = set()  # event ids
         self.incarnations = {}  # their order, by host and epoch
         self.discarded = {}  # by host: the highest rank that its log had discarded at a crash, even if uncommitted
@@ -113,10 +115,10 @@ class DurableWorld(RadioWorld):
             self.programs[node].start()
         return broker
 
-    def power_on(self, host):
+    def power_on(self, host, uptime=0.0):
         """Boot a host whose uptime starts again, and whose clock continues from its disk, as a Raspberry Pi's does."""
-        self._booted_at[host] = self.time
-        self._clock_offsets[host] = max((row.time for row in self.disks[host].tables[LOG]), default=0.0)
+        self._booted_at[host] = self.time - uptime
+        self._clock_offsets[host] = max((row.time for row in self.disks[host].tables[LOG]), default=0.0) - uptime
         if (program := self.programs.get(host)) is not None:
             program.checkpoint.subscriptions = dict.fromkeys(program.checkpoint.subscriptions, BEFORE_BOOT)
         return self.boot(host)

@@ -7,9 +7,9 @@ import random
 from roamcast.node import wire
 from roamcast.node.base.group_commit import Database
 from roamcast.node.filters import parse
+from roamcast.node.recovery.durable.chain_table import ChainTable
 from roamcast.node.recovery.durable.log import PublicationLog
 from roamcast.node.recovery.durable.log_server import LogServer
-from roamcast.node.recovery.durable.silence import SilenceTable
 from roamcast.node.types import Peer
 from tests.node.support.lone_node import LoneNode
 from tests.node.support.recovery.lone_subscriber import PUBLISHER
@@ -42,16 +42,17 @@ class LonePublisher(LoneNode):
         self.local = Peer(PUBLISHER, epoch)
         self.database = Database(self.env, 1)
         self.log = PublicationLog(self.database, epoch, self.log_bytes)
-        self.slots = SilenceTable(self.limiter)
-        self.server = LogServer(self.local, self.database, self.log, self.slots, None)
+        self.chains = ChainTable(self.limiter, self.time)
+        self.server = LogServer(self.local, self.database, self.log, self.chains, None)
         self.database.open()
+        self.chains.restore(self.log.previous_events())
 
     def publish(self, kinds="a", size=0, wait=1.0):
         """Log an event of each kind, and return the encoding of the last one."""
         for kind in kinds:
             event = wire.Event(PUBLISHER, self.local.epoch, self.log.sequence + 1, 0.0, 1, {"kind": kind}, bytes(size))
             self.log.append(event, self.time)
-            self.stamped = self.slots.stamp(event, self.time)
+            self.stamped = self.chains.stamp(event, self.time)
             self.run(wait)
         return wire.encode_message(event)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from itertools import combinations
 
 from roamcast.node.filters import parse
-from roamcast.node.strategies.mesh.shortest_path.announcement import Announcement
+from roamcast.node.routing.announcements.versioned import Announcement
 from tests.node.support.radio_world import RadioWorld
 
 

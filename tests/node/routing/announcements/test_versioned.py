@@ -6,7 +6,7 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.filters import parse
-from roamcast.node.strategies.mesh.shortest_path.announcement import (
+from roamcast.node.routing.announcements.versioned import (
     MAX_FILTER_AGE,
     MAX_SLOTS,
     Announcement,

@@ -1,4 +1,4 @@
-"""A subscriber's filters on their way to a publisher, between a real fetcher and a real server."""
+"""Filters on their way to a publisher that their flood has missed, between a real fetcher and server."""
 
 from unittest.mock import patch
 
@@ -7,19 +7,20 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.base import capacity
 from roamcast.node.filters import parse
-from roamcast.node.recovery.durable.filter_upload import (
-    MAX_CHANGE_BYTES,
-    NO_FILTERS,
-    FilterSet,
-    apply_changes,
-    next_upload,
-)
+from roamcast.node.recovery.durable.own_filters import changes_message
 from roamcast.node.recovery.durable.reply_entry import Entry
 from roamcast.node.recovery.durable.stream import MAX_WAIT
-from roamcast.node.wire import filter_rows
+from roamcast.node.routing.announcements.versioned import MAX_CHANGE_BYTES, changes_of
 from tests.node.support.lone_node import START
 from tests.node.support.recovery.lone_publisher import LonePublisher, filter_for, random_kinds
-from tests.node.support.recovery.lone_subscriber import FILTER, LoneSubscriber, heartbeat
+from tests.node.support.recovery.lone_subscriber import (
+    FILTER,
+    PUBLISHER,
+    LoneSubscriber,
+    heartbeat,
+    log_request,
+    own_filters,
+)
 
 KINDS = random_kinds(capacity.FILTERS_PER_CLIENT)
 # A test looks for a new request after this many seconds.
@@ -34,7 +35,7 @@ class Pair:
     def __init__(self, count=200):
         self.publisher = LonePublisher()
         self.publisher.publish([KINDS[0], "other", KINDS[count - 1]])
-        self.node = LoneSubscriber(has_slot=False)
+        self.node = LoneSubscriber(is_linked=False)
         self.subscriber = self.node.subscriber
         self.subscriber.unsubscribe(FILTER)
         for kind in KINDS[:count]:
@@ -72,22 +73,29 @@ class Pair:
         pytest.fail("the requests do not end")
 
 
-def count_parts(wanted):
-    """Return the number of requests that upload these filters."""
-    base = NO_FILTERS
-    count = 0
-    while base != wanted:
-        upload = next_upload(base, wanted)
-        base = apply_changes(base, upload.changes)
-        assert base == upload.result
+def count_parts(own):
+    """Return the number of requests that bring these filters, including the first one, which has none."""
+    own.issue(START)
+    version = 0
+    count = 1
+    while version < own.announcement.version:
+        version = changes_message(own.announcement, version, START).version
         count += 1
     return count
 
 
-def test_a_lost_reply_costs_one_request_and_does_not_restart_the_upload():
+def uploaded(request):
+    """Return the filters that a request brings, and None for each that it removes."""
+    if not request.filters:
+        return []
+    message = wire.decode_message(request.filters)
+    return [change.filter for change in changes_of(message, message.issued)]
+
+
+def test_a_lost_reply_costs_at_most_one_request_and_does_not_restart_the_upload():
     pair = Pair()
     assert pair.parts > 3
-    assert pair.finish(lose_every=2) == 2 * pair.parts - 1
+    assert pair.finish(lose_every=2) <= 2 * pair.parts - 1
     assert pair.node.output == Pair.OUTPUT
 
 
@@ -99,8 +107,9 @@ def test_an_upload_ends_although_the_publisher_has_restarted_since_its_last_hear
     assert pair.node.output == Pair.OUTPUT
 
 
-def test_a_heartbeat_that_shows_a_restart_saves_the_request_with_a_forgotten_base():
+def test_a_heartbeat_that_shows_a_restart_does_not_end_the_upload():
     pair = Pair()
+    pair.exchange()
     pair.exchange()
     pair.publisher.boot(epoch=2)
     pair.node.hear(heartbeat(0, epoch=2, previous=(1, 3)))
@@ -137,13 +146,12 @@ def test_as_many_filters_as_a_client_may_have_arrive_despite_lost_replies_and_a_
     pair.publisher.publish(["other", KINDS[500]])
     pair.finish(lose_every=3)
     assert pair.node.output == [*Pair.OUTPUT, "2.2"]
-    assert max(len(request.changes) for request in pair.node.requests) <= MAX_CHANGE_BYTES
-    assert len(pair.publisher.slots.silences(pair.publisher.log.sequence)) == 1, "the parts have left slots behind"
+    assert max(len(request.filters) for request in pair.node.requests) <= MAX_CHANGE_BYTES + 50
 
 
 def test_a_subscriber_with_many_filters_fetches_only_matching_events():
     pair = Pair()
-    pair.publisher.publish(KINDS[198:250])
+    pair.publisher.publish(KINDS[198:250], wait=0.01)
     pair.finish()
     assert [Entry(*entry).sequence for reply in pair.replies for entry in reply.entries] == [1, 3, 4, 5]
 
@@ -158,18 +166,11 @@ def test_a_later_request_carries_only_the_changed_filter(change):
         pair.subscriber.unsubscribe(filter_for(KINDS[1]))
     pair.publisher.publish([KINDS[1], KINDS[300]])
     pair.node.hear(heartbeat(5))
-    assert pair.finish() == 1
-    rows = filter_rows.unpack(pair.node.requests[-1].changes)
-    assert [row.filter for row in rows] == {"none": [], "added": [filter_for(KINDS[300])], "removed": [None]}[change]
+    assert pair.finish() == (1 if change == "none" else 2)
+    assert (
+        uploaded(pair.node.requests[-1]) == {"none": [], "added": [filter_for(KINDS[300])], "removed": [None]}[change]
+    )
     assert pair.node.output[2:] == {"none": ["1.4"], "added": ["1.4", "1.5"], "removed": []}[change]
-
-
-def test_a_publisher_that_has_the_filters_of_another_subscriber_needs_no_upload():
-    first = Pair()
-    first.finish()
-    second = Pair()
-    second.publisher = first.publisher
-    assert (second.finish(), second.node.output) == (1, Pair.OUTPUT)
 
 
 def test_filters_that_change_during_the_upload_arrive_as_they_are_at_its_end():
@@ -183,16 +184,9 @@ def test_filters_that_change_during_the_upload_arrive_as_they_are_at_its_end():
     assert pair.node.output == ["1.2", "1.3"]
 
 
-@pytest.mark.parametrize(("kept", "is_delta", "rows"), [(3, True, 1), (2, False, 2)])
-def test_the_filters_that_stay_are_sent_again_unless_more_stay_than_go(kept, is_delta, rows):
-    filters = [filter_for(kind) for kind in "abcd"]
-    upload = next_upload(FilterSet.of(filters), FilterSet.of(filters[:kept]))
-    assert (upload.is_delta, len(filter_rows.unpack(upload.changes))) == (is_delta, rows)
-
-
 @pytest.mark.parametrize("text", ["n exists", "n > 1 and n <= 2.5", "kind prefix 'a/'", "room in [1, 2, 'hall']"])
 def test_each_kind_of_filter_arrives_unchanged(text):
-    assert count_parts(FilterSet.of([parse(text)])) == 1
+    assert uploaded(log_request(5, PUBLISHER, own_filters(5, parse(text)))) == [parse(text)]
 
 
 def test_a_filter_that_exceeds_the_bytes_of_a_request_travels_alone():
@@ -203,12 +197,23 @@ def test_a_filter_that_exceeds_the_bytes_of_a_request_travels_alone():
     pair.publisher.publish(kinds[:1])
     pair.node.hear(heartbeat(4))
     pair.finish()
-    assert max(len(request.changes) for request in pair.node.requests) > MAX_CHANGE_BYTES
+    assert max(len(request.filters) for request in pair.node.requests) > MAX_CHANGE_BYTES
     assert pair.node.output == [*Pair.OUTPUT, "1.4"]
 
 
-def test_malformed_changes_and_more_filters_than_a_client_may_have_give_no_filters():
-    full = FilterSet.of(map(filter_for, KINDS))
-    one_more = next_upload(NO_FILTERS, FilterSet.of([FILTER])).changes
-    assert apply_changes(full, b"") == full
-    assert apply_changes(full, b"\xff") == apply_changes(full, one_more) == NO_FILTERS
+@pytest.mark.parametrize("fault", ["message", "changes", "other subscriber", "too many filters"])
+def test_a_request_with_invalid_filters_gets_no_events(fault):
+    publisher = LonePublisher()
+    publisher.publish("a")
+    own = own_filters(5, filter_for("a"))
+    changes = changes_message(own.announcement, 0, 0.0)
+    if fault == "too many filters":
+        own.announcement.slots = {len(KINDS): own.announcement.slots[0]._replace(slot=len(KINDS))}
+    data = {
+        "message": b"\xff",
+        "changes": wire.encode_message(changes._replace(changes=b"\xff")),
+        "other subscriber": wire.encode_message(changes._replace(host=6)),
+        "too many filters": wire.encode_message(changes_message(own.announcement, 0, 0.0)),
+    }[fault]
+    reply = publisher.answer(log_request(5, PUBLISHER, own)._replace(filters=data))
+    assert (reply.lacks_after, reply.entries) == (0, ())

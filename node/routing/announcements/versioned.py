@@ -1,4 +1,6 @@
-"""One host's filters, in a form that can be copied change by change. Times are in seconds.
+"""One host's filters, in a form that can be copied change by change.
+
+The strategy `shortest_path` counts their times in seconds, and durable subscriptions in tenths.
 
 Each filter has a numbered *slot*. Every change of a slot gets the next *version*, and a copy of the announcement needs
 only the slots that have changed after its own version, in order. This is the Scuttlebutt reconciliation of van Renesse
@@ -23,7 +25,7 @@ from roamcast.node.wire.filter_rows import Row
 
 # A host has at most this many slots, which suffice for the filters of all its programs and devices.
 MAX_SLOTS: Final = capacity.CLIENT_FILTERS.entries + capacity.DEVICE_FILTERS.entries
-# A filter's age is stated up to this many seconds, which exceed the time for which any event is stored.
+# A filter's age is stated up to this number. As seconds, they exceed the time for which any event is stored.
 MAX_FILTER_AGE: Final = 0xFFFF
 # The changes in one message take at most this many bytes, which leave room in a datagram for the other fields.
 MAX_CHANGE_BYTES: Final = 1100
@@ -51,7 +53,7 @@ class Change(NamedTuple):
     start: float  # the time since which the host has had the filter, at the earliest
 
 
-def changes_of(message: wire.HostFilters, issued_at: float) -> list[Change] | None:
+def changes_of(message: wire.HostFilters | wire.DurableFilters, issued_at: float) -> list[Change] | None:
     """Return the changes in a message, or None if they are malformed."""
     rows = filter_rows.unpack(message.changes)
     if rows is None:
@@ -124,7 +126,12 @@ class Announcement:
         return [change for change in self.slots.values() if change.version > version]
 
     def message(self, after: int, now: float) -> wire.HostFilters:
-        """Return the message with as many of the changes after a version as fit a datagram, and at least one."""
+        """Return the message with the next changes after a version."""
+        last, data = self.packed_changes(after)
+        return wire.HostFilters(self.host, self.generation, after, last, age_of(self.issued_at, now), data, self.tree)
+
+    def packed_changes(self, after: int) -> tuple[int, bytes]:
+        """Return as many of the changes after a version as fit a datagram, at least one, behind their last version."""
         changes = self.changes_after(after)
         rows = []
         version = after
@@ -136,5 +143,4 @@ class Announcement:
             slot = change.slot
         data, count = filter_rows.pack(rows, MAX_CHANGE_BYTES)
         last = self.version if count == len(changes) else changes[count - 1].version
-        age = age_of(self.issued_at, now)
-        return wire.HostFilters(self.host, self.generation, after, last, age, data, self.tree)
+        return last, data
