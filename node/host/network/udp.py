@@ -104,7 +104,7 @@ class UdpTransport:
         self._sender: NodeId | None = None  # its claimed sender
         self._addresses: BoundedDict[NodeId, str] = BoundedDict(MAX_ADDRESSES)
         self._queue: deque[tuple[str, int, bytes]] = deque()  # source address, source port, datagram
-        self._echoes: dict[int, None] = {}  # by their hashes
+        self._echoes: dict[int, str] = {}  # the source addresses of own broadcasts, by the datagrams' hashes
         self._makes_before_break = settings.config.make_before_break == "on"
         uses_signals = "signals" in settings.config.features() and has_signal_per_station(self.interface)
         self._signals = (
@@ -139,7 +139,7 @@ class UdpTransport:
 
     # ---- sending
     def broadcast(self, datagram: bytes) -> None:
-        self._echoes[hash(datagram)] = None
+        self._echoes[hash(datagram)] = self.address
         if len(self._echoes) > MAX_ECHOES:
             del self._echoes[next(iter(self._echoes))]
         error = self._send(datagram, self.broadcast_address)
@@ -156,7 +156,8 @@ class UdpTransport:
     def unicast(self, destination: NodeId | Address, datagram: bytes) -> None:
         assert isinstance(destination, int), "addresses need a RoutedTransport"
         address = self._sender_address if destination == self._sender else self._addresses.get(destination)
-        if address is None:
+        # After two hosts have exchanged their addresses, the node would hear its own id from itself.
+        if address is None or address.partition("%")[0] == self.address:
             self.unsent += 1
         elif self._state is None or self._buffer_guard.admits(self._socket, self._state.number, address):
             self._send(datagram, address)
@@ -242,7 +243,7 @@ class UdpTransport:
                 env.limiter.limit_reached(RECEIVE_QUEUE, MAX_QUEUED)
 
     def _is_echo(self, address: str, port: int, datagram: bytes) -> bool:
-        return address.partition("%")[0] == self.address and port == self._port and hash(datagram) in self._echoes
+        return port == self._port and self._echoes.get(hash(datagram)) == address.partition("%")[0]
 
     def _dispatch(self, broker: Receiver, datagram: bytes, origin: bytes) -> None:
         node, epoch, counter = _HEADER.unpack_from(datagram.ljust(_HEADER.size))[-3:]  # not yet verified

@@ -34,14 +34,21 @@ class Binding:
 
     def accept(self, entry: Neighbor, counter: int) -> bool:
         """Register a datagram from the bound incarnation and address. Return False for a duplicate."""
+        previous_counter = entry.counter
         if not entry.accept_counter(counter):
             if not self._endpoint.keyed and not self._yields_to_older(entry, entry.peer.epoch):
                 return False
             entry.reset_window(counter)
         entry.heard_at = now = self._env.now()
-        if entry.claimant is not None and now - entry.claimant[1] > self._config.hello_interval:
+        if entry.claimant is None:
+            return True
+        claimed_epoch, claimed_counter, claimed_at = entry.claimant
+        if claimed_epoch == entry.peer.epoch and previous_counter < claimed_counter < counter:
+            # The claim fills a gap in the peer's own sequence, so the peer has had another address for a while.
+            entry.claimant = None
+        elif now - claimed_at > self._config.hello_interval:
             # The peer has not moved to the claimant's address, so two hosts use its id.
-            self.record_conflict(entry.peer.node, entry.peer.epoch, entry.claimant[0])
+            self.record_conflict(entry.peer.node, entry.peer.epoch, claimed_epoch)
             entry.claimant = None
         return True
 
@@ -55,7 +62,7 @@ class Binding:
             return True
         now = self._env.now()
         if new.source != old.source:
-            old.claimant = old.claimant or (new.peer.epoch, now)
+            old.claimant = old.claimant or (new.peer.epoch, new.counter, now)
             min_timeout = (self._config.hello_losses + JITTER_MARGIN) * self._config.hello_interval
             return now - old.heard_at > (old.timeout if self._is_established(old) else min_timeout)
         if new.peer.epoch != old.previous_epoch:

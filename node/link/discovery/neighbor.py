@@ -131,7 +131,7 @@ class Neighbor:
         self.decoder = BeaconDecoder()
         self.digests: list[Digest] = []  # those in its latest beacon that are meant for us
         # Evidence of a duplicate id (binding.py)
-        self.claimant: tuple[Epoch, float] | None = None  # epoch and time of a datagram from another address
+        self.claimant: tuple[Epoch, int, float] | None = None  # epoch, counter and time of another address's claim
         self.previous_epoch: Epoch | None = None  # of the incarnation that this one has replaced
         self.outdated = 0  # datagrams with the previous epoch, or a counter below the window
         self.reset_window(counter)

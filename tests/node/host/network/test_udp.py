@@ -5,6 +5,7 @@ from __future__ import annotations
 import itertools
 import json
 import select
+import socket
 import time
 from contextlib import closing
 from types import SimpleNamespace
@@ -90,6 +91,34 @@ def test_echoes_of_own_broadcasts_are_ignored():
     finally:
         radio.close()
     assert (radio.broadcasts_sent, radio.received) == (100, 1)
+
+
+def receive_all(radio: UdpTransport) -> None:
+    """Read the socket, as a broker that accepts every datagram."""
+    broker = SimpleNamespace(is_established=lambda _: False, datagram_received=lambda *_: True)
+    assert select.select([radio._socket], [], [], PATIENCE)[0]
+    radio.read(SimpleNamespace(tick=lambda: 0.0), broker)
+
+
+def test_an_echo_from_the_previous_address_is_ignored(radio):
+    radio.broadcast(b"before the change")
+    radio._adopt(radio.state._replace(address="127.0.0.2"))
+    receive_all(radio)
+    assert radio.received == 0
+
+
+def test_no_unicast_goes_to_a_neighbors_address_that_has_become_the_own(radio):
+    datagram = bytes(40)  # from node 0
+    with socket.socket(type=socket.SOCK_DGRAM) as neighbor:
+        neighbor.bind(("127.0.0.2", 0))
+        neighbor.sendto(datagram, (radio.address, radio.port))
+    receive_all(radio)
+    radio._adopt(radio.state._replace(address="127.0.0.2"))
+    radio.unicast(0, b"for the neighbor")
+    assert radio.unsent == 1
+    radio._adopt(radio.state)
+    radio.unicast(0, b"for the neighbor")
+    assert radio.unsent == 1
 
 
 def test_the_default_broadcast_address_works_on_loopback_too():

@@ -40,6 +40,20 @@ def test_a_lower_or_higher_epoch_takes_over_at_once_and_the_replaced_one_stays_o
     assert not binding.takes_over(entry(), new)
 
 
+@pytest.mark.parametrize(
+    ("epoch", "claimed", "resumed", "expected"),
+    [(5, 101, 103, []), (6, 101, 103, [[5, 6]]), (5, 101, 101, [[5, 5]]), (5, 100, 103, [[5, 5]])],
+    ids=["the same sender", "another epoch", "a clone in step", "a clone that lags"],
+)
+def test_a_peer_may_leave_its_address_and_return(epoch, claimed, resumed, expected):
+    host, binding, old = bound()
+    assert not binding.takes_over(Neighbor(Peer(2, epoch), claimed, 10.0, 0.5, b"b"), old)
+    for counter in (resumed, resumed + 1):
+        assert binding.accept(old, counter)
+        host.wait(1)
+    assert conflicts(host) == expected
+
+
 def test_a_peer_that_keeps_sending_after_a_claim_is_in_conflict():
     host, binding, old = bound()
     binding.takes_over(entry(6, b"b"), old)
