@@ -19,7 +19,7 @@ from roamcast.util.operating_system import is_linux
 if TYPE_CHECKING:
     from roamcast.node.host.network.problems import Problem
 
-HELP = "check a device's radio, firewall, clock and disk, or list what each world still needs"
+HELP = "check a device's radio, firewall, GPS, clock and disk, or list what each world still needs"
 NODE_FILE = Path("/etc/roamcast/node.toml")
 WORLDS = ("sim", "netns", "hwsim", "mininet")  # repeated here because the help must work before the set-up
 # The doctor waits this many seconds for the answer of a running node.
@@ -134,6 +134,8 @@ def _check_device(args: Arguments) -> int:
         port = keys.get("port", schema.header().port)
         reported = _reported_problems(keys.get("control"), names, port)
         results += checks.check_network(names, keys.get("family", "ipv4"), port, reported, keys.get("address"))
+    if "gpsd" in keys:
+        results.append(checks.check_gpsd(keys["gpsd"]))
     records = keys.get("records", Path("/var/lib/roamcast/records.jsonl"))
     results += [checks.check_clock(), checks.check_disk(records, keys.get("disk", settings.DEFAULT_DISK))]
     ready = all(check.level != "problem" for check in results)

@@ -31,6 +31,8 @@ class Arguments(argparse.Namespace):
     country: str | None
     config: Path | None
     wait: float | None
+    take: bool
+    give_back: bool
     dry_run: bool
 
 
@@ -67,6 +69,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         metavar="S",
         help=f"give the radio S seconds to join (default: {JOIN_TIMEOUT:g})",
     )
+    parser.add_argument(
+        "--take",
+        action="store_true",
+        help="unblock the radio and take it from NetworkManager until the next boot; this ends a login over it",
+    )
+    parser.add_argument("--give-back", action="store_true", help="for `down`: return the radio to NetworkManager")
     parser.add_argument("--dry-run", action="store_true", help="print the commands without running them")
 
 
@@ -79,14 +87,15 @@ def run(args: Arguments) -> int:
     file = None if args.config is None else settings.read(args.config)
     name, network = _resolve_network(args, file)
     if args.action == "down":
-        wifi_control.down(name, dry_run=args.dry_run)
+        wifi_control.down(name, give_back=args.give_back, dry_run=args.dry_run)
     elif network is None:
         print(f"{args.config}: names no network in [radio]: the interface stays as it is")
     else:
         config = file.config if file else NodeConfig()
         if args.action == "watch" and not args.dry_run:
-            wifi_watchdog.Watchdog(name, network, config.base_rate).run()
-        wifi_control.up(name, network, config.base_rate, wait=args.wait or JOIN_TIMEOUT, dry_run=args.dry_run)
+            wifi_watchdog.Watchdog(name, network, config.base_rate, args.take).run()
+        wait = args.wait or JOIN_TIMEOUT
+        wifi_control.up(name, network, config.base_rate, wait=wait, take=args.take, dry_run=args.dry_run)
     return 0
 
 
@@ -103,11 +112,13 @@ def _resolve_network(args: Arguments, file: NodeFile | None) -> tuple[str, Netwo
         "country": args.country,
     }
     given: dict[str, Any] = {key: value for key, value in flags.items() if value is not None}
+    if args.action != "down" and args.give_back:
+        raise UserError(f"{args.action}: found --give-back, which only `radio down` takes; leave it out")
     if args.action != "down" and file is not None and file.network is None and not (mode or given):
         return name, None  # the systemd unit calls this even if no network is configured
     if not name:
         raise UserError("which interface? `iw dev` lists the radios of this host; give its name, such as wlan0")
-    if args.action == "down" and (mode or given or args.wait):
+    if args.action == "down" and (mode or given or args.wait or args.take):
         raise UserError("down: found options of a network, which only `radio up` takes; leave them out")
     if file is not None and file.network is not None:  # flags override the file, key by key
         if mode is not None:

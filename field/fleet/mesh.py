@@ -6,7 +6,7 @@ import base64
 import time
 from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
-from typing import NamedTuple
+from typing import NamedTuple, TypeVar
 
 from pydantic import TypeAdapter, ValidationError
 
@@ -14,7 +14,7 @@ from roamcast.field.fleet import FleetError, bundle
 from roamcast.field.fleet.config import Device, Fleet
 from roamcast.field.fleet.device import agent
 from roamcast.field.fleet.management import command
-from roamcast.field.fleet.management.collection import poll_interval
+from roamcast.field.fleet.management.collection import URGENT_INTERVAL, poll_interval
 from roamcast.field.fleet.management.report import Report
 from roamcast.field.fleet.session import Session
 from roamcast.field.fleet.ssh import Connection
@@ -22,8 +22,11 @@ from roamcast.node.schema import canonical
 
 ASK_INTERVAL = 0.5  # Seconds between requests for a gateway's reports.
 MISSED_POLLS = 3  # Unanswered polls after which a device counts as out of reach.
+SURVEY_TIME = MISSED_POLLS * URGENT_INTERVAL  # Seconds for which a gateway polls in a survey.
 COMMAND_TIMEOUT = 120.0  # Seconds in which a device that answers must follow a command.
 _REPORT = TypeAdapter(Report)
+
+T = TypeVar("T")
 
 
 class Relayed(NamedTuple):
@@ -34,16 +37,23 @@ class Relayed(NamedTuple):
     report: Report
 
 
+class Survey(NamedTuple):
+    """What the mesh knows about the devices that SSH did not reach."""
+
+    reports: dict[Device, Relayed]  # the latest of each, which may be an old one
+    silent: set[Device]  # those that answered no poll of the survey
+
+
 def max_age(fleet: Fleet) -> float:
     """Return the age (s) of a report beyond which its device counts as out of reach."""
     return MISSED_POLLS * poll_interval(len(fleet.devices)) + 1
 
 
-def fetch(gateway: Connection) -> dict[int, Relayed]:
+def fetch(gateway: Connection, is_urgent: bool = False) -> dict[int, Relayed]:
     """Make a gateway poll for a few seconds, and return the latest reports that it has, by id. Raises FleetError."""
     reports = {}
     asked_at = time.monotonic()
-    for polled in gateway.call(agent.poll_reports):
+    for polled in gateway.call(agent.poll_reports, is_urgent):
         with suppress(canonical.NotCbor, ValidationError):  # from another version, or a lying member
             report = _REPORT.validate_python(canonical.first_value(bytes.fromhex(polled["report"]), max_depth=6))
             error = report.error and "".join(filter(str.isprintable, report.error))
@@ -62,16 +72,46 @@ def remote_devices(session: Session) -> list[Device]:
     return [device for device in session.fleet.devices if has_gateway and device in session.unreachable]
 
 
-def gather(
-    session: Session, devices: Collection[Device], is_final: Callable[[Report], bool] = lambda _: True
-) -> dict[Device, Relayed]:
-    """Wait until each device has sent a new, final report or is out of reach. Return the latest reports."""
+def each_with_survey(session: Session, step: Callable[[Connection], T]) -> tuple[dict[Device, T], Survey]:
+    """Run a step like `Session.each`. While SSH waits for some devices, those that are done poll for them.
+
+    A dead device thus costs the longer of the two waits, and not their sum.
+    """
+    fleet = session.fleet
+    began = time.monotonic()
+    by_gateway: dict[Device, dict[int, Relayed]] = {device: {} for device in fleet.devices}
+
+    def silent() -> set[Device]:
+        answered = {id_ for id_, latest in newest(by_gateway.values()).items() if latest.polled_at >= began}
+        return {device for device in fleet.devices if device not in session.reached and device.id not in answered}
+
+    def step_and_poll(gateway: Connection) -> T:
+        result = step(gateway)
+        deadline = time.monotonic() + SURVEY_TIME
+        with suppress(FleetError):  # its manager is not running
+            while fleet.management and silent() and time.monotonic() < deadline:
+                time.sleep(ASK_INTERVAL)
+                if silent():  # SSH may just have been slower
+                    by_gateway[gateway.device] = fetch(gateway, is_urgent=True)
+        return result
+
+    results = session.each(step_and_poll)
+    remote = remote_devices(session)
+    reports = newest(by_gateway.values())
+    known = {device: reports[device.id] for device in remote if device.id in reports}
+    return results, Survey(known, silent().intersection(remote))
+
+
+def _gather(
+    session: Session, devices: Collection[Device], is_final: Callable[[Report], bool], is_urgent: bool
+) -> dict[int, Relayed]:
+    """Wait until each device has sent a new, final report or is out of reach. Return all latest reports, by id."""
     began = time.monotonic()
     reports: dict[int, Relayed] = {}
 
     def ask(gateway: Connection) -> dict[int, Relayed]:
         with suppress(FleetError):  # a gateway without a cable leaves when the run begins
-            return fetch(gateway)
+            return fetch(gateway, is_urgent)
         return {}
 
     def is_settled(device: Device) -> bool:
@@ -83,7 +123,7 @@ def gather(
     while not all(map(is_settled, devices)) and time.monotonic() < began + COMMAND_TIMEOUT:
         time.sleep(ASK_INTERVAL)
         reports = newest([reports, *session.each(ask).values()])
-    return {device: reports[device.id] for device in devices if device.id in reports}
+    return reports
 
 
 def timestamp() -> int:
@@ -129,17 +169,23 @@ def send(session: Session, run: command.Run | None, devices: Mapping[Device, com
     return None
 
 
-def confirm(session: Session, sequence: int | None, devices: Collection[Device]) -> list[Device]:
-    """Return the devices that have followed the command of `send`, and give each of the others an error."""
+def confirm(
+    session: Session, sequence: int | None, devices: Collection[Device], survey: Survey | None = None
+) -> list[Device]:
+    """Return the devices that have followed the command of `send`, and give each of the others an error.
+
+    After a `survey`, the polls stay urgent, and its silent devices are not waited for.
+    """
     if sequence is None:
         return []
-    reports = gather(session, devices, lambda report: (report.sequence or 0) >= sequence)
+    awaited = [device for device in devices if survey is None or device not in survey.silent]
+    reports = _gather(session, awaited, lambda report: (report.sequence or 0) >= sequence, survey is not None)
     followed = []
     for device in devices:
-        latest = reports.get(device)
+        latest = reports.get(device.id)
         if latest and latest.report.sequence == sequence:
             error = latest.report.error
-        elif latest and time.monotonic() - latest.polled_at < max_age(session.fleet):
+        elif latest and device in awaited and time.monotonic() - latest.polled_at < max_age(session.fleet):
             error = "answers over the mesh, but has not followed yet; if that lasts, connect it and deploy again"
         else:
             error = "unreachable by SSH and over the mesh; it follows when it comes within range of another device"

@@ -127,7 +127,8 @@ def _execute(session: Session, plan: start_plan.StartPlan) -> Started:
     begun = session.each(begin, plan.over_ssh)
     reached = [device for device in fleet.devices if device not in session.errors]
     outcomes = dict.fromkeys(reached, "already running") | begun
-    outcomes |= _relayed(session, sequence, plan.over_mesh, "running" if plan.ongoing else "started")
+    followed = mesh.confirm(session, sequence, plan.over_mesh)
+    outcomes |= _relayed(session, followed, "running" if plan.ongoing else "started")
     warnings = start_plan.warnings({device: checks[device] for device in begun}, at_home)
     return Started(run.id, run.begins, outcomes, warnings)
 
@@ -136,18 +137,19 @@ def stop(session: Session) -> dict[Device, str]:
     """Stop the nodes, also for later boots, and return each device's outcome."""
     if _load_run(session.fleet):  # which refuses the file of a later version
         _run_file(session.fleet).unlink()
-    outcomes = session.each(lambda connection: "stopped" if connection.call(agent.stop) else "was not running")
+    was_running, survey = mesh.each_with_survey(session, lambda connection: connection.call(agent.stop))
+    outcomes = {device: "stopped" if was_running[device] else "was not running" for device in was_running}
     if remote := mesh.remote_devices(session):
-        return outcomes | _relayed(session, mesh.send(session, None, dict.fromkeys(remote)), remote, "stopped")
+        sequence = mesh.send(session, None, dict.fromkeys(remote))
+        return outcomes | _relayed(session, mesh.confirm(session, sequence, remote, survey), "stopped")
     mesh.supersede(session)
     # Without systemd, nothing else would ever end the manager's process.
     session.each(lambda connection: connection.root and connection.call(agent.stop_manager))
     return outcomes
 
 
-def _relayed(session: Session, sequence: int | None, devices: list[Device], outcome: str) -> dict[Device, str]:
-    """Wait for a command's confirmations, and withdraw the errors of those devices. This is a session's last step."""
-    followed = mesh.confirm(session, sequence, devices)
+def _relayed(session: Session, followed: list[Device], outcome: str) -> dict[Device, str]:
+    """Withdraw the errors of the devices that have confirmed a command. This is a session's last step."""
     for device in followed:
         del session.errors[device]
     return dict.fromkeys(followed, f"{outcome}, over the mesh")

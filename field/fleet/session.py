@@ -11,7 +11,7 @@ from typing import Self, TypeVar
 
 from roamcast.field.fleet import FleetError, Unreachable
 from roamcast.field.fleet.config import Device, Fleet
-from roamcast.field.fleet.ssh import Connection, PasswordSource
+from roamcast.field.fleet.ssh import CONNECT_TIMEOUT, Connection, PasswordSource
 
 T = TypeVar("T")
 
@@ -19,14 +19,20 @@ T = TypeVar("T")
 class Session:
     """The connections of one command. `errors` has the single error of each device that has dropped out.
 
-    `user` is as in `Connection`.
+    `user` and `connect_timeout` are as in `Connection`.
     """
 
     def __init__(
-        self, fleet: Fleet, ask_password: PasswordSource = lambda: None, user: pwd.struct_passwd | None = None
+        self,
+        fleet: Fleet,
+        ask_password: PasswordSource = lambda: None,
+        user: pwd.struct_passwd | None = None,
+        connect_timeout: int = CONNECT_TIMEOUT,
     ) -> None:
         self.fleet = fleet
         self._user = user
+        self._connect_timeout = connect_timeout
+        self.reached: set[Device] = set()  # the devices at which a login has succeeded
         self.errors: dict[Device, str] = {}
         self.unreachable: set[Device] = set()  # of those, the ones without a connection
         self._connections: dict[Device, Connection] = {}
@@ -61,8 +67,9 @@ class Session:
     def connect(self, device: Device) -> Connection:
         """Return the connection to a device, opening it if necessary. Raises FleetError."""
         if device not in self._connections:
-            self._connections[device] = Connection(device, self._user)
+            self._connections[device] = Connection(device, self._user, self._connect_timeout)
             self._connections[device].log_in(self._password)
+            self.reached.add(device)
         return self._connections[device]
 
     def disconnect(self, device: Device) -> None:

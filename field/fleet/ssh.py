@@ -27,7 +27,9 @@ from roamcast.field.fleet.device import agent
 from roamcast.migrations.fleet import FORMAT
 from roamcast.migrations.formats import NewerFormatError
 
-OPTIONS = ("BatchMode=yes", "ConnectTimeout=10", "ServerAliveInterval=5", "ServerAliveCountMax=3", "LogLevel=ERROR")
+OPTIONS = ("BatchMode=yes", "ServerAliveInterval=5", "ServerAliveCountMax=3", "LogLevel=ERROR")
+CONNECT_TIMEOUT = 10  # Seconds until a device's sshd must greet. The login may take longer.
+QUICK_CONNECT_TIMEOUT = 4  # The same, for commands that report a dead device promptly. TCP tries three times in it.
 CLOCK_SAMPLES = 15
 _LOADER = f"import json; print({agent.PREFIX!r} + '{{}}', flush=True); exec(json.loads(input()))"
 _PROMPT = agent.PREFIX + '{"password": true}\n'
@@ -50,12 +52,14 @@ class Connection:
     ssh runs as the local `user`, if one is given, and so has that user's keys and settings.
     """
 
-    def __init__(self, device: Device, user: pwd.struct_passwd | None = None) -> None:
+    def __init__(
+        self, device: Device, user: pwd.struct_passwd | None = None, connect_timeout: int = CONNECT_TIMEOUT
+    ) -> None:
         self.device = device
         self._call_lock = threading.Lock()
         identity: dict[str, Any] = {"user": user.pw_uid, "group": user.pw_gid, "extra_groups": []} if user else {}
         self._output: deque[str] = deque(maxlen=30)  # lines from ssh, sudo and the login shell
-        options = [*device.ssh_options, *(f"-o{option}" for option in OPTIONS)]
+        options = [*device.ssh_options, *(f"-o{option}" for option in OPTIONS), f"-oConnectTimeout={connect_timeout}"]
         try:
             effective = subprocess.run(
                 ["ssh", "-G", *options, "--", device.host], capture_output=True, text=True, **identity

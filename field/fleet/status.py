@@ -85,17 +85,18 @@ def is_stale(fleet: Fleet, status: DeviceStatus) -> bool:
 
 def query_all(session: Session) -> list[DeviceStatus]:
     """Return the state of every device, and add their errors to the session."""
-    found = session.each(query)
+    found, survey = mesh.each_with_survey(session, query)
     if remote := mesh.remote_devices(session):
-        reports = mesh.gather(session, remote)
-        found = session.each(query)  # again, because the wait may have been long
-        for device in remote:
-            if device in reports:
-                found[device] = _from_mesh(session.fleet, device, reports[device])
-                del session.errors[device]
-            else:
-                session.errors[device] += "; it does not answer over the mesh either"
-    splits = split_cells(status for status in found.values() if not is_stale(session.fleet, status))
+        found = session.each(query)  # again, because the wait took seconds
+    for device in remote:
+        if device not in survey.reports:
+            session.errors[device] += "; it does not answer over the mesh either"
+            continue
+        found[device] = _from_mesh(session.fleet, device, survey.reports[device])
+        if device in survey.silent:
+            found[device] = found[device]._replace(error=_out_of_reach(session.fleet))
+        del session.errors[device]
+    splits = split_cells(status for device, status in found.items() if device not in survey.silent)
     for device, status in found.items():
         if error := status.error or splits.get(device) or radio_error(status, session.fleet):
             session.errors[device] = error

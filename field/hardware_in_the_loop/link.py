@@ -8,6 +8,7 @@ import socket
 import threading
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack, redirect_stdout, suppress
+from dataclasses import replace
 from typing import NamedTuple
 
 from roamcast.emulation.linux import port
@@ -42,12 +43,7 @@ def connect(connection: Connection, interface: str, undo: ExitStack, notify: Cal
     """
     found = _probe(connection, [interface], BROADCAST, PROBE_TIMEOUT)
     if found is None and port.is_radio(interface):
-        cell = _local_cell(interface, connection.device.id, undo)
-        notify(f"{connection.device.host}: joining the ad hoc network {cell.name} on channel {cell.channel}...")
-        connection.call(agent.join_cell, cell.name, cell.channel, str(cell.bssid))
-        found = _probe(connection, [interface], BROADCAST, MERGE_TIMEOUT)
-        if found is None:
-            raise FleetError(f"its radio does not hear {interface}; put the two next to each other")
+        found = _share_cell(connection, interface, undo, notify)
     if found is None and not _is_up(interface):
         raise FleetError(f"{interface} is down or has no link; check the cable, and run: ip link set {interface} up")
     if found is None:
@@ -95,22 +91,46 @@ def _probe(
     return None if reply is None else DeviceInterface(reply[0], bytes.fromhex(reply[1]))
 
 
-def _local_cell(radio: str, host: int, undo: ExitStack) -> Network:
-    """Return the ad hoc network of a local radio, which is created if there is none.
+def _share_cell(connection: Connection, radio: str, undo: ExitStack, notify: Callable[[str], None]) -> DeviceInterface:
+    """Bring a local radio and the device's into one cell, and return the device's radio. Raises FleetError.
+
+    A Pi ignores a requested BSSID, and may not join a cell with a fixed one (raspberrypi/linux#4429). The device
+    therefore goes first, and the local radio follows it, unless the user has put that into a cell.
+    """
+    users_cell = _current_cell(radio)
+    # With a BSSID, Linux creates a cell at once, instead of scanning for one.
+    bssid = (b"\x02" + os.urandom(5)).hex(":")
+    cell = users_cell or Network("ibss", f"roamcast-{connection.device.id}", CHANNEL, bssid=bssid)
+    notify(f"{connection.device.host}: joining the ad hoc network {cell.name} on channel {cell.channel}...")
+    devices_bssid = connection.call(agent.join_cell, cell.name, cell.channel, str(cell.bssid))
+    if users_cell is None:
+        _join_cell(radio, replace(cell, bssid=devices_bssid), undo)
+    if found := _probe(connection, [radio], BROADCAST, MERGE_TIMEOUT):
+        return found
+    message = f"its radio does not hear {radio}; put the two next to each other"
+    if users_cell and devices_bssid != users_cell.bssid:
+        message += f", or let the device create the cell, after: sudo roamcast radio down {radio}"
+    raise FleetError(message)
+
+
+def _current_cell(radio: str) -> Network | None:
+    """Return the ad hoc network of a local radio, if any.
 
     It includes the BSSID, because a radio that misses the cell in its scans would create a second one of that name.
     """
-    if cell := nl80211.cell(socket.if_nametoindex(radio)):
-        first_frequency = 2407 if cell.frequency < 5000 else 5000
-        return Network("ibss", cell.ssid, (cell.frequency - first_frequency) // 5, bssid=cell.bssid)
-    network = Network("ibss", f"roamcast-{host}", CHANNEL, bssid=(b"\x02" + os.urandom(5)).hex(":"))
+    if (cell := nl80211.cell(socket.if_nametoindex(radio))) is None:
+        return None
+    first_frequency = 2407 if cell.frequency < 5000 else 5000
+    return Network("ibss", cell.ssid, (cell.frequency - first_frequency) // 5, bssid=cell.bssid)
+
+
+def _join_cell(radio: str, network: Network, undo: ExitStack) -> None:
     try:
         with redirect_stdout(io.StringIO()):
             wifi_control.up(radio, network, NodeConfig().base_rate)
     except WirelessError as error:
         raise FleetError(f"on this machine, {error}") from None
     undo.callback(_leave_cell, radio)
-    return network
 
 
 def _leave_cell(radio: str) -> None:

@@ -16,6 +16,7 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Literal, NamedTuple
 
+from roamcast.node.host import gpsd
 from roamcast.node.host.network import probes, problems, wifi_setup
 from roamcast.node.host.network.interface import InterfaceState, interface_state
 from roamcast.node.host.network.problems import Problem
@@ -58,7 +59,7 @@ def check_interface(name: str, family: str, network: Network | None, set_up: str
         yield _check("interface", state.up and not network, f"{found}, and is not a radio", fix)
         set_up = f"sudo ip address add {'10.77.0.N/24' if family == 'ipv4' else 'fe80::N/64'} dev {name}"
     elif any(path.read_text().strip() != "1" for path in (INTERFACES / name).glob("phy80211/rfkill*/state")):
-        yield Check("interface", "problem", f"{name} is blocked", "sudo rfkill unblock wifi")
+        yield Check("interface", "problem", f"{name} is blocked", wifi_setup.UNBLOCK)
     else:
         yield _check("interface", state.up, found, set_up)
     if name in radios():
@@ -163,6 +164,25 @@ def check_clock() -> Check:
         return Check("clock", "ok", f"{now}, synchronized")
     fix = "none is needed: `fleet collect` aligns the clocks; to correct the date: sudo date -s 'YYYY-MM-DD hh:mm'"
     return Check("clock", "note", f"{now}, not synchronized", fix)
+
+
+def check_gpsd(address: str) -> Check:
+    """Check that the gpsd at a valid "HOST[:PORT]" hears a receiver. This takes up to a few seconds."""
+    endpoint = gpsd.parse_address(address)
+    assert endpoint is not None
+    try:
+        receivers = gpsd.probe(*endpoint)
+    except (OSError, ValueError):
+        fix = "sudo apt install gpsd; sudo systemctl start gpsd; without a receiver, leave `gpsd` out"
+        return Check("gps", "problem", f"no gpsd answers at {address}", fix)
+    paths = ", ".join(receivers.paths)
+    if not paths:
+        return Check("gps", "problem", "gpsd has no receiver", gpsd.NAME_THE_RECEIVER)
+    if not receivers.are_heard:
+        return Check("gps", "problem", f"gpsd hears nothing from {paths}", f"plug it in, or {gpsd.NAME_THE_RECEIVER}")
+    if not receivers.have_fix:
+        return Check("gps", "note", f"{paths} has no fix yet", "wait a few minutes under open sky")
+    return Check("gps", "ok", f"{paths} has a fix")
 
 
 def check_disk(records: Path, budget: int) -> Check:

@@ -4,8 +4,12 @@ from __future__ import annotations
 
 import json
 import math
+import socket
+import time
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from datetime import datetime
+from typing import NamedTuple
 from urllib.parse import urlsplit
 
 import trio
@@ -17,8 +21,19 @@ PORT = 2947
 RETRY_DELAY = 2.0  # s between connection attempts
 SILENCE_TIMEOUT = 30.0  # s; a remote gpsd can vanish without closing the connection
 MIN_INTERVAL = 0.9  # s between positions; gpsd reports a fix once per sentence, and some receivers run at 10 Hz
+PROBE_TIME = 3.0  # s that `probe` waits for a fix; receivers report once a second
 MAX_LINE = 65536  # bytes
 _WATCH = b'?WATCH={"enable":true,"json":true};\n'
+# Debian's gpsd finds neither receivers on the serial pins, nor those behind common USB serial adapters.
+NAME_THE_RECEIVER = 'name the receiver in /etc/default/gpsd, as in DEVICES="/dev/ttyUSB0", and restart gpsd'
+
+
+class Receivers(NamedTuple):
+    """What a gpsd knows about its receivers."""
+
+    paths: list[str]
+    are_heard: bool
+    have_fix: bool
 
 
 def parse_address(text: str) -> tuple[str, int] | None:
@@ -53,6 +68,27 @@ def parse_fix(line: bytes, origin: Sequence[float] | None) -> Position | None:
     return Position(round(x, 2), round(y, 2), latitude, longitude, unix_time)
 
 
+def probe(host: str, port: int) -> Receivers:
+    """Watch a gpsd until its first fix, or for PROBE_TIME. Raises OSError or ValueError if no gpsd answers there."""
+    deadline = time.monotonic() + PROBE_TIME
+    paths: list[str] | None = None
+    are_heard = have_fix = False
+    with socket.create_connection((host, port), PROBE_TIME) as sock, sock.makefile("rb") as stream:
+        sock.sendall(_WATCH)  # gpsd opens its receivers only while a client watches
+        with suppress(TimeoutError):
+            while paths != [] and not have_fix and time.monotonic() < deadline:
+                line = stream.readline(MAX_LINE)
+                match json.loads(line):
+                    case {"class": "DEVICES", "devices": devices}:
+                        paths = [device["path"] for device in devices]
+                    case {"class": "TPV" | "SKY"}:
+                        are_heard = True
+                        have_fix = parse_fix(line, None) is not None
+    if paths is None:
+        raise TimeoutError("no list of receivers")
+    return Receivers(paths, are_heard, have_fix)
+
+
 class GpsdClient:
     """Passes about one fix per second to `on_fix`. Raises ValueError for a malformed `address`."""
 
@@ -75,7 +111,7 @@ class GpsdClient:
             except (OSError, trio.BrokenResourceError):
                 problem = "no connection; check that gpsd runs"
             except trio.TooSlowError:
-                problem = "no reports; check the receiver"
+                problem = f"no reports; {NAME_THE_RECEIVER}"
             self._report(False, f"{problem}. The node keeps trying")
             await trio.sleep(RETRY_DELAY)
 

@@ -2,25 +2,30 @@
 
 from __future__ import annotations
 
+import stat
 from collections.abc import Iterable
+from contextlib import suppress
 from importlib import resources
 from pathlib import Path
 from string import Template
 
-from roamcast.node.host.settings import OUTPUT_PATHS, NodeFile, SettingsError
+from roamcast.node.host.settings import OUTPUT_PATHS, PATHS, NodeFile, SettingsError
 
+USER = "roamcast"
+GROUP = "netdev"
 # systemd creates these folders.
 STATE = Path("/var/lib/roamcast")
 RUNTIME = Path("/run/roamcast")
 RADIO_STEPS = """\
 # Only these steps run as root, and outside the restrictions below.
-ExecStartPre=+$roamcast radio up --config $config
-ExecStartPost=-+systemd-run --collect --unit=%N-watchdog --property=BindsTo=%n $roamcast radio watch --config $config"""
+ExecStartPre=+$roamcast radio up --config $config --take
+ExecStartPost=-+systemd-run --collect --unit=%N-watchdog --property=BindsTo=%n \\
+    $roamcast radio watch --config $config --take"""
 # The settings of a service that runs as the node's user, and keeps its files in STATE.
-UNPRIVILEGED = """\
-User=roamcast
+UNPRIVILEGED = f"""\
+User={USER}
 # Programs of this group's users reach the node by its control socket; on a Pi the first user is in it.
-Group=netdev
+Group={GROUP}
 UMask=0027
 StateDirectory=roamcast
 WorkingDirectory=/var/lib/roamcast
@@ -72,6 +77,24 @@ def writable_folders(file: NodeFile) -> set[Path]:
     written = [STATE / str(file.keys[key]) for key in OUTPUT_PATHS if key in file.keys]
     # systemd resolves these paths as root, and the node could put a link in place of a folder within its own.
     return {STATE, *(path.parent for path in written if {STATE, RUNTIME}.isdisjoint(path.parents))}
+
+
+def node_files(file: NodeFile) -> list[Path]:
+    """Return the files that this node opens, apart from those in the folders that systemd creates for it."""
+    paths = [STATE / str(file.keys[key]) for key in PATHS if key in file.keys]
+    return [path for path in paths if {STATE, RUNTIME}.isdisjoint(path.parents)]
+
+
+def closed_folder(path: Path) -> Path | None:
+    """Return the outermost folder on the way to `path` that USER may not enter, such as a private home folder."""
+    for folder in [*reversed(path.absolute().parents), *reversed(path.resolve().parents)]:
+        with suppress(OSError, KeyError):  # the folder is missing, or its owner has no name
+            mode = folder.stat().st_mode
+            if mode & stat.S_IXOTH:
+                continue
+            if folder.owner() != USER and not (mode & stat.S_IXGRP and folder.group() == GROUP):
+                return folder
+    return None
 
 
 def _quote(path: Path) -> str:

@@ -15,8 +15,8 @@ from pathlib import Path
 START = 1_790_000_000  # Unix time of the first fix
 
 
-def write_nmea(path: Path, fixes: Iterable[tuple[float, float]], start: float = START) -> Path:
-    """Write one RMC sentence per (latitude, longitude), a second apart."""
+def write_nmea(path: Path, fixes: Iterable[tuple[float, float]], start: float = START, status: str = "A") -> Path:
+    """Write one RMC sentence per (latitude, longitude), a second apart. The `status` V means no fix."""
 
     def angle(degrees: float, digits: int, hemispheres: str) -> str:
         whole, minutes = divmod(round(abs(degrees) * 60, 5), 60)
@@ -26,7 +26,7 @@ def write_nmea(path: Path, fixes: Iterable[tuple[float, float]], start: float = 
         for second, (latitude, longitude) in enumerate(fixes):
             time = datetime.fromtimestamp(start + second, UTC)
             place = f"{angle(latitude, 2, 'NS')},{angle(longitude, 3, 'EW')}"
-            body = f"GPRMC,{time:%H%M%S}.00,A,{place},0.0,0.0,{time:%d%m%y},,,A"
+            body = f"GPRMC,{time:%H%M%S}.00,{status},{place},0.0,0.0,{time:%d%m%y},,,{'A' if status == 'A' else 'N'}"
             file.write(f"${body}*{reduce(operator.xor, body.encode()):02X}\r\n")
     return path
 

@@ -80,7 +80,8 @@ def run(args: Arguments) -> int:
         return 0
     assert path is not None
     fleet = config.load(path)
-    with Session(fleet, ssh.prompt_for_password) as session:
+    connect_timeout = ssh.QUICK_CONNECT_TIMEOUT if args.verb in ("status", "stop") else ssh.CONNECT_TIMEOUT
+    with Session(fleet, ssh.prompt_for_password, connect_timeout=connect_timeout) as session:
         try:
             code = _ACTIONS[args.verb](args, session)
         finally:

@@ -494,9 +494,9 @@ def submit_command(signed: str, zero: float) -> str | None:
     return reason
 
 
-def poll_reports() -> list[PolledReport]:
+def poll_reports(is_urgent: bool) -> list[PolledReport]:
     """Make the manager poll for a few seconds, and return the reports so far. Raises AgentError without a manager."""
-    rows = _ask_manager({"do": "watch"}, 0)
+    rows = _ask_manager({"do": "watch", "is_urgent": is_urgent}, 0)
     return [PolledReport(device=device, age=age, hops=hops, report=report) for device, age, hops, report in rows]
 
 
@@ -649,8 +649,8 @@ def await_probe(token: str, timeout: float) -> list[str] | None:
     return None
 
 
-def join_cell(name: str, channel: int, bssid: str) -> None:
-    """Put a radio into an ad hoc network until the lease ends."""
+def join_cell(name: str, channel: int, bssid: str) -> str:
+    """Put a radio into an ad hoc network until the lease ends, and return its BSSID. A Pi ignores the requested one."""
     if not shutil.which("iw"):
         raise AgentError("iw is not installed; install it on the device: sudo apt install iw")
     radios = sorted(re.findall(r"(?m)^\s*Interface (\S+)", _query("iw", "dev")))
@@ -660,13 +660,12 @@ def join_cell(name: str, channel: int, bssid: str) -> None:
     if not free:
         raise AgentError(f"ssh runs over {radios[0]}, which the run needs for itself; connect the device by cable too")
     radio = free[0]
-    if HAS_SYSTEMD:
-        python = SOFTWARE / "bin/python", "-I", "-c"
-        script = "from roamcast.field.fleet.device import network_manager; network_manager.{}({!r})"
-        _lease.callback(_query, *python, script.format("give_back", radio))
-        _run(*python, script.format("take", radio))
-    _lease.callback(_query, COMMAND, "radio", "down", radio)
-    _run(COMMAND, "radio", "up", radio, "--ibss", name, "--channel", str(channel), "--bssid", bssid)
+    take, give_back = (["--take"], ["--give-back"]) if HAS_SYSTEMD else ([], [])
+    _lease.callback(_query, COMMAND, "radio", "down", radio, *give_back)
+    _run(COMMAND, "radio", "up", radio, "--ibss", name, "--channel", str(channel), "--bssid", bssid, *take)
+    if not (joined := re.match(r"Joined IBSS (\S+)", _query("iw", "dev", radio, "link"))):
+        raise AgentError(f"{radio} has left the ad hoc network {name} again; see `dmesg | tail` on the device")
+    return joined[1]
 
 
 def add_address(interface: str, address: str, broadcast: str) -> None:

@@ -76,7 +76,7 @@ class Manager:
                 signed = base64.b64decode(request["command"])
                 reply = self._protocol.dissemination.submit(signed, request["zero"], "the laptop")
             else:
-                self._protocol.collection.watch()
+                self._protocol.collection.watch(request.get("is_urgent", False))
                 reply = [
                     [device, trio.current_time() - answer.polled_at, answer.hops, answer.report.hex()]
                     for device, answer in self._protocol.collection.answers.items()

@@ -15,10 +15,10 @@ from contextlib import suppress
 from enum import Enum, auto
 from typing import Literal, NamedTuple
 
-from roamcast.field.fleet.device import agent, network_manager
+from roamcast.field.fleet.device import agent
 from roamcast.field.fleet.device.player import ScenarioClock
 from roamcast.node.host import print_status, settings
-from roamcast.node.host.network import nl80211, wifi_control
+from roamcast.node.host.network import network_manager, nl80211, wifi_control
 from roamcast.node.host.network.interface import interface_state
 from roamcast.node.host.network.wifi_setup import Network, WirelessError
 from roamcast.node.host.network.wifi_watchdog import CHECK_INTERVAL, RETRY_DELAY, Watchdog

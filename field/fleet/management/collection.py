@@ -19,6 +19,7 @@ from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.ratelimit import Rate, TokenBucket
 
 WATCH_TIME = 3.0  # s of polling after the laptop's last request
+URGENT_INTERVAL = 1.0  # s between polls while the user waits for the answers
 JITTER = 0.05  # s before a poll is forwarded (RFC 5148)
 POLL_RATE = Rate(burst=16, per_second=2)  # of the polls that a device follows
 MAX_POLLS = 64  # remembered
@@ -50,26 +51,34 @@ class Collection:
         # The next hop to the gateway, and the devices whose answers have been forwarded.
         self._routes: BoundedDict[bytes, tuple[str, set[int]]] = BoundedDict(MAX_POLLS)
         self._bucket = TokenBucket(POLL_RATE, trio.current_time())
-        self._next_poll = -math.inf
+        self._polled_at = -math.inf
+        self._deferred_at = -math.inf  # to a gateway with a lower id
         self._watched_until = -math.inf
+        self._urgent_until = -math.inf
         self._watched = trio.Event()
 
-    def watch(self) -> None:
-        """Act as a gateway for the next WATCH_TIME."""
-        self._watched_until = trio.current_time() + WATCH_TIME
+    def watch(self, is_urgent: bool = False) -> None:
+        """Act as a gateway for the next WATCH_TIME. An urgent request shortens the interval until the next poll."""
+        now = trio.current_time()
+        self._watched_until = now + WATCH_TIME
+        if is_urgent:
+            self._urgent_until = now + URGENT_INTERVAL
         self._watched.set()
 
     async def run(self) -> None:
         """Send the polls, until cancelled."""
         while True:
             now = trio.current_time()
+            interval = URGENT_INTERVAL if now <= self._urgent_until else self._interval
+            next_poll = max(self._polled_at + interval, self._deferred_at + 1.5 * interval)
             if now > self._watched_until:
+                next_poll = math.inf
+            if now < next_poll:
                 self._watched = trio.Event()
-                await self._watched.wait()
-            elif now < self._next_poll:
-                await trio.sleep_until(self._next_poll)
+                with trio.move_on_at(next_poll):
+                    await self._watched.wait()
             else:
-                self._next_poll = now + self._interval
+                self._polled_at = now
                 self._own_polls.put(nonce := os.urandom(NONCE_BYTES), now)
                 self._endpoint.send(Poll(self._endpoint.device, nonce))
 
@@ -80,7 +89,7 @@ class Collection:
             return
         self._routes.put(poll.nonce, (address, set()))
         if poll.gateway < self._endpoint.device:  # one gateway per partition is enough
-            self._next_poll = now + 1.5 * self._interval
+            self._deferred_at = now
         await trio.sleep(random.uniform(0, JITTER))
         self._endpoint.send(poll)
         with trio.move_on_after(2 * self._interval):

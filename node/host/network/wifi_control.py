@@ -10,16 +10,28 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
-from roamcast.node.host.network import nl80211, wifi_setup
+from roamcast.node.host.network import network_manager, nl80211, wifi_setup
 from roamcast.node.host.network.wifi_setup import Interface, Network, Step, WirelessError
 
 COMMAND_TIMEOUT = 10.0  # seconds
 JOIN_TIMEOUT = 20.0  # seconds
 
 
-def up(name: str, network: Network, base_rate: float, *, wait: float = JOIN_TIMEOUT, dry_run: bool = False) -> None:
-    """Join a network within `wait` seconds, and broadcast at `base_rate` (bit/s). Raises WirelessError."""
-    interface = _check_interface(name, "up", dry_run)
+def up(
+    name: str,
+    network: Network,
+    base_rate: float,
+    *,
+    wait: float = JOIN_TIMEOUT,
+    take: bool = False,
+    dry_run: bool = False,
+) -> None:
+    """Join a network within `wait` seconds, and broadcast at `base_rate` (bit/s). Raises WirelessError.
+
+    A radio that NetworkManager holds may carry the user's login, so it is refused unless `take` is set.
+    """
+    interface = _find_interface(name, must_be_free=not take)
+    _require_root(name, "up", dry_run)
     country = wifi_setup.country_steps(network)
     _print_steps(country)
     if not dry_run:
@@ -27,6 +39,9 @@ def up(name: str, network: Network, base_rate: float, *, wait: float = JOIN_TIME
     _, radio = _run_command("iw", "phy", f"phy{interface.phy}", "info")
     domain = _run_command("iw", "reg", "get")[1]
     megahertz = wifi_setup.frequency(network, wifi_setup.parse_phy(radio), wifi_setup.parse_country(domain))
+    if take and not dry_run:  # only now, so that a wrong channel does not cut the host off
+        network_manager.take(name)
+        interface = _find_interface(name, must_be_free=True)  # NetworkManager scans under a random MAC address
     steps = wifi_setup.up(interface, network, megahertz, base_rate)
     _print_steps(steps)
     if dry_run:
@@ -35,16 +50,22 @@ def up(name: str, network: Network, base_rate: float, *, wait: float = JOIN_TIME
     _wait_until_joined(name, network, wait)
 
 
-def down(name: str, *, dry_run: bool) -> None:
-    """Leave the network, and return the interface to managed mode. Raises WirelessError."""
-    steps = wifi_setup.down(_check_interface(name, "down", dry_run))
+def down(name: str, *, give_back: bool = False, dry_run: bool) -> None:
+    """Leave the network, and return the interface to managed mode. `give_back` undoes `take`. Raises WirelessError."""
+    steps = wifi_setup.down(_find_interface(name, must_be_free=False))
+    _require_root(name, "down", dry_run)
     _print_steps(steps)
-    if not dry_run:
+    if dry_run:
+        return
+    try:
         _run_steps(steps)
-        print(
-            f"{name} is in managed mode and off; `nmcli device set {name} managed yes` or a restart "
-            "gives it back to an access point"
-        )
+    finally:
+        if give_back:  # even after a failure, because NetworkManager resets the radio too
+            network_manager.give_back(name)
+    if give_back:
+        print(f"{name} is in managed mode, and NetworkManager may use it again")
+    else:
+        print(f"{name} is in managed mode and off; --give-back or a restart gives it back to NetworkManager")
 
 
 def leave_cell(name: str) -> None:
@@ -62,7 +83,7 @@ def scan(name: str, megahertz: int | None = None) -> list[nl80211.Bss]:
         return []
 
 
-def _check_interface(name: str, action: str, dry_run: bool) -> Interface:
+def _find_interface(name: str, *, must_be_free: bool) -> Interface:
     """Return the interface. Raises WirelessError if it cannot be configured."""
     for program in ("iw", "ip"):
         if shutil.which(program) is None:
@@ -71,14 +92,16 @@ def _check_interface(name: str, action: str, dry_run: bool) -> Interface:
             )
     interfaces = wifi_setup.parse_interfaces(_run_command("iw", "dev")[1])
     interface = wifi_setup.find_interface(interfaces, name, [other for _, other in socket.if_nameindex()])
-    conflict = wifi_setup.manager_conflict(interface, interfaces, *_find_managers())
-    if conflict is not None and action == "up":
+    if must_be_free and (conflict := wifi_setup.manager_conflict(interface, interfaces, *_find_managers())):
         raise WirelessError(conflict)
+    return interface
+
+
+def _require_root(name: str, action: str, dry_run: bool) -> None:
     if os.geteuid() != 0 and not dry_run:
         raise WirelessError(
             f"setting up {name} needs root: sudo roamcast radio {action} ..., or `dry_run=True` to see the commands"
         )
-    return interface
 
 
 def _find_managers() -> tuple[str, list[list[str]], list[str]]:

@@ -17,6 +17,8 @@ from roamcast.node.schema.ieee80211 import DSSS, OFDM
 MODES = {"ibss": "IBSS", "mesh": "mesh point"}  # as `iw phy` names them
 TYPES = {"ibss": "ibss", "mesh": "mp"}  # as `iw dev ... set type` names them
 NAME_BYTES = 32  # of an SSID or a mesh id
+# NetworkManager imposes its own stored state at every boot, which undoes rfkill's.
+UNBLOCK = "sudo nmcli radio wifi on, or without NetworkManager: sudo rfkill unblock wifi"
 
 
 class WirelessError(RoamcastError):
@@ -215,7 +217,7 @@ def manager_conflict(
     name = interface.name
     states = dict(line.rsplit(":", 1) for line in nmcli.splitlines() if ":" in line)
     if states.get(name, "unmanaged") not in ("unmanaged", "unavailable"):
-        return f"NetworkManager manages {name}; release it: nmcli device set {name} managed no"
+        return f"NetworkManager manages {name}; release it until the next boot: nmcli device set {name} managed no"
     for words in supplicants:
         given = [
             following if word == "-i" else word[2:] for word, following in pairwise([*words, ""]) if word[:2] == "-i"
@@ -327,7 +329,7 @@ def explain(step: Step, output: str) -> str:
     output = " ".join(output.split()) or "no output"
     advice = "fix that and start again"
     if "RF-kill" in output or "-132" in output:
-        advice = "the radio is blocked: `rfkill unblock wifi`; Raspberry Pi OS blocks it until a country is set"
+        advice = f"the radio is blocked, as on a Pi without a country; unblock it: {UNBLOCK}"
     elif "(-16)" in output or "busy" in output.lower():
         advice = "another program uses the radio, perhaps wpa_supplicant: `pgrep -a wpa_supplicant`, and stop it"
     elif "(-95)" in output or "not supported" in output.lower():

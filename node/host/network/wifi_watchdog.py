@@ -56,13 +56,14 @@ class _Move:
 
 
 class Watchdog:
-    """Watches one radio, and needs root. `base_rate` is the rate of broadcasts, in bit/s."""
+    """Watches one radio, and needs root. `base_rate` and `take` are as in `wifi_control.up`."""
 
-    def __init__(self, name: str, network: Network, base_rate: float) -> None:
+    def __init__(self, name: str, network: Network, base_rate: float, take: bool = False) -> None:
         self.name = name
         self.has_traffic = False  # a packet arrived between the last two checks
         self._network = network
         self._base_rate = base_rate
+        self._take = take  # at every join, because NetworkManager claims a replugged radio anew
         self._bssid = network.bssid  # asking for the last cell again avoids creating a new one
         self._move: _Move | None = None
         self._should_verify_move = False
@@ -106,7 +107,7 @@ class Watchdog:
         if (move := self._move) and move.attempts == move.next_wait:
             move.next_wait *= MOVE_ATTEMPTS
             self._leave_and_wait(move)
-        wifi_control.up(self.name, network, self._base_rate)
+        wifi_control.up(self.name, network, self._base_rate, take=self._take)
         self.has_traffic = False
         self._packets = self._received_packets()
         self._silent_since = self._scanned_at = self._worked_at = time.monotonic()

@@ -5,11 +5,12 @@ import shutil
 import signal
 import time
 from contextlib import contextmanager
+from types import SimpleNamespace
 from urllib.request import ProxyHandler, build_opener
 
 import pytest
 
-from roamcast.field.fleet import config, ssh, status, units
+from roamcast.field.fleet import config, mesh, ssh, status, units
 from roamcast.field.fleet.device import agent, player
 from roamcast.migrations.fleet import FORMAT
 from tests.node.support.host.field_hosts import until
@@ -149,6 +150,29 @@ def test_status_reports_a_dead_radio_and_the_node_that_it_isolates(bed):
         assert result.returncode == 1
     finally:
         bed.devices[1].shell("ip link set wlan0 up")
+
+
+@pytest.mark.parametrize("verb", ["status", "stop"])
+def test_a_dead_device_costs_one_short_survey_of_the_mesh(bed, monkeypatch, verb):
+    assert fleet(bed, "start").returncode == 0
+    bed.cable(1, False)
+    try:
+        assert fleet(bed, "status").returncode == 0  # leaves a recent report at the gateway
+        bed.devices[1].power_off()
+        sleeps = []
+        clock = SimpleNamespace(**vars(time) | {"sleep": lambda delay: (sleeps.append(delay), time.sleep(delay))})
+        monkeypatch.setattr(mesh, "time", clock)
+        began = time.monotonic()
+        result = fleet(bed, verb)
+        print(f"fleet {verb} took {time.monotonic() - began:.1f} s")
+        assert result.returncode == 1
+        assert f"{FAULTY}: unreachable by SSH and over the mesh" in result.stderr
+        assert 0 < sum(sleeps) <= mesh.SURVEY_TIME
+        assert f"ConnectTimeout={ssh.QUICK_CONNECT_TIMEOUT} " in (bed.folder / "ssh/commands").read_text()
+    finally:
+        bed.cable(1, True)
+        if bed.devices[1].pid is None:
+            bed.devices[1].power_on()
 
 
 def test_a_late_device_joins_the_run_for_which_the_others_left_the_home_network(bed):

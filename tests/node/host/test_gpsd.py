@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import json
+import os
 import socket
 import subprocess
 import sys
+from contextlib import contextmanager
 
 import pytest
 
-from roamcast.node.host import settings
+from roamcast.node.host import checks, settings
 from roamcast.node.host.gpsd import parse_fix
 from roamcast.node.host.recording.journal_replay import replay
 from tests.node.support.host.field_hosts import environment, until
+from tests.support.command import here
 from tests.support.gpsd import START, gpsfake, write_nmea
 
 
@@ -74,3 +77,52 @@ def test_a_node_follows_a_gpsd_that_starts_late_and_restarts(tmp_path):
     assert first["latitude"] == -33.001
     assert START <= first["unix_time"] < START + 100
     assert [record for record in replay(journal) if record["kind"] == "position"] == positions
+
+
+def answering_check(port: int) -> checks.Check:
+    """Return the check of a gpsd, once it has started."""
+    until(lambda: "no gpsd" not in checks.check_gpsd(f"127.0.0.1:{port}").found, "gpsd does not start")
+    return checks.check_gpsd(f"127.0.0.1:{port}")
+
+
+@contextmanager
+def gpsd_of(receivers: list[str], control):
+    """Run gpsd with a control socket, as Debian does, and yield its port."""
+    port = free_port(socket.SOCK_STREAM)
+    with subprocess.Popen(["gpsd", "-N", "-S", str(port), "-F", control, *receivers]) as daemon:
+        try:
+            yield port
+        finally:
+            daemon.kill()
+
+
+def test_the_doctor_names_a_gpsd_that_does_not_run(tmp_path):
+    address = f"127.0.0.1:{free_port(socket.SOCK_STREAM)}"
+    (tmp_path / "node.toml").write_text(f'interface = "lo"\nport = {free_port(socket.SOCK_DGRAM)}\ngpsd = "{address}"')
+    result = here("doctor", "--config", "node.toml", cwd=tmp_path)
+    assert result.returncode == 1
+    assert f"problem  gps: no gpsd answers at {address}" in result.stdout
+
+
+@pytest.mark.expensive
+@pytest.mark.needs("gpsd")
+@pytest.mark.parametrize("receiver", ["unnamed", "unplugged", "silent"])
+def test_a_gpsd_without_a_working_receiver_is_a_problem(tmp_path, receiver):
+    primary, secondary = os.openpty()
+    paths = {"unnamed": [], "unplugged": [str(tmp_path / "ttyUSB0")], "silent": [os.ttyname(secondary)]}
+    with open(primary), open(secondary), gpsd_of(paths[receiver], tmp_path / "control") as port:
+        check = answering_check(port)
+    assert check.level == "problem"
+    assert "/etc/default/gpsd" in check.fix
+
+
+@pytest.mark.expensive
+@pytest.mark.needs("gpsd", "gpsfake")
+@pytest.mark.parametrize(("status", "level", "found"), [("A", "ok", "has a fix"), ("V", "note", "has no fix yet")])
+def test_a_receiver_without_a_fix_is_no_problem(tmp_path, status, level, found):
+    port = free_port(socket.SOCK_STREAM)
+    with gpsfake(write_nmea(tmp_path / "walk.nmea", [(48, 11)] * 600, status=status), port, 0.1):
+        until(lambda: answering_check(port).level != "problem", "the receiver is not heard")
+        check = answering_check(port)
+    assert check.level == level
+    assert check.found.endswith(found)

@@ -6,31 +6,62 @@ import os
 import re
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 import pytest
 
+from roamcast.node.host import systemd
 from tests.node.support.host.field_hosts import (
     environment,
 )
 
 
 def unit(folder: Path) -> str:
-    (folder / "node.toml").write_text(f'id = 1\ninterface = "wlan0"\nrecords = "{folder}/1.jsonl"\n')
+    return print_unit(folder, folder / "1.jsonl").stdout
+
+
+def print_unit(folder: Path, records: Path) -> subprocess.CompletedProcess[str]:
+    (folder / "node.toml").write_text(f'id = 1\ninterface = "wlan0"\nrecords = "{records}"\n')
     return subprocess.run(
         [sys.executable, "-P", "-m", "roamcast.cli", "node", "--config", str(folder / "node.toml"), "--unit"],
         env=environment(),
         capture_output=True,
         text=True,
         check=True,
-    ).stdout
+    )
+
+
+@pytest.fixture
+def public():
+    """A folder that every user may enter, unlike pytest's own."""
+    with tempfile.TemporaryDirectory(dir="/tmp") as folder:
+        os.chmod(folder, 0o755)
+        yield Path(folder)
+
+
+def test_a_private_folder_on_the_way_to_the_nodes_files_is_named(public):
+    home = public / "pi"
+    home.mkdir(0o700)
+    assert f"may not enter {home} for {home}/node.toml" in print_unit(home, Path("1.jsonl")).stderr
+    assert f"may not enter {home} for {home}/1.jsonl" in print_unit(public, home / "1.jsonl").stderr
+    home.chmod(0o711)
+    assert str(public) not in print_unit(home, home / "1.jsonl").stderr
+
+
+def test_a_link_does_not_hide_a_private_folder(public):
+    (public / "pi/venv").mkdir(parents=True)
+    (public / "pi").chmod(0o750)
+    (public / "link").symlink_to(public / "pi/venv")
+    assert systemd.closed_folder(public / "link/bin/roamcast") == public / "pi"
+    assert systemd.closed_folder(public / "missing/roamcast") is None
 
 
 def test_the_unit_sets_the_radio_up_and_runs_this_node(tmp_path):
     shown = unit(tmp_path)
     starts = re.findall(r"^ExecStart(?:Pre=\+|=)(\S+) (.*)$", shown, re.MULTILINE)
     assert [rest for _, rest in starts] == [
-        f"radio up --config {tmp_path}/node.toml",
+        f"radio up --config {tmp_path}/node.toml --take",
         f"node --config {tmp_path}/node.toml",
     ]
     assert all(Path(program).is_file() for program, _ in starts)

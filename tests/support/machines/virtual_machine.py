@@ -4,22 +4,25 @@ QEMU's clock counts instructions, so real-time runs are valid without KVM. To lo
 
     PYTHONPATH=src .venv/bin/python -m tests.support.machines.virtual_machine FOLDER
 
-The disk in FOLDER is made on first use, and every boot starts from it afresh.
+The disk in FOLDER is made on first use, and every boot starts from it afresh, with the current checkout.
 """
 
 from __future__ import annotations
 
 import contextlib
+import io
 import re
 import shutil
 import socket
 import subprocess
 import sys
+import tarfile
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from roamcast.emulation.worlds.mininet import installation
+from tests.support.checkout import relative, tracked_files
 from tests.support.machines import debian_root
 from tests.support.machines.debian_root import CHECKOUT
 
@@ -35,6 +38,7 @@ WARM_UP = """
     ./roamcast run chain-5 --out /tmp/warm-up
     while grep -qs 'class_archiv[e]' /proc/[0-9]*/cmdline; do sleep 1; done
 """
+READ_BOOT_ID = "cat /proc/sys/kernel/random/boot_id"
 BOOT_TIMEOUT = 900.0  # seconds of the wall clock
 COMMAND_TIMEOUT = 3600.0  # seconds of the wall clock
 
@@ -44,12 +48,24 @@ def create(folder: Path) -> None:
 
     The root gets this machine's Mininet-WiFi, if any.
     """
-    root = folder / "root"
-    subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", folder / "key"], check=True)
-    debian_root.create(root, 13, PACKAGES)
-    debian_root.run_in(root, "root", "apt-get -q update")
+    root = create_root(folder)
     debian_root.run_in(root, "user", WARM_UP)
     _copy_mininet_wifi(root)
+    write_disk(folder)
+
+
+def create_root(folder: Path, more_packages: Iterable[str] = ()) -> Path:
+    """Make the root in `folder`, and return it. Slow steps can run in it as in a container, before `write_disk`."""
+    root = folder / "root"
+    debian_root.create(root, 13, [*PACKAGES, *more_packages])
+    debian_root.run_in(root, "root", "apt-get -q update")
+    return root
+
+
+def write_disk(folder: Path) -> None:
+    """Write the disk with the root of `folder`, its kernel and an SSH key."""
+    root = folder / "root"
+    subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", folder / "key"], check=True)
     for name, text in {**FILES, "home/user/.ssh/authorized_keys": (folder / "key.pub").read_text()}.items():
         (root / name).parent.mkdir(exist_ok=True)
         (root / name).write_text(text)
@@ -78,7 +94,10 @@ def _copy_mininet_wifi(root: Path) -> None:
 class VirtualMachine:
     """A running machine, made by `boot`."""
 
-    def __init__(self, key: Path, port: int) -> None:
+    def __init__(self, folder: Path, port: int, qemu: subprocess.Popen[bytes]) -> None:
+        self._console = folder / "console"
+        self._qemu = qemu
+        key = folder / "key"
         options = ["StrictHostKeyChecking=no", "UserKnownHostsFile=/dev/null", "LogLevel=error", "BatchMode=yes"]
         self.ssh = ["ssh", "-F", "none", "-i", str(key), "-p", str(port), *(f"-o{option}" for option in options)]
         self.ssh.append("user@127.0.0.1")
@@ -103,6 +122,29 @@ class VirtualMachine:
         assert done.returncode == 0, done.stdout
         return done.stdout
 
+    def wait_for_boot(self, previous: str = "") -> None:
+        """Wait until a login succeeds in a boot whose id is not `previous`."""
+        deadline = time.monotonic() + BOOT_TIMEOUT
+        probe = [self.ssh[0], "-oConnectTimeout=10", "-oServerAliveInterval=10", *self.ssh[1:], READ_BOOT_ID]
+        while subprocess.run(probe, input="", capture_output=True, text=True).stdout in ("", previous):
+            assert self._qemu.poll() is None, "QEMU has ended"
+            assert time.monotonic() < deadline, self._console.read_text(errors="replace")
+            time.sleep(1)
+
+    def reboot(self) -> None:
+        """Shut the machine down, and boot it again with its changes."""
+        previous = self.run(READ_BOOT_ID)
+        self.attempt("sudo systemctl reboot")  # which may end the login first
+        self.wait_for_boot(previous)
+
+    def update_checkout(self) -> None:
+        """Copy this checkout's files over those of an older disk."""
+        archive = io.BytesIO()
+        with tarfile.open(fileobj=archive, mode="w") as tar:
+            for path in tracked_files():
+                tar.add(path, relative(path))
+        subprocess.run([*self.ssh, f"tar -C /{CHECKOUT} -x"], input=archive.getvalue(), check=True)
+
     def fetch(self, path: str, folder: Path) -> Path:
         """Copy a path below the checkout into `folder`, with its owners, and return the copy."""
         archive = subprocess.check_output([*self.ssh, f"tar -C /{CHECKOUT} -c {path}"], stdin=subprocess.DEVNULL)
@@ -123,15 +165,10 @@ def boot(folder: Path) -> Iterator[VirtualMachine]:
         *("-drive", f"file={folder}/disk,format=raw,if=virtio,snapshot=on", "-device", "virtio-rng-pci"),
         *("-nic", f"user,model=virtio-net-pci,ipv6=off,hostfwd=tcp:127.0.0.1:{port}-:22"),
     ]
-    machine = VirtualMachine(folder / "key", port)
     with subprocess.Popen(command, stdin=subprocess.DEVNULL) as qemu:
         try:
-            deadline = time.monotonic() + BOOT_TIMEOUT
-            probe = [machine.ssh[0], "-oConnectTimeout=10", *machine.ssh[1:], "true"]
-            while subprocess.run(probe, stdin=subprocess.DEVNULL, capture_output=True).returncode:
-                assert qemu.poll() is None, "QEMU has ended"
-                assert time.monotonic() < deadline, (folder / "console").read_text(errors="replace")
-                time.sleep(1)
+            machine = VirtualMachine(folder, port, qemu)
+            machine.wait_for_boot()
             yield machine
         finally:
             qemu.kill()
@@ -142,6 +179,7 @@ def main(folder: Path) -> None:
         folder.mkdir(parents=True, exist_ok=True)
         create(folder)
     with boot(folder) as machine:
+        machine.update_checkout()
         print("For a second terminal:", *machine.ssh, flush=True)
         subprocess.run([machine.ssh[0], "-t", *machine.ssh[1:], f"cd /{CHECKOUT}; exec bash -l"])
 

@@ -221,7 +221,7 @@ def test_is_joined():
 @pytest.mark.parametrize(
     ("said", "advice"),
     [
-        ("RTNETLINK answers: Operation not possible due to RF-kill", "rfkill unblock wifi"),
+        ("RTNETLINK answers: Operation not possible due to RF-kill", "nmcli radio wifi on, or without NetworkManager"),
         ("command failed: Device or resource busy (-16)", "pgrep -a wpa_supplicant"),
         ("command failed: Operation not supported (-95)", "a USB one"),
         ("", "no output"),
@@ -284,11 +284,25 @@ def test_joining_times_out(radio_command, tmp_path):
     ]
 
 
+@pytest.mark.skipif(os.geteuid() != 0, reason="setting up a radio needs root")
+@pytest.mark.expensive
+def test_a_radio_is_taken_only_on_request_and_only_for_a_usable_network(radio_command, tmp_path):
+    """tests/system/test_stock_pi.py takes one from the real NetworkManager."""
+    (tmp_path / "nmcli").write_text(f'#!/bin/sh\necho nmcli "$@" >> {tmp_path}/asked\necho wlan0:connected\n')
+    (tmp_path / "nmcli").chmod(0o755)
+    for options, is_taken in (("1", False), ("14 --take", False), ("1 --take --dry-run", False), ("1 --take", True)):
+        done = radio_command("up", "wlan0", "--ibss", "manet", "--channel", *options.split(), path=str(tmp_path))
+        assert ("nmcli device set wlan0 managed no" in done.asked) == is_taken, options
+        assert not [line for line in done.asked if "join" in line], "this NetworkManager never lets go"
+
+
 @pytest.mark.expensive
 def test_missing_arguments_and_tools(radio_command, tmp_path):
     for arguments, expected in (
         (("up",), "which interface?"),
         (("up", "wlan0"), "which network?"),
+        (("up", "wlan0", "--give-back"), "only `radio down` takes"),
+        (("down", "wlan0", "--take"), "only `radio up` takes"),
         (("up", "wlan0", "--ibss", "manet"), "which channel?"),
         (("up", "wlan0", "--ibss", "manet", "--channel", "14", "--dry-run"), "channel 14 is forbidden"),
         (("up", "wlan0", "--mesh", "web", "--channel", "1", "--bssid", "02:00:00:00:00:01"), "no BSSID"),
