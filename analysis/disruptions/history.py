@@ -8,10 +8,11 @@ from typing import TYPE_CHECKING
 import pandas as pd
 
 from roamcast.analysis.disruptions import service
-from roamcast.analysis.disruptions.replay import Episode, find_episodes
+from roamcast.analysis.disruptions.replay import find_episodes
 from roamcast.analysis.network import modes, uptime
 
 if TYPE_CHECKING:
+    from roamcast.analysis.disruptions.episodes import Episode
     from roamcast.analysis.io.run import Run
     from roamcast.analysis.network.intervals import Intervals, Tables
     from roamcast.analysis.network.outsiders import Outsiders

@@ -3,27 +3,64 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from itertools import pairwise
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from roamcast.analysis.disruptions.parts import as_mask
+from roamcast.analysis.disruptions.episodes import Episode, disruption_id
+from roamcast.analysis.disruptions.host_sets import HostSet, as_mask
 
 if TYPE_CHECKING:
-    from roamcast.analysis.disruptions.replay import Episode
     from roamcast.analysis.io.run import Run
 
 IN_FLIGHT = 1.0  # s after its publication in which a cut can still catch an event
 COUNTS = ("lost_pairs", "lost_expected_pairs", "delayed_pairs")
+_NO_EPISODE = -1
 
 
-def disruption_id(index: int) -> str:
-    """Return the name by which tables and users refer to an episode."""
-    return f"disruption-{index}"
+class _Division(NamedTuple):
+    """A time (s) in which no open gap of an episode changed, with one side of each."""
+
+    start: float
+    stop: float
+    sides: list[HostSet]
+
+
+class _Pairs:
+    """The columns of some outcomes, in order of publication. A pair is known by its row here."""
+
+    def __init__(self, outcomes: pa.Table, deadline: float, host_count: int) -> None:
+        self.order = pc.sort_indices(outcomes["published"]).to_numpy()
+        self.published = self._column(outcomes, "published")
+        self.in_time = self._column(outcomes, "in_time")
+        self.subscriber_up = self._column(outcomes, "subscriber_up")
+        self.node_down = self._column(outcomes, "node_down")
+        self.waited_until = np.where(self.in_time, self._column(outcomes, "delivered"), self.published + deadline)
+        self._source = self._column(outcomes, "source")
+        self._node = self._column(outcomes, "node")
+        self._deadline = deadline
+        self._host_count = host_count
+
+    def _column(self, outcomes: pa.Table, name: str) -> np.ndarray:
+        return np.asarray(outcomes[name].to_numpy()[self.order])
+
+    def due_during(self, start: float, stop: float) -> slice:
+        """Return the rows that were published by `stop` (s), and whose deadline had not passed at `start`."""
+        return slice(self.published.searchsorted(start - self._deadline), self.published.searchsorted(stop, "right"))
+
+    def parted_by(self, division: _Division) -> np.ndarray:
+        """Return the rows that still waited for their event, with their two hosts on different sides."""
+        rows = self.due_during(division.start, division.stop)
+        is_parted = np.zeros(rows.stop - rows.start, bool)
+        for side in division.sides:
+            is_inside = as_mask(side, self._host_count)
+            is_parted |= is_inside[self._source[rows]] != is_inside[self._node[rows]]
+        is_waiting = self.waited_until[rows] > division.start
+        return np.asarray(rows.start + np.flatnonzero(is_parted & is_waiting))
 
 
 def assign_pairs(
@@ -34,54 +71,56 @@ def assign_pairs(
     A pair belongs to an episode if its hosts were parted within IN_FLIGHT, or if its subscriber went down before the
     event came. Of several episodes, that which parted them longest counts, and in a tie the oldest.
     """
-    order = pc.sort_indices(outcomes["published"]).to_numpy()
-    published, delivered, source, node, in_time, subscriber_up, node_down = (
-        outcomes[name].to_numpy()[order]
-        for name in ("published", "delivered", "source", "node", "in_time", "subscriber_up", "node_down")
-    )
+    pairs = _Pairs(outcomes, run.deadline, host_count)
     in_flight = IN_FLIGHT * run.scenario.get("node", {}).get("time_scale", 1.0)
-    waited_until = np.where(in_time, delivered, published + run.deadline)
-    is_caught = ~in_time & ~subscriber_up
-    longest = np.full(len(order), -1.0)
-    owner = np.full(len(order), -1)
+    longest_episode, first_parted = _partings(pairs, episodes)
+    is_lost = ~pairs.in_time
+    is_caught = (first_parted - pairs.published <= in_flight) | (is_lost & ~pairs.subscriber_up)
+    assigned = np.where(is_caught, longest_episode, _NO_EPISODE)
+
+    classes = is_lost, is_lost & ~pairs.node_down, pairs.in_time  # as in COUNTS
+    has_episode = assigned != _NO_EPISODE
+    counts = [np.bincount(assigned[is_member & has_episode], minlength=len(episodes)) for is_member in classes]
+
+    by_outcome = np.empty_like(assigned)
+    by_outcome[pairs.order] = assigned
+    ids = pa.array(map(disruption_id, range(len(episodes))), pa.string())
+    column = ids.take(pa.array(by_outcome, mask=by_outcome == _NO_EPISODE))
+    position = outcomes.column_names.index("disruption")
+    return outcomes.set_column(position, "disruption", column), np.column_stack(counts)
+
+
+def _partings(pairs: _Pairs, episodes: Sequence[Episode]) -> tuple[np.ndarray, np.ndarray]:
+    """Return for each pair the episode that parted its hosts longest, and when (s) any episode first did."""
+    longest_episode = np.full(len(pairs.order), _NO_EPISODE)
+    longest_seconds = np.full(len(pairs.order), -1.0)
+    first_parted = np.full(len(pairs.order), np.inf)
     for index, episode in enumerate(episodes):
         ended = max((gap.closed for gap in episode.gaps), default=episode.broke)
-        first = published.searchsorted(episode.broke - run.deadline)
-        seconds = np.full(published.searchsorted(ended, "right") - first, np.nan)
-        for start, stop, sides in _divisions(episode):
-            rows = slice(published.searchsorted(start - run.deadline), published.searchsorted(stop, "right"))
-            is_parted = np.zeros(rows.stop - rows.start, bool)
-            for side in sides:
-                inside = as_mask(side, host_count)
-                is_parted |= inside[source[rows]] != inside[node[rows]]
-            parted = rows.start + np.flatnonzero(is_parted & (waited_until[rows] > start))
-            overlap = np.minimum(waited_until[parted], stop) - np.maximum(published[parted], start)
-            seconds[parted - first] = np.nan_to_num(seconds[parted - first]) + overlap
-            is_caught[parted] |= start - published[parted] <= in_flight
+        rows = pairs.due_during(episode.broke, ended)
+        seconds = np.full(rows.stop - rows.start, np.nan)  # NaN where it never parted the pair
+        for division in _divisions(episode):
+            parted = pairs.parted_by(division)
+            since = np.maximum(pairs.published[parted], division.start)
+            until = np.minimum(pairs.waited_until[parted], division.stop)
+            seconds[parted - rows.start] = np.nan_to_num(seconds[parted - rows.start]) + (until - since)
+            first_parted[parted] = np.minimum(first_parted[parted], division.start)
         seconds = seconds.round(6)
-        longer = np.flatnonzero(seconds > longest[first : first + len(seconds)])
-        longest[first + longer] = seconds[longer]
-        owner[first + longer] = index
-    owner[~is_caught] = -1
-    classes = ~in_time, ~in_time & ~node_down, in_time
-    counts = [np.bincount(owner[rows & (owner >= 0)], minlength=len(episodes)) for rows in classes]
-    owner[order] = owner.copy()
-    ids = pa.array(map(disruption_id, range(len(episodes))), pa.string()).take(pa.array(owner, mask=owner < 0))
-    column = outcomes.column_names.index("disruption")
-    return outcomes.set_column(column, "disruption", ids), np.column_stack(counts)
+        is_longer = seconds > longest_seconds[rows]
+        longest_seconds[rows][is_longer] = seconds[is_longer]
+        longest_episode[rows][is_longer] = index
+    return longest_episode, first_parted
 
 
-def _divisions(episode: Episode) -> list[tuple[float, float, list[int]]]:
-    """Return the start, the end (s) and the open gaps' sides of each time in which none of these changed."""
-    changes: defaultdict[float, dict[int, int]] = defaultdict(dict)
+def _divisions(episode: Episode) -> Iterator[_Division]:
+    changes: defaultdict[float, dict[int, HostSet]] = defaultdict(dict)  # the new sides, by time and number of the gap
     for number, gap in enumerate(episode.gaps):
-        for t, side in (*gap.sides, (gap.closed, 0)):
+        for t, side in gap.sides:
             changes[t][number] = side
+        changes[gap.closed][number] = 0
     if len(changes) == 1:  # A host restarted at once.
-        return [(episode.broke, episode.broke, [gap.side for gap in episode.gaps])]
-    sides: dict[int, int] = {}
-    divisions = []
+        yield _Division(episode.broke, episode.broke, [gap.side for gap in episode.gaps])
+    sides: dict[int, HostSet] = {}
     for start, stop in pairwise(sorted(changes)):
         sides |= changes[start]
-        divisions.append((start, stop, list(filter(None, sides.values()))))
-    return divisions
+        yield _Division(start, stop, [side for side in sides.values() if side])

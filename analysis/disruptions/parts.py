@@ -1,71 +1,76 @@
-"""The connected parts of a graph whose edges come and go. A set of hosts is an integer with one bit per host."""
+"""The connected parts of a graph whose edges come and go."""
 
 from __future__ import annotations
 
 from collections import Counter, defaultdict, deque
-from collections.abc import Iterator
+from dataclasses import dataclass
 
-import numpy as np
-
-
-def members(hosts: int) -> Iterator[int]:
-    """Yield the ids in a set of hosts, in ascending order."""
-    while hosts:
-        lowest = hosts & -hosts
-        yield lowest.bit_length() - 1
-        hosts ^= lowest
+from roamcast.analysis.disruptions.host_sets import HostSet, members, only
 
 
-def as_mask(hosts: int, count: int) -> np.ndarray:
-    """Return a set of hosts as booleans of shape (count,)."""
-    packed = np.frombuffer(hosts.to_bytes(count // 8 + 1, "little"), np.uint8)
-    return np.unpackbits(packed, count=count, bitorder="little").view(bool)
+@dataclass
+class _Part:
+    """Shared by all its hosts, so that a change need not visit those that stay."""
+
+    hosts: HostSet
 
 
 class Parts:
     """An undirected multigraph. A change costs time in proportion to the smaller part that it joins or cuts off."""
 
     def __init__(self) -> None:
-        self._edges: Counter[int] = Counter()  # by the set of both ends
-        self._neighbors: defaultdict[int, int] = defaultdict(int)
-        self._cells: dict[int, list[int]] = {}  # The hosts of a part share one list, whose only item is that part.
+        self._edges: Counter[HostSet] = Counter()  # by both ends
+        self._neighbors: defaultdict[int, HostSet] = defaultdict(int)
+        self._parts: dict[int, _Part] = {}
 
-    def of(self, host: int) -> int:
+    def of(self, host: int) -> HostSet:
         """Return the part that holds the host."""
-        return self._cell(host)[0]
+        return self._part(host).hosts
+
+    def are_connected(self, i: int, j: int) -> bool:
+        return self._part(i) is self._part(j)
 
     def add(self, i: int, j: int) -> None:
-        self._edges[1 << i | 1 << j] += 1
-        self._neighbors[i] |= 1 << j
-        self._neighbors[j] |= 1 << i
-        smaller, larger = sorted((self._cell(i), self._cell(j)), key=lambda cell: cell[0].bit_count())
-        if smaller is not larger:
-            larger[0] |= smaller[0]
-            self._cells.update(dict.fromkeys(members(smaller[0]), larger))
+        self._edges[only(i) | only(j)] += 1
+        self._neighbors[i] |= only(j)
+        self._neighbors[j] |= only(i)
+        if self.are_connected(i, j):
+            return
+        smaller, larger = sorted((self._part(i), self._part(j)), key=lambda part: part.hosts.bit_count())
+        larger.hosts |= smaller.hosts
+        self._move(smaller.hosts, larger)
 
     def remove(self, i: int, j: int) -> None:
-        self._edges[1 << i | 1 << j] -= 1
-        if self._edges[1 << i | 1 << j]:
+        edge = only(i) | only(j)
+        self._edges[edge] -= 1
+        if self._edges[edge]:
             return
-        self._neighbors[i] ^= 1 << j
-        self._neighbors[j] ^= 1 << i
+        self._neighbors[i] ^= only(j)
+        self._neighbors[j] ^= only(i)
         if separated := self._separated(i, j):
-            self._cell(i)[0] ^= separated
-            self._cells.update(dict.fromkeys(members(separated), [separated]))
+            self._part(i).hosts ^= separated
+            self._move(separated, _Part(separated))
 
-    def _cell(self, host: int) -> list[int]:
-        return self._cells.get(host) or self._cells.setdefault(host, [1 << host])
+    def _part(self, host: int) -> _Part:
+        if host not in self._parts:
+            self._parts[host] = _Part(only(host))
+        return self._parts[host]
 
-    def _separated(self, i: int, j: int) -> int:
+    def _move(self, hosts: HostSet, part: _Part) -> None:
+        for host in members(hosts):
+            self._parts[host] = part
+
+    def _separated(self, i: int, j: int) -> HostSet:
         """Search from both hosts in turn. Return the part of the first search that ends, or 0 if they meet."""
-        searches = deque([(1 << i, 1 << i), (1 << j, 1 << j)])  # each with the hosts reached, and its frontier
+        searches = deque([(only(i), only(i)), (only(j), only(j))])
         while True:
             reached, frontier = searches.popleft()
+            reached_by_other, _ = searches[0]
             found = 0
             for host in members(frontier):
                 found |= self._neighbors[host] & ~reached
             if not found:
                 return reached
-            if found & searches[0][0]:
+            if found & reached_by_other:
                 return 0
             searches.append((reached | found, found))

@@ -1,7 +1,6 @@
-"""Replays the service links, and finds the episodes in which the network was cut.
+"""Replays the service links, and finds the episodes in which the network was cut. All times are in s.
 
-A *gap* stands in for a lost link, so that the parts of the network and the open gaps always form one tree. Each gap
-thus divides all hosts into two sides. An episode lasts until its last gap has closed. The rules are:
+Episodes overlap, so three rules decide which of their gaps (episodes.py) a new link closes:
 
 - At a cut, the smaller part gets a new gap, and the larger one inherits the older gaps.
 - A join closes one gap: that of the smaller part, towards the other.
@@ -10,13 +9,13 @@ thus divides all hosts into two sides. An episode lasts until its last gap has c
 
 from __future__ import annotations
 
-import math
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Collection, Iterable, Mapping
+from typing import TYPE_CHECKING, Any, NamedTuple
 
-from roamcast.analysis.disruptions.parts import Parts, members
+from roamcast.analysis.disruptions.episodes import Episode, Gap
+from roamcast.analysis.disruptions.host_sets import HostSet, holds, members, only, set_of
+from roamcast.analysis.disruptions.parts import Parts
 from roamcast.analysis.network.intervals import iter_rows
 
 if TYPE_CHECKING:
@@ -28,35 +27,12 @@ if TYPE_CHECKING:
 _RADIO, _FALL, _START, _OPEN, _CLOSE = range(5)
 
 
-@dataclass(eq=False)
-class Gap:
-    """A missing link. Times are in s, and sets of hosts are as in parts.py."""
-
-    episode: int  # its index
-    lost: ServiceLink | None  # None for a host that went down, or has yet to join
-    own: int | None  # the client without a broker, or the host that has had no link to a broker since its start
-    sides: list[tuple[float, int]]  # the hosts on one side, from each time on
-    paths: list[float] = field(default_factory=list)  # when radio contact between the sides began and ended, in turn
-    closed: float = math.inf
-    link: ServiceLink | None = None  # that closed it; None if the cut-off host went down instead
-    joined: tuple[int, int] = (0, 0)  # the parts that this link joined, beginning with the gap's own
-
-    @property
-    def side(self) -> int:
-        return self.sides[-1][1]
-
-
-@dataclass
-class Episode:
-    """A disruption, with the columns of its row that the break determines."""
-
-    kind: str
-    cause: str
-    broke: float  # s
-    host: int | None = None
-    peer: int | None = None
-    links: list[str] = field(default_factory=list)
-    gaps: list[Gap] = field(default_factory=list)
+class _Change(NamedTuple):
+    t: float
+    step: int
+    tie_breaker: Any
+    apply: Callable[[float, Any], None]  # takes `t` and the `subject`
+    subject: Any
 
 
 def find_episodes(
@@ -68,145 +44,184 @@ def find_episodes(
     startup_until: float,
     end: float,
 ) -> list[Episode]:
-    """Return the episodes until `end` (s), in order of time. `departures` is from `uptime.departures`.
+    """Return the episodes until `end`, in order of time. `departures` is from `uptime.departures`.
 
-    The first episode is the start-up of the hosts that had started by `startup_until` (s).
+    The first episode is the start-up of the hosts that had started by `startup_until`.
     """
     starts = uptime.groupby("node")["up"].min().to_dict()
-    replay = _Replay(starts, clients, [host for host, t in starts.items() if t <= startup_until])
-    changes: list[tuple[float, int, Any]] = [(t, _START, host) for host, t in starts.items() if t > startup_until]
-    changes += [(t, _FALL, (host, cause)) for (host, t), cause in departures.items()]
+    early_hosts = [host for host, t in starts.items() if t <= startup_until]
+    replay = _Replay(starts, clients, early_hosts)
+
+    changes = [_Change(t, _START, host, replay.start, host) for host, t in starts.items() if t > startup_until]
+    for (host, t), cause in departures.items():
+        changes.append(_Change(t, _FALL, host, replay.fall, (host, cause)))
     for i, j, up, down in iter_rows(contacts, "i", "j", "up", "down"):
-        changes += [(up, _RADIO, (i, j)), (down, _RADIO, (i, j))]
+        changes.append(_Change(up, _RADIO, (i, j), replay.toggle_contact, (i, j)))
+        changes.append(_Change(down, _RADIO, (i, j), replay.toggle_contact, (i, j)))
     for link in links:
-        changes += [(link.up, _OPEN, link), (link.down, _CLOSE, link)]
-    handlers: Any = replay.toggle_contact, replay.fall, replay.start, replay.open, replay.close
-    for t, step, subject in sorted(changes, key=lambda change: (*change[:2], change[1] == _START or change[2][:3])):
-        if t < end:
-            handlers[step](t, subject)
+        name = link.kind, link.i, link.j
+        changes.append(_Change(link.up, _OPEN, name, replay.open, link))
+        changes.append(_Change(link.down, _CLOSE, name, replay.close, link))
+    changes.sort(key=lambda change: (change.t, change.step, change.tie_breaker))
+
+    for change in changes:
+        if change.t < end:
+            change.apply(change.t, change.subject)
     return replay.episodes
 
 
 class _Replay:
-    """Takes the changes in order of time (s)."""
+    """The network's parts and open gaps. It takes the changes in order of time."""
 
-    def __init__(self, hosts: Iterable[int], clients: Collection[int], starting: Iterable[int]) -> None:
-        self.episodes = [Episode("startup", "start", 0.0)]
-        self._hosts = set(hosts)
-        self._everyone = sum(1 << host for host in self._hosts)
+    def __init__(self, hosts: Collection[int], clients: Collection[int], starting: Iterable[int]) -> None:
+        self.episodes: list[Episode] = []
+        self._everyone = set_of(hosts)
         self._clients = clients
-        self._brokers = sum(1 << host for host in self._hosts if host not in clients)
+        self._brokers = set_of(host for host in hosts if host not in clients)
         self._parts = Parts()
-        self._links: defaultdict[int, dict[ServiceLink, None]] = defaultdict(dict)  # ordered sets, by each end
-        self._contacts: defaultdict[int, int] = defaultdict(int)
-        self._gaps: list[Gap] = []
+        self._links: defaultdict[int, dict[ServiceLink, int]] = defaultdict(dict)  # by one end, each with the other
+        self._contacts: defaultdict[int, HostSet] = defaultdict(int)
+        self._open_gaps: list[Gap] = []
         self._all_apart = True  # Every host has its own gap, so the next join closes two.
+        startup = self._begin(Episode("startup", "start", 0.0))
         for host in starting:
-            self._add_gap(0, 1 << host, None, host)
+            self._add_gap(startup, only(host), owner=host)
 
     def toggle_contact(self, t: float, ends: tuple[int, int]) -> None:
+        """A radio contact begins or ends."""
         i, j = ends
-        self._contacts[i] ^= 1 << j
-        self._contacts[j] ^= 1 << i
+        self._contacts[i] ^= only(j)
+        self._contacts[j] ^= only(i)
         for gap in self._gaps_between(i, j):
             self._note_path(t, gap)
 
     def start(self, t: float, host: int) -> None:
-        self._add_gap(self._begin(Episode("startup", "start", t, host)), 1 << host, None, host)
+        """A host starts for the first time, after the common start-up."""
+        episode = self._begin(Episode("startup", "start", t, host))
+        self._add_gap(episode, only(host), owner=host)
 
     def open(self, t: float, link: ServiceLink) -> None:
-        if self._parts.of(link.i) != self._parts.of(link.j):
+        if not self._parts.are_connected(link.i, link.j):
             self._join(t, link)
         self._parts.add(link.i, link.j)
-        self._links[link.i][link] = self._links[link.j][link] = None
+        self._links[link.i][link] = link.j
+        self._links[link.j][link] = link.i
 
     def close(self, t: float, link: ServiceLink) -> None:
         if link not in self._links[link.i]:  # An end went down.
             return
         self._remove(link)
-        if self._parts.of(link.i) != self._parts.of(link.j):
-            host, peer = sorted((link.i, link.j), key=self._size)
-            cause = "radio" if link.lost_contact else "closed"
-            episode = self._begin(Episode(link.kind, cause, t, host, peer, [link.id] if link.id else []))
-            self._add_gap(episode, self._parts.of(host), link, host if link.kind == "client" else None)
+        if self._parts.are_connected(link.i, link.j):
+            return
+        host, peer = sorted((link.i, link.j), key=self._part_size)
+        cause = "radio" if link.lost_contact else "closed"
+        episode = self._begin(Episode(link.kind, cause, t, host, peer, [link.id] if link.id else []))
+        self._add_gap(episode, self._parts.of(host), link, owner=host if link.kind == "client" else None)
 
     def fall(self, t: float, departure: tuple[int, str]) -> None:
+        """A host goes down."""
         host, cause = departure
-        links = {link: link.i + link.j - host for link in self._links[host]}  # each with its other end
-        episode = self._begin(Episode("host", cause, t, host, links=[link.id for link in links if link.id]))
-        for link in links:
+        peers = dict(self._links[host])
+        for link in peers:
             self._remove(link)
-        parts = {self._parts.of(other): link for link, other in links.items() if other not in self._clients}
+        episode = self._begin(Episode("host", cause, t, host, links=[link.id for link in peers if link.id]))
+
+        parts = {self._parts.of(peer): link for link, peer in peers.items() if peer not in self._clients}
         if parts:
-            del parts[max(parts, key=lambda part: (part.bit_count(), part))]
-        else:  # No broker is left to wait behind the gap that had cut this host off.
-            own = [gap for gap in self._gaps if gap.own in (None, host)]
-            if own:
-                self._end_gap(t, self._nearest(host, own))
-            self._all_apart |= not own
+            largest = max(parts, key=lambda part: (part.bit_count(), part))
+            del parts[largest]
+        else:
+            self._stop_waiting(t, host)
         for part, link in parts.items():
-            self._add_gap(episode, part, link, None)
-        self._add_gap(episode, 1 << host, None, host)
-        for link, other in sorted(links.items()):
-            if other in self._clients:
-                self._add_gap(self._begin(Episode("client", "broker_down", t, other, host)), 1 << other, link, other)
+            self._add_gap(episode, part, link)
+        self._add_gap(episode, only(host), owner=host)
+
+        for link, peer in sorted(peers.items()):
+            if peer in self._clients:
+                absence = self._begin(Episode("client", "broker_down", t, peer, host))
+                self._add_gap(absence, only(peer), link, owner=peer)
+
+    def _stop_waiting(self, t: float, host: int) -> None:
+        """End the gap that had cut this fallen host off, because no broker is left to wait behind it."""
+        candidates = [gap for gap in self._open_gaps if gap.owner in (None, host)]
+        if candidates:
+            self._end_gap(t, self._nearest(host, candidates))
+        else:
+            self._all_apart = True
 
     def _join(self, t: float, link: ServiceLink) -> None:
-        between = self._gaps_between(link.i, link.j)
-        nearest = {end: self._nearest(end, between) for end in (link.i, link.j)}
-        ends = sorted(nearest, key=lambda end: (self._size(end), nearest[end].own != end, -nearest[end].episode))
-        moved = self._side_of(ends[0], nearest[ends[0]])
-        for near, far in (ends, ends[::-1])[: 1 + self._all_apart]:
-            gap = nearest[near]
-            gap.link = link
-            gap.joined = self._parts.of(near), self._parts.of(far)
-            self._end_gap(t, gap)
-        self._all_apart = False
-        for gap in between:
-            if gap.closed > t:  # The hosts that joined have changed sides.
-                gap.sides.append((t, gap.side ^ moved))
-                gap.own = None if gap.own in ends and link.kind != "client" else gap.own
-                self._note_path(t, gap)
+        """Close the gap of the smaller part. Its hosts thereby cross the other gaps between the link's ends."""
+        crossed = self._gaps_between(link.i, link.j)
+        nearest = {end: self._nearest(end, crossed) for end in (link.i, link.j)}
+
+        def precedence(end: int) -> tuple[int, bool, int]:
+            """In a tie of sizes, a host's own gap closes first, and then the more recent one."""
+            return self._part_size(end), nearest[end].owner != end, -nearest[end].episode
+
+        smaller, larger = sorted(nearest, key=precedence)
+        moved = self._side_of(smaller, nearest[smaller])
+        self._bridge(t, nearest[smaller], link, smaller, larger)
+        if self._all_apart:
+            self._bridge(t, nearest[larger], link, larger, smaller)
+            self._all_apart = False
+
+        for gap in crossed:
+            if gap.new_link is not None:
+                continue
+            gap.sides.append((t, gap.side ^ moved))
+            if link.kind != "client" and gap.owner in (link.i, link.j):
+                gap.owner = None
+            self._note_path(t, gap)
+
+    def _bridge(self, t: float, gap: Gap, link: ServiceLink, near: int, far: int) -> None:
+        gap.new_link = link
+        gap.joined_parts = self._parts.of(near), self._parts.of(far)
+        self._end_gap(t, gap)
 
     def _begin(self, episode: Episode) -> int:
+        """Return the new episode's index."""
         self.episodes.append(episode)
         return len(self.episodes) - 1
 
-    def _add_gap(self, episode: int, side: int, lost: ServiceLink | None, own: int | None) -> None:
+    def _add_gap(self, episode: int, side: HostSet, lost: ServiceLink | None = None, owner: int | None = None) -> None:
         t = self.episodes[episode].broke
-        gap = Gap(episode, lost, own, [(t, side)])
+        gap = Gap(episode, lost, owner, [(t, side)])
         self.episodes[episode].gaps.append(gap)
-        self._gaps.append(gap)
+        self._open_gaps.append(gap)
         self._note_path(t, gap)
 
     def _end_gap(self, t: float, gap: Gap) -> None:
         gap.closed = t
-        self._gaps.remove(gap)
+        self._open_gaps.remove(gap)
 
     def _remove(self, link: ServiceLink) -> None:
         self._parts.remove(link.i, link.j)
-        del self._links[link.i][link], self._links[link.j][link]
+        del self._links[link.i][link]
+        del self._links[link.j][link]
 
     def _note_path(self, t: float, gap: Gap) -> None:
-        """Note whether a radio contact crosses the gap. A client's contacts count only for its own."""
-        near, far = sorted((gap.side & self._brokers, self._brokers & ~gap.side), key=int.bit_count)
-        if gap.own is not None and gap.own in self._clients:
-            near, far = 1 << gap.own, self._brokers
+        """Note whether a radio contact crosses the gap. A client relays nothing, so its contacts count for its own."""
+        if gap.owner is not None and gap.owner in self._clients:
+            near, far = only(gap.owner), self._brokers
+        else:
+            near, far = sorted((self._brokers & gap.side, self._brokers & ~gap.side), key=int.bit_count)
         has_path = any(self._contacts[host] & far for host in members(near))
-        if has_path != len(gap.paths) % 2:
-            gap.paths.append(t)
+        if has_path != gap.has_path:
+            gap.path_changes.append(t)
 
     def _gaps_between(self, i: int, j: int) -> list[Gap]:
-        ends = 1 << i | 1 << j
-        return [gap for gap in self._gaps if 0 != gap.side & ends != ends]
+        """Return the open gaps that have one of these hosts on each side."""
+        ends = only(i) | only(j)
+        return [gap for gap in self._open_gaps if (gap.side & ends).bit_count() == 1]
 
     def _nearest(self, host: int, gaps: Iterable[Gap]) -> Gap:
-        return min(gaps, key=lambda gap: (self._side_of(host, gap).bit_count(), gap.own != host))
+        """Return the gap with the fewest hosts on this host's side, and in a tie its own."""
+        return min(gaps, key=lambda gap: (self._side_of(host, gap).bit_count(), gap.owner != host))
 
-    def _side_of(self, host: int, gap: Gap) -> int:
-        return gap.side if gap.side >> host & 1 else self._everyone ^ gap.side
+    def _side_of(self, host: int, gap: Gap) -> HostSet:
+        return gap.side if holds(gap.side, host) else self._everyone ^ gap.side
 
-    def _size(self, host: int) -> int:
+    def _part_size(self, host: int) -> int:
         """Return the size of the host's part. A client alone is smaller than any broker."""
         part = self._parts.of(host)
         return part.bit_count() if part & self._brokers else 0

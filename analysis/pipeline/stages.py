@@ -26,10 +26,10 @@ from roamcast.analysis.delivery.event import EVENT_FIELDS, event_columns
 from roamcast.analysis.delivery.outcomes import EventTotals, evaluate_events
 from roamcast.analysis.delivery.state import NetworkState, build_state
 from roamcast.analysis.disruptions import routes
+from roamcast.analysis.disruptions.episodes import Episode
 from roamcast.analysis.disruptions.history import run_episodes
 from roamcast.analysis.disruptions.pairs import assign_pairs
-from roamcast.analysis.disruptions.replay import Episode
-from roamcast.analysis.disruptions.table import build_table, watch_routes
+from roamcast.analysis.disruptions.table import build_table
 from roamcast.analysis.io.filesystem import AnyPath, local_copy
 from roamcast.analysis.io.ingest import RecordSummary
 from roamcast.analysis.io.run import Run, with_end
@@ -210,7 +210,7 @@ def _disruptions(
     """Write `disruptions`, `repairs` and `handoffs`. Return the first, `roaming.moves`, and what the report reuses."""
     run, ingest, spans = network.run, network.ingest, network.intervals
     records = ingest.tables
-    watches = watch_routes(network.disruptions, records, modes.BroadcastTimes(suspended))
+    watches = routes.watch_routes(network.disruptions, records, modes.BroadcastTimes(suspended))
     lacks_records = ingest.malformed or ingest.counts.keys() & {"records_lost", "records_thinned"}
     if not lacks_records and not network.outsiders.brokers:
         routes.answer(watches.values(), records["routes_changed"], spans.tree_links, spans.uptime)
@@ -223,7 +223,7 @@ def _disruptions(
     tables.write("disruptions", disruptions.reindex(columns=arrow_schema("disruptions").names))  # for History
     history = History(run, tables, run.window)
     activities = find_activities(history, history.replacements)
-    by_link = {gap.link.id: watch for gap, watch in watches.items() if gap.link and gap.link.id}
+    by_link = {gap.new_link.id: watch for gap, watch in watches.items() if gap.new_link and gap.new_link.id}
     return write_tables(history, activities, disruptions, by_link, moves), moves, activities
 
 
