@@ -31,6 +31,7 @@ from roamcast.analysis.report.line_styles import BLACK, LineStyle, distinguish
 from roamcast.analysis.report.text import format_seconds
 
 WIDTH = 5.4  # inches
+_LABEL_HEIGHT, _NOTE_HEIGHT = 0.19, 0.2  # inches, of the label of the x axis and of a note below it
 MAX_MESSAGE_TYPES = 12
 # templates/report.css says what each color means.
 _COLORS = ("ink", "faint", "rule", "main", "bound", "warm", "bad", "good")
@@ -359,7 +360,7 @@ def _axes(xlabel: str, ylabel: str = "", rows: Sequence[str] = (), height: float
         figure = Figure(figsize=(WIDTH, height), frameon=False)
         figure.subplots_adjust(left / WIDTH, 0.48 / height, 1 - 0.25 / WIDTH, 1 - 0.15 / height)
         axes = figure.add_subplot(xlabel=xlabel, ylabel=ylabel, facecolor="none")
-        axes.xaxis.set_label_coords(0.5 + left / WIDTH / 2, 0.19 / height, figure.transFigure)
+        axes.xaxis.set_label_coords(0.5 + left / WIDTH / 2, _LABEL_HEIGHT / height, figure.transFigure)
         axes.yaxis.set_label_coords(0.18 / WIDTH, 0.55, figure.transFigure)
         axes.locator_params(nbins=6, steps=[1, 2, 5, 10])
         if rows:
@@ -420,7 +421,17 @@ def _legend(axes: Axes) -> None:
 
 
 def _note_clipping(axes: Axes, subject: str) -> None:
-    axes.text(0.99, 0.04, f"{subject} is off the scale.", transform=axes.transAxes, ha="right", fontsize=9, color=FAINT)
+    """Add a line below the label of the x axis, where it hides no curve."""
+    figure = axes.get_figure(root=True)
+    assert figure is not None
+    note = f"{subject} is off the scale."
+    height = figure.get_figheight() + _NOTE_HEIGHT
+    bottom = (figure.subplotpars.bottom * figure.get_figheight() + _NOTE_HEIGHT) / height
+    figure.set_figheight(height)
+    figure.subplots_adjust(bottom=bottom)
+    center = axes.xaxis.label.get_position()[0]
+    axes.xaxis.set_label_coords(center, (_LABEL_HEIGHT + _NOTE_HEIGHT) / height, figure.transFigure)
+    figure.text(center, 0.05 / height, note, ha="center", fontsize=9, color=FAINT)
 
 
 def _steps(values: pd.Series, width: float) -> tuple[np.ndarray, np.ndarray]:

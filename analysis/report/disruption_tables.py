@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from statistics import median
 from typing import NamedTuple
@@ -18,9 +19,9 @@ _KINDS = {
     "host": "host down",
 }
 _PURPOSES = {
-    "control": "These test the old link, and find and open the new one.",
+    "control": "These test the old link, and find and open the new one. They also move a client's buffer.",
     "reconciliation": "These update the routing tables.",
-    "backfill": "These offer, request and carry the missed events.",
+    "backfill": "These offer, request and carry the missed events, also between a client and its broker.",
 }
 
 
@@ -49,7 +50,8 @@ def _by_kind(disruptions: Sequence[Row]) -> list[Row]:
         seconds = [row["seconds"] for row in rows]
         pairs = {column: sum(row[column] for row in rows) for column in ("lost_pairs", "delayed_pairs")}
         times = {"median": median(seconds), "longest": max(seconds)}
-        totals.append({"kind": kind, "label": _KINDS[kind], "total": len(rows), **times, **pairs})
+        counts = {"total": len(rows), "outcomes": Counter(row["outcome"] for row in rows)}
+        totals.append({"kind": kind, "label": _KINDS[kind], **counts, **times, **pairs})
     return totals
 
 

@@ -20,7 +20,7 @@ from roamcast.analysis.network import roaming
 from roamcast.analysis.network.forest import Forest
 from roamcast.analysis.network.transmission import FAILURES, RECEPTIONS, Transmission
 from roamcast.analysis.report.trace_text import Names, with_names
-from roamcast.analysis.tracing.sample import even_order, sample_losses, slowest_deliveries
+from roamcast.analysis.tracing.sample import even_order, lost_pairs, sample_losses, slowest_deliveries
 from roamcast.analysis.tracing.trace import Trace, read_records, read_traces
 from roamcast.util.garbage_collection import paused_gc
 
@@ -35,11 +35,10 @@ MAX_HOPS = 60_000  # hops and deliveries of all events together
 MAX_COMPLETE_BYTES = 40_000  # The complete traces take about this much of the page at most.
 TRANSMISSION_BYTES, RECEPTION_BYTES = 20, 4  # Each takes about this much of the page.
 TICK = 1e-4  # s
-# The delivery ratio leaves out the pairs of hosts that were down. The report shows their losses under this reason.
+# The delivery ratio leaves out the pairs of hosts that were down. The report shows their losses too.
 SUBSCRIBER_DOWN = "subscriber_down"
-_DOWN_MEANING = (
-    "the subscriber's host was down, or had only just started; only the ratio over all subscribers counts it"
-)
+_DOWN_MEANING = "the subscriber's host was down; only the ratio over all subscribers counts it"
+_DOWN_DETAIL = "the section on churn names the hosts"
 _CODES = {outcome: code for code, outcome in enumerate(RECEPTIONS)}
 
 
@@ -90,13 +89,18 @@ def trace_events(result: RunResult) -> tuple[dict[str, Any], list[str]]:
 
 
 def loss_reasons(result: RunResult) -> pd.DataFrame:
-    """Return the lost pairs (`expected`) by `reason` and `detail`, over all subscribers."""
+    """Return the lost pairs (`expected`) by `reason` and `detail`, over all subscribers. Raises OSError."""
     reasons = result.breakdown.reasons[["reason", "detail", "expected"]]
-    down = aggregate.class_totals(result.breakdown.classes, "node_down")
-    if not (lost := down["expected"] - down["undecided"] - down["delivered"]):
+    if not aggregate.class_totals(result.breakdown.classes, "node_down")["expected"]:
         return reasons
-    row = {"reason": SUBSCRIBER_DOWN, "detail": "the section on churn names the hosts", "expected": lost}
-    return pd.DataFrame([*reasons.to_dict("records"), row])
+    counts = Counter({(reason, detail): count for reason, detail, count in reasons.itertuples(index=False)})
+    for batch in lost_pairs(result.tables, ["reason", "detail", "node_down"]):
+        left_out = batch.filter(batch["node_down"]).group_by(["reason", "detail"]).aggregate([([], "count_all")])
+        for row in left_out.to_pylist():
+            # A host that has just started is up, and so its losses have causes of their own.
+            key = (row["reason"], row["detail"]) if row["reason"] else (SUBSCRIBER_DOWN, _DOWN_DETAIL)
+            counts[key] += row["count_all"]
+    return pd.DataFrame([(*key, count) for key, count in counts.items()], columns=reasons.columns)
 
 
 def _by_priority(lost: list[dict[str, Any]], slow: list[dict[str, Any]]) -> list[str]:
@@ -186,7 +190,7 @@ def _encode(sent: Transmission, receivers: Iterable[tuple[str, list[int]]], publ
 def _describe_pair(pair: dict[str, Any], forest: Forest | None, names: Names) -> dict[str, Any]:
     path = None if forest is None else forest.path(pair["source"], pair["node"], pair["published"])
     return {key: pair[key] for key in ("event", "node", "client", "near", "far", "disruption")} | {
-        "reason": SUBSCRIBER_DOWN if pair["node_down"] else pair["reason"],
+        "reason": pair["reason"] or (None if pair["in_time"] else SUBSCRIBER_DOWN),
         "detail": pair["detail"] and with_names(pair["detail"], names),
         "t": _ticks(pair["published"]),
         "path": None if path is None else [pair["source"], *(int(hop.far) for hop in path)],

@@ -57,6 +57,8 @@ def render(result: RunResult) -> str:
     churn = find_churn(result)
     reasons = loss_reasons(result)
     drawn = _draw_charts(result, churn, channel, channel_width)
+    if len(reasons):
+        drawn["losses"] = charts.losses(reasons)
     if (links := link_loss(run, result.uptime)) is not None and len(links.by_distance):
         drawn["distance"] = charts.loss_by_distance(links.by_distance)
     return render_page(
@@ -77,6 +79,7 @@ def render(result: RunResult) -> str:
         losses=_loss_rows(reasons),
         lost_all=reasons["expected"].sum(),
         lost_while_down=reasons.loc[reasons["reason"] == SUBSCRIBER_DOWN, "expected"].sum(),
+        lost_while_up=breakdown.reasons["expected"].sum(),
         churn=churn,
         gaps=_gap_rows(result.ingest.tables["gap"]),
         gap_counts=result.ingest.tables["gap"].groupby("reason").size().to_dict(),
@@ -131,8 +134,6 @@ def _draw_charts(
         drawn["latency"] = charts.latency(np.asarray(latencies.iloc[0], dtype=float))
     if len(breakdown.hops) and not run.middleware:
         drawn["hops"] = charts.hops(breakdown.hops)
-    if len(reasons := loss_reasons(result)):
-        drawn["losses"] = charts.losses(reasons)
     if result.sent["bytes"].sum() > 0:
         drawn["overhead"] = charts.overhead(result.sent)
     if "load_mean" in channel:

@@ -14,6 +14,7 @@ from roamcast.analysis.sequences.replacements import Replacement, Row
 
 NO_CAPTURES = "The run has no complete captures, so the diagram shows the hosts' records without their messages."
 MAX_NAMED = 3  # A list names this many hosts, and counts more.
+MAX_CUT_OFF = 6  # the same for the hosts that a disruption cut off
 MIN_COLUMN = 4  # This many characters hold a lifeline and the arrow that leads to the next.
 _PURPOSES = ("control", "reconciliation", "backfill")
 # The columns of `disruptions` that follow the break, with their names as facts.
@@ -30,6 +31,8 @@ _LATER_TIMES = {
 def title(disruption: Row, names: Names) -> str:
     """Return a phrase such as "client fay lost its broker stand-5, until a handoff to stand-11"."""
     text = f"{describe(disruption, names)}, until {OUTCOMES[disruption['outcome']]}"
+    if disruption["outcome"] == "formed" and disruption["host"] is None and disruption["new_host"] is not None:
+        return f"{text}, host {_name(disruption['new_host'], names)} last"
     if disruption["outcome"] not in ("handoff", "repair", "merge", "exchange"):
         return text
     ends = [_name(disruption[end], names) for end in ("new_host", "new_peer")]
@@ -53,8 +56,13 @@ def replacement_title(replacement: Replacement, names: Names) -> str:
 
 
 def cut_off(disruption: Row, names: Names) -> str:
-    """Return the names of the hosts that were cut off, or their number."""
-    return _list_hosts(disruption["cut_off"], names)
+    """Return the names of the hosts that were cut off, or their number. Those behind a fallen host come apart."""
+    host, bypassed = disruption["host"], disruption["bypassed"]
+    behind = [other for other in disruption["cut_off"] if other != host]
+    if bypassed is None or not behind:
+        return _list_hosts(disruption["cut_off"], names, MAX_CUT_OFF)
+    duration = format_seconds(bypassed - disruption["broke"])
+    return f"{_name(host, names)}, and for {duration} also {_list_hosts(behind, names, MAX_CUT_OFF)}"
 
 
 def traffic(disruption: Row, unit: str) -> int | None:
@@ -119,11 +127,12 @@ def format_disruptions(rows: Sequence[Row], names: Names) -> Iterator[str]:
 
 
 def format_replacements(replacements: Sequence[Replacement], names: Names) -> Iterator[str]:
-    """Yield a line for each repair or handoff, which names its disruption."""
-    width = max(len(one.id) for one in replacements)
-    for one in replacements:
+    """Yield a line for each repair or handoff, which names its disruption. Those outside the window have no id."""
+    ids = [one.id if one.number else "–" for one in replacements]
+    width = max(map(len, ids))
+    for name, one in zip(ids, replacements, strict=True):
         part = f", in {one.disruption}" if one.disruption else ""
-        yield f"  {one.id:<{width}}  {one.start:7.2f} s  {replacement_title(one, names)}{part}"
+        yield f"  {name:<{width}}  {one.start:7.2f} s  {replacement_title(one, names)}{part}"
 
 
 def format_diagram(diagram: Diagram, names: Names) -> Iterator[str]:
@@ -172,8 +181,8 @@ def _cost(disruption: Row) -> str:
     return f"{disruption['lost_pairs']:,} lost, {disruption['delayed_pairs']:,} delayed"
 
 
-def _list_hosts(hosts: Sequence[int], names: Names) -> str:
-    return ", ".join(_name(host, names) for host in hosts) if len(hosts) <= MAX_NAMED else f"{len(hosts):,} hosts"
+def _list_hosts(hosts: Sequence[int], names: Names, limit: int = MAX_NAMED) -> str:
+    return ", ".join(_name(host, names) for host in hosts) if len(hosts) <= limit else f"{len(hosts):,} hosts"
 
 
 def _name(host: int, names: Names) -> str:

@@ -119,10 +119,14 @@ def _milestones(history: History, disruption: Row) -> Iterator[Note]:
         yield Note(broke, host, f"loses radio contact with {history.name(peer)}")
     elif disruption["kind"] == "startup" and host is not None:
         yield Note(broke, host, "starts")
-    if disruption["joined"] is not None and disruption["new_host"] is not None:
-        yield Note(
-            disruption["joined"], disruption["new_host"], f"is connected to {history.name(disruption['new_peer'])}"
-        )
+    near, far, joined = (disruption[key] for key in ("new_host", "new_peer", "joined"))
+    if joined is None or near is None:
+        return
+    if disruption["no_path_seconds"] and disruption["kind"] != "host":
+        contacts = [one["up"] for one in history.rows("contacts", "i", min(near, far)) if one["j"] == max(near, far)]
+        if returns := [t for t in contacts if broke < t < joined]:
+            yield Note(max(returns), near, f"gains radio contact with {history.name(far)}")
+    yield Note(joined, near, f"is connected to {history.name(far)}")
 
 
 def _in_order(notes: Sequence[Note], messages: Sequence[Message] | None) -> list[Note | Arrow]:

@@ -105,15 +105,17 @@ def _print_disruptions(history: History, path: str, limit: int | None = None) ->
 
 def _print_replacements(history: History, kind: str, path: str) -> None:
     from roamcast.analysis.report import sequence_text
-    from roamcast.analysis.sequences.replacements import find_replacements
 
-    if not (found := find_replacements(history, kind)):
-        print(f"No {kind} happened in the measured window.")
+    if not (found := [one for one in history.replacements if one.kind == kind]):
+        print(f"No {kind} happened.")
         return
-    print_lines(
-        [f"{kind.capitalize()}s ({len(found):,}):", *sequence_text.format_replacements(found, history.run.hosts)]
-    )
-    hint(f"Add an id for its sequence diagram: roamcast explain {path} {found[0].id}")
+    counted = [one for one in found if one.number]
+    outside = len(found) - len(counted)
+    rest = f" in the measured window, and {outside:,} outside it" if outside else ""
+    print(f"{kind.capitalize()}s ({len(counted):,}{rest}):")
+    print_lines(sequence_text.format_replacements(found, history.run.hosts))
+    if example := counted[0].id if counted else found[0].disruption:
+        hint(f"Add an id for its sequence diagram: roamcast explain {path} {example}")
 
 
 def _print_disruption(history: History, name: str) -> None:
@@ -142,9 +144,8 @@ def _print_replacement(history: History, name: str) -> None:
     names = history.run.hosts
     replacement = find_replacement(history, name)
     diagram = build_part(history, replacement, find_activities(history, [replacement]))
-    heading = (
-        f"{replacement.kind.capitalize()} {replacement.number}: {sequence_text.replacement_title(replacement, names)}"
-    )
+    title = sequence_text.replacement_title(replacement, names)
+    heading = f"{replacement.kind.capitalize()} {replacement.number}: {title}"
     print_lines([heading, *sequence_text.format_diagram(diagram, names)])
     if row := diagram.disruption:
         print_lines([f"{'part of':<12} {row['id']}: {sequence_text.title(row, names)}"])

@@ -75,7 +75,8 @@
     if (!costliest?.lost) return [element("p", how, "hint")];
     const lead = element("p", "The costliest disruption: ");
     const cost = `${formatCount(costliest.lost)} lost ${costliest.lost === 1 ? "pair" : "pairs"}`;
-    lead.append(button(`${costliest.title} (${cost})`, () => player.select(costliest), "link"));
+    const when = `from ${(costliest.t / 1e4).toFixed(1)} to ${(costliest.end / 1e4).toFixed(1)} s`;
+    lead.append(button(`${costliest.title} (${when}; ${cost})`, () => player.select(costliest), "link"));
     return [lead, element("p", how, "hint")];
   }
 

@@ -56,7 +56,7 @@ def outcomes(report):
 def lost(outcomes):
     """The lost pairs of all subscribers, in the order of publication."""
     rows = outcomes[~outcomes["local"] & ~outcomes["in_time"]]
-    rows = rows.assign(reason=rows["reason"].mask(rows["node_down"], SUBSCRIBER_DOWN))
+    rows = rows.assign(reason=rows["reason"].fillna(SUBSCRIBER_DOWN))
     return rows.sort_values(["published", "event", "node"], ignore_index=True)
 
 

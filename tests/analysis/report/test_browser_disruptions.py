@@ -158,14 +158,17 @@ def test_the_table_starts_with_the_costliest_and_sorts_by_any_column(browser, sh
 
 def test_a_loss_leads_to_its_disruption_and_the_first_screen_to_the_costliest(browser, show):
     result = show("crashes")
-    find(browser, "#selection .link").click()
-    assert selected(browser) == result.disruptions.set_index("id")["lost_pairs"].idxmax()
+    row = result.disruptions.nlargest(1, "lost_pairs").iloc[0]
+    link = find(browser, "#selection .link")
+    assert f"(from {row.broke:.1f} to {row.broke + row.seconds:.1f} s; {row.lost_pairs} lost pairs)" in link.text
+    link.click()
+    assert selected(browser) == row.id
     find(browser, "#selection .buttons button:last-child").click()
     browser.execute_script("player.seek(1300)")
     find(browser, "#next-loss").click()
     assert is_in_view(browser, "#selection .buttons")
     find(browser, "#selection dd .link").click()
-    assert find(browser, "#selection h3").text.startswith("host 3 crashed")
+    assert find(browser, "#selection h3").text.lower().startswith("host 3 crashed")
 
 
 def test_clicks_reach_each_of_the_marks_that_hide_each_other(browser, show):

@@ -12,6 +12,7 @@ import pytest
 from roamcast.analysis.report import charts
 from roamcast.analysis.report.line_styles import PALETTE
 
+SPIKE = pd.DataFrame({"t": np.arange(0.5, 300), "fragments": [30, 30] + [2] * 298, "partitions": 1})
 STYLES = {f"node.reconcile = {index}": PALETTE[index] for index in range(6)}
 BINS = pd.DataFrame({"bin": [0.0, 200.0, 205.0], "expected": [1, 8, 8], "delivered": [0, 8, 4], "reachable": [1, 8, 8]})
 
@@ -55,11 +56,16 @@ def test_labels_fit_within_the_fixed_margins(return_axes, draw):
 
 
 def test_a_spike_is_clipped_in_the_drawing_but_not_in_the_data():
-    samples = pd.DataFrame({"t": np.arange(0.5, 300), "fragments": [30, 30] + [2] * 298, "partitions": 1})
-    chart = charts.fragments(samples, True)
+    chart = charts.fragments(SPIKE, True)
     assert "The peak of 30 at 0 s is off the scale." in chart.svg
     assert pd.read_csv(io.StringIO(chart.csv))["fragments"].max() == 30
-    assert "off the scale" not in charts.fragments(samples.assign(fragments=2), True).svg
+    assert "off the scale" not in charts.fragments(SPIKE.assign(fragments=2), True).svg
+
+
+def test_the_note_on_a_spike_hides_neither_the_curve_nor_a_label(return_axes):
+    axes = charts.fragments(SPIKE, True)
+    [note] = axes.figure.texts
+    assert 0 <= note.get_window_extent().y0 < note.get_window_extent().y1 <= axes.get_tightbbox().y0
 
 
 @pytest.mark.parametrize(

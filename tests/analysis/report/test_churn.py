@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+import re
+from collections import Counter
+
 import pytest
 
 from roamcast.analysis.live.server import list_runs
 from roamcast.analysis.metrics.flows import by_flow
 from roamcast.analysis.pipeline.driver import analyse_run
-from roamcast.analysis.report import flow_table
+from roamcast.analysis.report import flow_table, html
 from roamcast.analysis.report.churn import find_churn
 from roamcast.analysis.report.event_traces import SUBSCRIBER_DOWN, trace_events
 from tests.analysis.support.pages import cells, drawn
-from tests.analysis.support.simulated import crashes, link_break
+from tests.analysis.support.simulated import crashes, link_break, simulate
 
 
 @pytest.fixture(scope="module")
@@ -65,6 +68,26 @@ def test_the_timeline_has_the_losses_of_hosts_that_were_down(result, pairs):
     lost = len(pairs.query("node_down and not in_time"))
     assert (data["reasons"][0]["name"], data["reasons"][0]["count"]) == (SUBSCRIBER_DOWN, lost)
     assert [loss["reason"] for loss in data["losses"]].count(SUBSCRIBER_DOWN) == lost
+
+
+def test_a_loss_just_after_a_restart_keeps_its_own_cause(tmp_path):
+    faults = [{"at": 8, "action": "crash", "host": 1}, {"at": 12, "action": "start", "host": 1}]
+    run = {"duration": 20, "warm_up": 7, "grace": 3, "deadline": 1}
+    positions = [[0, 0], [50, 0]]
+    path = simulate(
+        tmp_path, {"strategy": "flood"}, positions, {"every": 0.1}, run=run, faults=faults, radio={"loss": 0.3}
+    )
+    result = analyse_run(path)
+    lost = result.tables.read("outcomes").to_pandas().query("not in_time")
+    down, started, up = map(len, map(lost.query, ["reason.isna()", "node_down and reason.notna()", "not node_down"]))
+    assert min(down, started, up) > 0
+    data, _ = trace_events(result)
+    expected = lost["reason"].fillna(SUBSCRIBER_DOWN).value_counts().to_dict()
+    assert {reason["name"]: reason["count"] for reason in data["reasons"]} == expected
+    assert Counter(loss["reason"] for loss in data["losses"]) == expected
+    assert re.search(
+        f"{down} because .*, {started} for other reasons .* {up} at hosts that stayed up", html.render(result)
+    )
 
 
 def test_a_run_whose_hosts_stay_up_has_no_churn(tmp_path):

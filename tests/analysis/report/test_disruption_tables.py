@@ -7,7 +7,7 @@ import shutil
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report import html
 from tests.analysis.support.pages import cells
-from tests.analysis.support.simulated import crashes, link_break
+from tests.analysis.support.simulated import crashes, handoff, link_break
 
 
 def table(page: str, figure: str) -> list[list[str]]:
@@ -37,3 +37,12 @@ def test_the_messages_are_known_only_with_captures(tmp_path):
 
     shutil.rmtree(path / "captures")
     assert "the messages of single disruptions are unknown" in html.render(analyse_run(path))
+
+
+def test_the_section_on_roaming_has_a_handoff_that_ends_after_the_window(tmp_path):
+    result = analyse_run(handoff(tmp_path, run={"duration": 13, "grace": 1, "deadline": 2, "window": [7, 8.2]}))
+    delayed = result.disruptions["delayed_pairs"].sum()
+    text = html.render(result).partition('id="absences"')[2].partition("</p>")[0]
+    assert (result.numbers["roam_moves"], delayed) == (0, 1)
+    assert "0 lost and 1 delayed pairs" in text
+    assert "Handoffs ended 1 of these times, and returns to the same broker 0" in text

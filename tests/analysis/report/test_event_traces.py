@@ -26,7 +26,7 @@ def result(tmp_path_factory):
 @pytest.fixture(scope="module")
 def lost(result):
     rows = [row for row in result.tables.read("outcomes").to_pylist() if not row["in_time"] and not row["local"]]
-    return [row | {"reason": SUBSCRIBER_DOWN} if row["node_down"] else row for row in rows]
+    return [row | {"reason": row["reason"] or SUBSCRIBER_DOWN} for row in rows]
 
 
 def hops(event: dict) -> list[tuple[int, ...]]:

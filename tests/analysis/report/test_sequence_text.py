@@ -65,6 +65,10 @@ def test_the_title_names_the_hosts(replacement, title):
             "client e lost its broker c, until a handoff to d",
         ),
         ({"kind": "host", "cause": "crash", "outcome": "open"}, "host e crashed, until the run ended"),
+        (
+            {"kind": "startup", "outcome": "formed", "host": None, "broke": 0.0},
+            "the network started up, until all hosts had joined, host e last",
+        ),
     ],
 )
 def test_the_title_of_a_disruption_says_what_broke_and_what_ended_it(columns, title):
@@ -89,11 +93,16 @@ def test_the_facts_are_those_of_the_row_with_times_since_the_break():
         ("pairs", "11 lost, 2 delayed"),
         ("lost at", "b (5), d (3), c (2), and 1 more"),
     ]
-    assert sequence_text.facts(ROW | {"joined": None, "cut_off": [0, 1, 2, 3]}, {}, NAMES) == [
-        ("cut off", "4 hosts, at 8.000 s"),
+    assert sequence_text.facts(ROW | {"joined": None, "cut_off": range(7)}, {}, NAMES) == [
+        ("cut off", "7 hosts, at 8.000 s"),
         ("joined", "not within 1.00 s"),
         ("pairs", "0 lost, 2 delayed"),
     ]
+
+
+def test_the_hosts_behind_a_fallen_one_were_cut_off_only_until_it_was_bypassed():
+    row = ROW | {"kind": "host", "cut_off": [0, 1, 4, 5], "bypassed": 8.25}
+    assert sequence_text.cut_off(row, NAMES) == "e, and for 250 ms also a, b, f"
 
 
 def test_an_update_counts_once_on_each_link():

@@ -185,6 +185,7 @@ def test_a_return_has_the_search_for_a_broker_and_the_attachment(tmp_path):
     [diagram] = diagrams_of(client_return(tmp_path))
     texts = [step.text if isinstance(step, Note) else step.label for step in diagram.steps]
     assert re.search("loses radio contact.*detaches.*SOLICIT.*ATTACH.*attaches to 0.*is served", "|".join(texts))
+    assert (12, 3, "gains radio contact with 0") in [step[:3] for step in diagram.steps if isinstance(step, Note)]
 
 
 def test_a_disruption_on_which_no_protocol_acted_has_its_own_times(tmp_path):

@@ -8,7 +8,7 @@ import pytest
 
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.cli.commands import explain
-from tests.analysis.support.simulated import crashes, hidden_terminals, link_break, simulate
+from tests.analysis.support.simulated import crashes, handoff, hidden_terminals, link_break, simulate
 from tests.support.command import here
 
 COLLISION = "app at host 1: lost (radio): the frame of host 0 collided at host 1 with a frame of host 2"
@@ -136,7 +136,17 @@ def test_an_unknown_id_is_refused(repaired, name, advice):
 
 def test_a_run_without_handoffs_says_so(repaired):
     done = here("explain", "run", "handoffs", cwd=repaired)
-    assert (done.returncode, done.stdout) == (0, "No handoff happened in the measured window.\n")
+    assert (done.returncode, done.stdout) == (0, "No handoff happened.\n")
+
+
+def test_a_handoff_that_ends_after_the_window_is_listed_with_its_disruption(tmp_path):
+    analyse_run(handoff(tmp_path, run={"duration": 13, "grace": 1, "deadline": 2, "window": [7, 8.1]}))
+    done = here("explain", "run", "handoffs", cwd=tmp_path)
+    assert done.stdout.splitlines()[:2] == [
+        "Handoffs (0 in the measured window, and 1 outside it):",
+        "  –     8.00 s  client 3 moves from broker 0 to 2, in disruption-1",
+    ]
+    assert "roamcast explain run disruption-1" in done.stdout + done.stderr
 
 
 def test_the_overview_lists_only_the_costliest_disruptions(repaired, monkeypatch):
