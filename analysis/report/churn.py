@@ -18,6 +18,7 @@ class Churn(NamedTuple):
     """Who was down, and who lost events. Pairs count as in the metric `ratio_all`."""
 
     down: pd.DataFrame  # `node`, `start` and `end` (s) of each time for which a host was down, in the whole run
+    departures: pd.Series  # how often each host went down; one that starts late is down without that
     losses: pd.DataFrame  # `node`, `start` and `end` (s) of each bin of publication times, and its lost `pairs`
     everyone: aggregate.Breakdown  # with the pairs of all subscribers in the class "counted"
 
@@ -30,13 +31,13 @@ class Churn(NamedTuple):
         return counts.assign(ratio_all=counts["delivered_all"] / counts["expected_all"])
 
     def by_host(self) -> list[dict[str, Any]]:
-        """Return a row for each host that went down or lost a pair, with the most losses first."""
-        seconds = (self.down["end"] - self.down["start"]).groupby(self.down["node"])
-        hosts = pd.DataFrame({"times": seconds.size(), "seconds": seconds.sum()})
+        """Return a row for each host that was down or lost a pair, with the most losses first."""
+        seconds = (self.down["end"] - self.down["start"]).groupby(self.down["node"]).sum()
+        hosts = pd.DataFrame({"times": self.departures, "seconds": seconds})
         hosts = hosts.join(self.counts("nodes", "node"), how="outer")
         hosts = hosts.fillna(dict.fromkeys(["times", "seconds", "expected_all", "delivered_all"], 0))
         hosts["lost"] = hosts["expected_all"] - hosts["delivered_all"]
-        affected = hosts[(hosts["times"] > 0) | (hosts["lost"] > 0)].sort_values(["lost", "seconds"], ascending=False)
+        affected = hosts.query("times > 0 or seconds > 0 or lost > 0").sort_values(["lost", "seconds"], ascending=False)
         return list(affected.reset_index(names="node").to_dict("records"))
 
 
@@ -51,7 +52,10 @@ def find_churn(result: RunResult) -> Churn | None:
         position = batch.column_names.index("node_down")
         as_if_up = batch.set_column(position, "node_down", pa.repeat(False, len(batch)))
         parts.append(aggregate.partial_counts(as_if_up, window))
-    return Churn(down, _losses(result), aggregate.merge_counts(parts, window))
+    late = result.disruptions.query("kind == 'startup'").dropna(subset="host")
+    before_start = pd.DataFrame({"node": late["host"].astype(int), "start": 0.0, "end": late["broke"]})
+    all_down = pd.concat([before_start, down], ignore_index=True)
+    return Churn(all_down, down.groupby("node").size(), _losses(result), aggregate.merge_counts(parts, window))
 
 
 def _down_times(uptime: pd.DataFrame, ended: float) -> pd.DataFrame:

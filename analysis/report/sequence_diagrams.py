@@ -36,8 +36,9 @@ def sequence_diagrams(result: RunResult) -> tuple[dict[str, Any], list[str]]:
 
     The data has these keys:
         disruptions: The marks, the costliest first. Each has its `id`, `kind`, `title` and `facts`, the start `t`, the
-            `end`, the `lost` pairs, the hosts that were `cutOff`, and maybe a `diagram`. Each of its lost `links` has
-            two hosts and the time until which it was missing. Each of its `newLinks` has two hosts and two times.
+            `end`, the `lost` pairs, and maybe a `diagram`. Each entry of `cutOff` has a host and the time until which
+            it was cut off, and each of the lost `links` two hosts and such a time. Each of the `newLinks` has two
+            hosts and two times.
         disruptionCount: The number of all.
         labels: The texts of the diagrams' steps.
         meanings: What each message type in the diagrams means.
@@ -96,10 +97,17 @@ def _encode_mark(history: History, row: Row) -> dict[str, Any]:
         "t": _ticks(row["broke"]),
         "end": _ticks(end),
         "lost": row["lost_pairs"],
-        "cutOff": row["cut_off"],
+        "cutOff": [(host, _ticks(until)) for host, until in _cut_off(row, end)],
         "links": [(*ends, _ticks(row["bypassed"] or end)) for ends in lost],
         "newLinks": [(i, j, _ticks(up), _ticks(down)) for i, j, up, down in _new_links(history, row)],
     }
+
+
+def _cut_off(row: Row, end: float) -> list[tuple[int, float]]:
+    """Return the hosts that the map marks, and until when (s)."""
+    if row["kind"] == "startup":  # Its hosts join one by one, and the row tells only when the last one did.
+        return [(host, end) for host in row["cut_off"] if host in (row["host"], row["new_host"])]
+    return [(host, end if host == row["host"] else row["bypassed"] or end) for host in row["cut_off"]]
 
 
 def _new_links(history: History, row: Row) -> list[tuple[int, int, float, float]]:

@@ -90,5 +90,13 @@ def test_a_loss_just_after_a_restart_keeps_its_own_cause(tmp_path):
     )
 
 
+def test_a_host_that_starts_late_is_down_until_then(tmp_path):
+    faults = [{"at": 9, "action": "start", "host": 1}, {"at": 12, "action": "crash", "host": 1}]
+    run = {"duration": 14, "warm_up": 7, "grace": 1, "deadline": 1}
+    churn = find_churn(analyse_run(simulate(tmp_path, {}, [[0, 0], [50, 0], [0, 50]], run=run, faults=faults)))
+    assert churn.down.values.tolist() == [[1, 0, 9], [1, 12, 14]]
+    assert [(row["node"], row["times"], row["seconds"]) for row in churn.by_host()] == [(1, 1, 11)]
+
+
 def test_a_run_whose_hosts_stay_up_has_no_churn(tmp_path):
     assert find_churn(analyse_run(link_break(tmp_path))) is None

@@ -84,7 +84,8 @@ def test_a_step_has_its_time_since_the_break_its_label_and_its_hosts(result):
 
 def test_a_mark_has_its_links_only_for_their_time(result):
     first, second, _ = repairs(result)
-    assert (first["t"], first["cutOff"], first["links"]) == (round(8 / TICK), [4], [(2, 4, first["end"])])
+    assert first["t"] == round(8 / TICK)
+    assert (first["cutOff"], first["links"]) == ([(4, first["end"])], [(2, 4, first["end"])])
     [(i, j, up, down)] = first["newLinks"]
     assert (i, j, up) == (3, 4, first["end"])
     assert second["t"] <= down < second["end"]
@@ -99,3 +100,16 @@ def test_every_message_type_in_a_diagram_has_its_meaning(result):
     data, _ = sequence_diagrams.sequence_diagrams(result)
     assert data["meanings"].keys() == {label.split()[0] for label in data["labels"] if label[0].isupper()}
     assert data["meanings"]["RREP"] == messages()["RREP"].doc
+
+
+def test_the_map_marks_a_host_only_while_it_is_cut_off(tmp_path):
+    faults = [
+        {"at": 0, "action": "cut", "link": [3, 4]},
+        {"at": 5, "action": "restore", "link": [3, 4]},
+        {"at": 8, "action": "crash", "host": 2},
+    ]
+    result = analyse_run(link_break(tmp_path, faults=faults))
+    start, crash = result.disruptions.to_dict("records")
+    marks = {mark["kind"]: mark for mark in sequence_diagrams.sequence_diagrams(result)[0]["disruptions"]}
+    assert marks["host"]["cutOff"] == [(2, round(13 / TICK)), (4, round(crash["bypassed"] / TICK))]
+    assert marks["startup"]["cutOff"] == [(start["new_host"], marks["startup"]["end"])]
