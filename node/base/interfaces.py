@@ -133,6 +133,10 @@ class Neighborhood(Component):
         """Return whether many of the node's latest beacons are missing. The ETX can take longer to show this."""
         return False
 
+    def hears_other_tree(self) -> bool:
+        """Return whether a lasting one-way link leads here from another tree, so that the two cannot merge."""
+        return False
+
 
 class HopRelay(Protocol):
     def send(

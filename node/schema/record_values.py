@@ -194,6 +194,7 @@ LEFT_TREE = {
     "breaks": "radio links broke too often",
     "losses": "links lost too many beacons",
     "load": "the tree saturated the channel",
+    "one_way": "only a one-way link connected two trees",
 }
 
 FLOOD_RATE = "flood_rate"  # `name` of the `limit_reached` that the analysis tells apart

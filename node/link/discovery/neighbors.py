@@ -258,6 +258,19 @@ class Neighbors(Neighborhood):
             if entry.unlisted >= UNHEARD_BEACONS and not self.is_fading(node)
         ]
 
+    def hears_other_tree(self) -> bool:
+        """Return whether a lasting one-way link leads here from another tree, so that the two cannot merge.
+
+        A node that hears nobody does not count. It may be behind a firewall, and no change elsewhere would reach it.
+        """
+        for node, entry in self._table.items():
+            hello = entry.decoder.hello
+            if entry.unlisted < UNHEARD_BEACONS or hello is None or not hello.heard_count or self.is_fading(node):
+                continue
+            if hello.leader != self._listener.tree_status().leader:
+                return True
+        return False
+
     def channel_failed(self, node: NodeId) -> None:
         """Take a neighbor down because its channel timed out. New beacons can bring it up again."""
         if node in self.two_way:

@@ -36,11 +36,15 @@ class Node(LoneNode):
         self.updated_at = self.time
         self.estimate = self.levels = Conditions(0.0, 0.0)
         self.reported = None
+        self.is_split = False
         self.broadcast_time = self.unicast_time = 0.0
         monitor = CongestionMonitor(self.config.data_rate)
         self.load = ChannelLoad(self, Neighbors(self, self, monitor), monitor)
         self.departures = []
         self.selector = ModeSelector(self, self, self.load, lambda: self.departures.append(self.time))
+
+    def hears_other_tree(self):
+        return self.is_split
 
     def update(self, reported):
         self.updated_at = self.time
@@ -134,6 +138,15 @@ def test_saturation_does_not_count_while_large_events_outweigh_the_small_ones():
         node.selector.count_event(500)
     node.beacons(2 * MAX_EVIDENCE, own=1.0)
     assert node.changes() == [("load", None)]
+
+
+@pytest.mark.parametrize(("seconds", "size", "changes"), [(5, 500, []), (7, 500, [("one_way", None)]), (7, 20_000, [])])
+def test_a_lasting_one_way_link_from_another_tree_is_a_cause_unless_events_are_large(seconds, size, changes):
+    node = Node()
+    node.selector.count_event(size)
+    node.is_split = True
+    node.beacons(seconds)
+    assert node.changes() == changes
 
 
 def test_a_single_saturated_sample_does_not_decide_even_if_beacons_are_rare():

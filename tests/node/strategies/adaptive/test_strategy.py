@@ -10,6 +10,7 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.routing import message_codec
 from roamcast.node.strategies.mesh.mpl.header import Header
+from tests.node.support.radio_world import RadioWorld
 from tests.node.support.roaming_world import World
 from tests.node.support.strategies.adaptive_world import AdaptiveChain, leave_tree
 
@@ -44,6 +45,20 @@ def test_a_network_leaves_the_tree_at_once_and_as_a_whole_and_loses_no_event(con
     network.run(15)
     assert not network.missing()
     assert sorted(network.delivered[0]) == [0, 1, 2]
+
+
+@pytest.mark.parametrize(
+    ("links", "modes"),
+    [([(0, 1), (2, 3)], "ttbb"), ([(0, 1), (1, 2), (2, 3)], "tttt"), ([(1, 2), (2, 3)], "tttt")],
+    ids=["two trees", "one tree", "a host that hears nobody"],
+)
+def test_a_one_way_link_ends_the_tree_only_if_it_comes_from_another_tree(links, modes):
+    world = RadioWorld(4)
+    for link in links:
+        world.link(*link)
+    world.hears[0].add(3)  # host 3 hears host 0
+    world.run(40)
+    assert "".join(broker.routing.mode()[0] for broker in world.brokers.values()) == modes
 
 
 def test_events_that_the_tree_has_lost_are_handed_over_to_the_broadcasts():
