@@ -90,6 +90,11 @@ class RecoveryBudget:
         """Return whether there is room for recovery that may be needless, such as a probe."""
         return self._speculative.available(self._update()) > 0
 
+    def speculative_rate(self) -> Rate:
+        """Return the airtime that one kind of speculation may take around this node at the present load."""
+        self._update()
+        return self._speculative.rate
+
     def has_spare_room(self) -> bool:
         """Return whether speculation that is merely useful can go ahead, and still leave room for the other kinds."""
         return self._speculative.available(self._update()) > SPECULATIVE_SHARE * SPECULATIVE_BURST_TIME / 2

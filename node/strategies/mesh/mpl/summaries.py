@@ -6,6 +6,8 @@ is a summary outside the beacons, and lists only events that a neighbor probably
 A summary lists every event that its sender has received within its span. If the tags do not all fit, the span is
 shortened, so a neighbor can rely on an absence. Only events that are still stored are offered, and an overheard offer
 cancels this node's own.
+
+At high rates of events, the beacons' summaries and the offers after an outage each keep to an allowance (allowance.py).
 """
 
 from __future__ import annotations
@@ -19,6 +21,7 @@ from roamcast.node import wire
 from roamcast.node.base.event_cache import EventCache
 from roamcast.node.base.interfaces import Broadcaster
 from roamcast.node.link.recovery_budget import RecoveryBudget
+from roamcast.node.strategies.mesh.mpl.allowance import Allowance
 from roamcast.node.strategies.mesh.mpl.history import MAX_ENTRIES, MAX_TAGS, Entry, History, Tag
 from roamcast.node.strategies.mesh.mpl.trickle import Trickle
 from roamcast.node.wire.events import age_of
@@ -41,6 +44,9 @@ REDUNDANCY: Final = 2
 # Trickle's longest interval is this many beacons. A longer one would save more while no events flow, but a lost event
 # would be noticed later.
 MAX_INTERVAL: Final = 16
+# For lack of airtime, at most this many summaries in a row are left out. Otherwise the two ends of the only link
+# between two busy groups might never compare their events.
+MAX_SKIPPED: Final = 7
 # For this many seconds after a copy, the flood may still reach a neighbor, since relays delay their copies about that
 # long. The event is neither offered nor requested meanwhile.
 SETTLING_TIME: Final = 0.1
@@ -73,6 +79,10 @@ class Summaries:
         self._store = store
         self._wanted_since = wanted_since  # no client here is subscribed to older events
         self._offers: dict[Tag, Entry] = {}
+        self._outage_offers: dict[Tag, Entry] = {}  # of events that a neighbor may have missed in an outage
+        self._offer_allowance = Allowance(node, budget)
+        self._beacon_allowance = Allowance(node, budget)
+        self._skipped = 0  # summaries since the last one
         self._outage_start = math.inf  # of the events to add to the next offer
         self._scheduled = False
         self._is_summary_scheduled = False
@@ -82,9 +92,17 @@ class Summaries:
     def for_beacon(self) -> tuple[wire.Message, ...]:
         """Return the summary for the next beacon, or nothing if Trickle suppresses the summary."""
         span = SPAN * self.trickle.interval
+        if self._can_offer_outage():
+            self._schedule()
         if not self.trickle.tick():
             return ()
-        return (self._summary_of(span),)
+        if self._skipped < MAX_SKIPPED and not self._beacon_allowance.has_room():
+            self._skipped += 1
+            return ()
+        self._skipped = 0
+        summary = self._summary_of(span)
+        self._beacon_allowance.count(len(summary.ages))
+        return (summary,)
 
     def send_soon(self) -> None:
         """Send a long summary outside the beacons, if there are any events."""
@@ -114,11 +132,14 @@ class Summaries:
         now = self._env.now()
         by_tag = self._history.by_tag
         if not span:
+            self._offer_allowance.count(len(tags))
             for tag in tags:
                 if entry := by_tag.get(tag):
                     entry.offered_at = now
                     self._offers.pop(tag, None)
+                    self._outage_offers.pop(tag, None)
             return
+        self._beacon_allowance.count(len(tags))
         listed = set(tags)
         since = now - span + SPAN_MARGIN
         lacking = [
@@ -174,18 +195,34 @@ class Summaries:
 
     def _send_offer(self) -> None:
         now = self._env.now()
-        during_outage = self._history.received_since(self._outage_start)
-        self.offer(entry for entry in during_outage if entry.offered_at < now - OFFER_INTERVAL)
-        self._outage_start = math.inf
+        if self._offer_allowance.has_room():
+            self._add_outage_offers(now)
         if self._offers:
             entries = list(islice(self._offers.values(), MAX_TAGS))
             for entry in entries:
                 entry.offered_at = now
                 del self._offers[entry.tag]
+            self._offer_allowance.count(len(entries))
             self._broadcast(self._summary(0, entries))
         self._scheduled = False
-        if self._offers:
+        if self._offers or self._can_offer_outage():
             self._schedule()
+
+    def _can_offer_outage(self) -> bool:
+        is_pending = bool(self._outage_offers) or self._outage_start < math.inf
+        return is_pending and self._offer_allowance.has_room()
+
+    def _add_outage_offers(self, now: float) -> None:
+        """Fill the next offer with events from an outage, and keep the others for later ones."""
+        waiting = self._outage_offers
+        for entry in self._history.received_since(self._outage_start):
+            if entry.offered_at < now - OFFER_INTERVAL and len(waiting) < MAX_ENTRIES:
+                waiting[entry.tag] = entry
+        self._outage_start = math.inf
+        while waiting and len(self._offers) < MAX_TAGS:
+            entry = waiting.pop(next(iter(waiting)))
+            if self._is_stored(entry):
+                self._offers[entry.tag] = entry
 
     def _request_soon(self, action: Callable[[], None]) -> None:
         self._env.call_later(OFFER_JITTER * self._env.random.random(), lambda: self._budget.request(action))

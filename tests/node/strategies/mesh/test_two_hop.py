@@ -3,6 +3,9 @@
 import pytest
 
 from roamcast.node import wire
+from roamcast.node.strategies.mesh import node_set
+from roamcast.node.strategies.mesh.two_hop import MAX_SILENCE
+from tests.node.support.recovery.budget_nodes import saturate
 from tests.node.support.strategies.mesh_world import MeshWorld, clique
 
 
@@ -41,6 +44,25 @@ def test_a_neighbor_that_has_left_needs_no_copy():
     world.run(1.5)
     world.publish(0)
     assert world.broadcasters() == [0]
+
+
+@pytest.mark.parametrize(
+    ("is_loaded", "signal", "is_listed"), [(False, -60, False), (True, -60, True), (True, -90, False)]
+)
+def test_on_a_loaded_channel_a_strong_neighbor_may_lose_a_beacon(is_loaded, signal, is_listed):
+    world = network(2, (0, 1), signals={(0, 1): signal})
+    routing = world.brokers[0].routing
+    world.unlink(0, 1)
+    while routing._neighbors.heard_within(MAX_SILENCE):
+        world.run(0.05)
+    if is_loaded:
+        saturate(routing._budget.load)
+    assert node_set.decode(routing._two_hop.for_beacon().nodes, 10) == (1,) * is_listed
+
+
+def test_only_a_host_with_a_second_hop_needs_a_relay():
+    world = network(3, range(3))
+    assert [broker.routing._two_hop.needs_relay for broker in world.brokers.values()] == [True, False, True]
 
 
 def test_a_host_that_cannot_hear_the_sender_does_not_count_as_reached():

@@ -4,7 +4,7 @@ import pytest
 
 from roamcast.node.base.event_cache import EventCache
 from roamcast.node.strategies.mesh.mpl.history import MAX_TAGS, History, split_tags
-from roamcast.node.strategies.mesh.mpl.summaries import LARGE, OLDER_SAMPLES, Summaries
+from roamcast.node.strategies.mesh.mpl.summaries import LARGE, MAX_SKIPPED, OLDER_SAMPLES, Summaries
 from tests.node.support.lone_node import START
 from tests.node.support.recovery.budget_nodes import BudgetNode
 
@@ -165,3 +165,30 @@ def test_an_offer_is_charged_to_the_budget():
     node.summaries.offer([node.receive()])
     assert node.offers() == [[0]]
     assert not node.budget.has_credit()
+
+
+@pytest.mark.parametrize(("heard", "sent"), [(0, 2 * MAX_SKIPPED + 2), (10, 2)])
+def test_the_long_summaries_of_many_neighbors_leave_room_for_few_own_ones(heard, sent):
+    node = Node(base_rate=1e5)
+    tags = [b"%d" % number for number in range(MAX_TAGS)]
+    summaries = []
+    for _ in range(2 * MAX_SKIPPED + 2):
+        node.receive(wait=0.5)
+        for _ in range(heard):
+            node.summaries.received(0.001, tags)
+        node.summaries.trickle.reset()
+        summaries += node.summaries.for_beacon()
+    assert len(summaries) == sent
+
+
+def test_offers_after_an_outage_wait_for_room_but_other_offers_do_not():
+    node = Node(base_rate=1e5)
+    entries = [node.receive(wait=1.1) for _ in range(10)]
+    for _ in range(10):
+        node.summaries.received(0.0, [b"%d" % number for number in range(MAX_TAGS)])
+    node.summaries.note_missing(entries[7])
+    node.summaries.offer([entries[0]])
+    assert node.offers() == [[0]]
+    node.run(5)
+    node.summaries.for_beacon()
+    assert node.offers() == [[9, 8, 7, 6, 5, 4]]
