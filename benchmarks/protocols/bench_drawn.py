@@ -1,6 +1,6 @@
 """Finds the drawn scenarios in which a fixed strategy beats the default node.
 
-Run by name: python -m benchmarks.protocols.bench_drawn [--write] [--keep FOLDER] [--draws FIRST LAST]
+Run by name: python -m benchmarks.protocols.bench_drawn [SERIES] [--write] [--keep FOLDER] [--draws FIRST LAST]
 Tune on draws 601 to 799, and report on later ones. --write puts the tables into docs/results/which-protocol.md, which
 explains the method. With --keep, a second start does only the missing runs.
 """
@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import argparse
 import tempfile
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 from statistics import mean
@@ -19,11 +20,10 @@ from benchmarks.runs import Metrics, measure_all
 from roamcast import topologies
 from roamcast.emulation.workload import validation
 from roamcast.experiments.studies.backends import tables_of
-from tests.support.inputs.drawn_scenarios import Keys, draw
+from tests.support.inputs import drawn_scenarios, drawn_shared_state
+from tests.support.inputs.drawn_scenarios import Draw, Keys
 
 PAGE = measured.ROOT / "docs/results/which-protocol.md"
-COMMAND = "benchmarks/protocols/bench_drawn.py --write"
-ALL_DRAWS = "data/draws.csv"
 RIVALS = {
     "shortest_path": {"node.tree": "none", "node.strategy": "shortest_path"},
     "subscription": {"node.strategy": "subscription"},
@@ -38,6 +38,22 @@ AIRTIME_LIMIT = 30
 WINNING_LEAD = 2
 # A rival that is less than this many percentage points behind delivers as much, and wins with under half the airtime.
 TIE_MARGIN = 0.5
+
+
+class Series(NamedTuple):
+    """Numbered scenarios, and the place of their results."""
+
+    draw: Callable[[int], Draw]
+    command: str  # which marks the tables on the page
+    all_draws: str  # the path of a CSV file, relative to the page
+
+
+SERIES = {
+    "mixed": Series(drawn_scenarios.draw, "benchmarks/protocols/bench_drawn.py --write", "data/draws.csv"),
+    "shared_state": Series(
+        drawn_shared_state.draw, "benchmarks/protocols/bench_drawn.py shared_state --write", "data/shared-state.csv"
+    ),
+}
 
 
 class Score(NamedTuple):
@@ -67,6 +83,7 @@ class Comparison:
     """The default node and its rivals on one draw."""
 
     number: int
+    draw: Draw
     default: Score
     rivals: dict[str, Score] = field(default_factory=dict)
 
@@ -95,16 +112,17 @@ def can_serve(keys: Keys) -> bool:
     return True
 
 
-def compare(numbers: range, folder: Path) -> list[Comparison]:
+def compare(series: Series, numbers: range, folder: Path) -> list[Comparison]:
     """Run the default node on all draws, and then the rivals where they may win. Results are kept in `folder`."""
-    defaults = measure_all([draw(number).keys for number in numbers], folder)
-    comparisons = [Comparison(number, Score.of(metrics)) for number, metrics in zip(numbers, defaults, strict=True)]
+    draws = [series.draw(number) for number in numbers]
+    scores = [Score.of(metrics) for metrics in measure_all([draw.keys for draw in draws], folder)]
+    comparisons = [Comparison(*row) for row in zip(numbers, draws, scores, strict=True)]
     entrants = []
     runs = []
     for comparison in comparisons:
         if not comparison.needs_rivals:
             continue
-        ordinary = draw(comparison.number).keys | {"workload.catch_up": False}
+        ordinary = comparison.draw.keys | {"workload.catch_up": False}
         for name, settings in RIVALS.items():
             keys = ordinary | settings
             if can_serve(keys):
@@ -137,11 +155,11 @@ def draws_table(comparisons: list[Comparison]) -> str:
         verdict = "loses" if comparison.is_loss else ""
         if comparison.default.wrong_deliveries:
             verdict = f"{verdict} (wrong deliveries)".strip()
-        rows.append([comparison.number, draw(comparison.number).summary, comparison.default, *rivals, verdict])
+        rows.append([comparison.number, comparison.draw.summary, comparison.default, *rivals, verdict])
     return measured.table(["draw", "scenario", "default", *(f"`{name}`" for name in RIVALS), "verdict"], rows)
 
 
-def page_text(stamp: str, comparisons: list[Comparison]) -> str:
+def page_text(series: Series, stamp: str, comparisons: list[Comparison]) -> str:
     losses = [comparison for comparison in comparisons if comparison.is_loss]
     parts = [summary_table(comparisons)]
     if losses:
@@ -150,7 +168,7 @@ def page_text(stamp: str, comparisons: list[Comparison]) -> str:
             "airtime, both in percent.\n"
         )
         parts.append(draws_table(losses))
-    parts.append(f"[A table]({ALL_DRAWS}) has all draws.\n")
+    parts.append(f"[A table]({series.all_draws}) has all draws.\n")
     return measured.with_provenance("\n".join(parts), stamp)
 
 
@@ -162,7 +180,7 @@ def write_draws(path: Path, comparisons: list[Comparison]) -> None:
     rows = []
     for comparison in comparisons:
         scores = {"default": comparison.default} | comparison.rivals
-        row = [comparison.number, draw(comparison.number).summary, "yes" if comparison.is_loss else "no"]
+        row = [comparison.number, comparison.draw.summary, "yes" if comparison.is_loss else "no"]
         for name in names:
             if name in scores:
                 row += [f"{scores[name].delivery:.1f}", f"{scores[name].airtime:.1f}"]
@@ -174,20 +192,22 @@ def write_draws(path: Path, comparisons: list[Comparison]) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser()
+    parser.add_argument("series", nargs="?", choices=SERIES, default="mixed")
     parser.add_argument("--write", action="store_true")
     parser.add_argument("--keep", type=Path, metavar="FOLDER", help="keep the results here, and reuse them")
     parser.add_argument("--draws", type=int, nargs=2, default=(901, 920), metavar=("FIRST", "LAST"))
     args = parser.parse_args()
+    series = SERIES[args.series]
     first, last = args.draws
     stamp = measured.stamp(load=False)
     with tempfile.TemporaryDirectory() as scratch:
-        comparisons = compare(range(first, last + 1), args.keep or Path(scratch))
+        comparisons = compare(series, range(first, last + 1), args.keep or Path(scratch))
     print("Each cell has the share of the bound and, in parentheses, the airtime, both in percent.\n")
     print(draws_table(comparisons))
     print(summary_table(comparisons))
     if args.write:
-        measured.write(PAGE, COMMAND, page_text(stamp, comparisons))
-        write_draws(PAGE.parent / ALL_DRAWS, comparisons)
+        measured.write(PAGE, series.command, page_text(series, stamp, comparisons))
+        write_draws(PAGE.parent / series.all_draws, comparisons)
 
 
 if __name__ == "__main__":

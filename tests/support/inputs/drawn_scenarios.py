@@ -38,6 +38,10 @@ class Draw(NamedTuple):
     summary: str
     keys: Keys
 
+    def as_toml(self) -> str:
+        """Return the text of a scenario file."""
+        return f"# {self.summary}\n{tomli_w.dumps(tables_of(self.keys))}"
+
 
 RADIOS = {
     "802.11b at 2": Radio("802.11b", 1e6, 2e6, 6.4, 870e-6),
@@ -201,6 +205,4 @@ def _disturbance(name: str, hosts: int) -> Keys:
 
 
 if __name__ == "__main__":
-    drawn = draw(int(sys.argv[1]))
-    print(f"# {drawn.summary}")
-    print(tomli_w.dumps(tables_of(drawn.keys)), end="")
+    print(draw(int(sys.argv[1])).as_toml(), end="")
