@@ -22,7 +22,7 @@ from typing import NamedTuple
 import numpy as np
 
 from roamcast.field.clocks import bounds
-from roamcast.field.clocks.bounds import MAX_DRIFT, MAX_WANDER, IncarnationId, OffsetRange, Pair
+from roamcast.field.clocks.bounds import GRID_STEP, MAX_DRIFT, MAX_WANDER, IncarnationId, OffsetRange, Pair
 from roamcast.field.clocks.drift import MINUTE, estimate
 from roamcast.field.clocks.outliers import SLACK, Delays, first_and_last, reject_outliers
 
@@ -377,19 +377,10 @@ def _track_drift(clocks: Clocks, edges: _Edges) -> dict[IncarnationId, Clock]:
     ranked = sorted(
         clocks, key=lambda name: (not clocks[name].error < math.inf, clocks[name].method != REFERENCE, name)
     )
-    minutes: set[int] = set()
-    for name, clock in clocks.items():
-        for edge in edges[name].values():
-            if edge.method != DATAGRAMS:
-                continue
-            for t in edge.at:
-                minute = int(clock.run_time(t) // MINUTE)
-                minutes.update((minute - 1, minute, minute + 1))  # a contact begins before its first estimate
     shift = dict.fromkeys(clocks, 0.0)
     knots: dict[IncarnationId, dict[float, float]] = {name: {} for name in clocks}  # local time -> correction
     error = {name: clock.error for name, clock in clocks.items()}
-    for minute in sorted(minutes):
-        now = (minute + 0.5) * MINUTE
+    for now in _correction_times(clocks, edges):
         local = {name: now - clock.offset(now - clock.offsets[0]) for name, clock in clocks.items()}
         for source, name, offset, path_error in _spanning_forest(ranked, edges, local):
             remote = local[source] + offset
@@ -398,6 +389,24 @@ def _track_drift(clocks: Clocks, edges: _Edges) -> dict[IncarnationId, Clock]:
             knots[name][local[name]] = shift[name]
             error[name] = max(error[name], path_error)
     return {name: _shift(clock, knots[name])._replace(error=error[name]) for name, clock in clocks.items()}
+
+
+def _correction_times(clocks: Clocks, edges: _Edges) -> list[float]:
+    """Return the run times (s) in the middle of each minute near a contact, and at both ends of each pair's contacts.
+
+    An estimate is stale beyond its ends. Without a correction there, that of the next minute would reach back.
+    """
+    times: set[float] = set()
+    for name, clock in clocks.items():
+        for edge in edges[name].values():
+            if edge.method != DATAGRAMS:
+                continue
+            for t in edge.at:
+                minute = clock.run_time(t) // MINUTE
+                times.update((minute + k) * MINUTE for k in (-0.5, 0.5, 1.5))
+            for t in (edge.at[0], edge.at[-1]):
+                times.add(round(clock.run_time(t) / GRID_STEP) * GRID_STEP)
+    return sorted(times)
 
 
 def _spanning_forest(

@@ -38,6 +38,14 @@ class Timeline(NamedTuple):
         return np.asarray(np.interp(t, self.at + self.offsets, self.offsets))
 
 
+class Rates(NamedTuple):
+    """The range of the rate at which an offset changes."""
+
+    slowest: float
+    fastest: float
+    is_measured: bool  # the bounds limit it from both sides, and agree with a steady rate
+
+
 class _Envelope:
     """The upper envelope of an offset, given upper bounds and the range of its drift rate."""
 
@@ -54,39 +62,36 @@ class _Envelope:
 
 
 class OffsetRange:
-    """The feasible offsets of a second clock against a first. `fixed` means that both are one machine's clock.
-
-    `likely_rate` is the drift that fits the bounds best, and `rate_error` how far the true one can be from it.
-    """
+    """The feasible offsets of a second clock against a first. `fixed` means that both are one machine's clock."""
 
     def __init__(self, upper: Sequence[Bound], lower: Sequence[Bound], fixed: bool = False) -> None:
         above = np.array(sorted(upper))
         below = np.array(sorted(lower)) * (1, -1)
-        slowest, self.likely_rate, fastest = (0.0, 0.0, 0.0) if fixed else _rates(_tightest(above), _tightest(below))
-        self.rate_error = max(fastest - self.likely_rate, self.likely_rate - slowest)
-        self.above = _Envelope(above, slowest, fastest)
-        self.below = _Envelope(below, -fastest, -slowest)
+        self.rates = Rates(0.0, 0.0, True) if fixed else _rates(tightest(above), tightest(below))
+        self.above = _Envelope(above, self.rates.slowest, self.rates.fastest)
+        self.below = _Envelope(below, -self.rates.fastest, -self.rates.slowest)
 
 
-def _tightest(bounds: np.ndarray) -> np.ndarray:
-    """Subsample (n, 2) upper bounds, keeping the tightest of each stretch."""
-    return np.array([part[part[:, 1].argmin()] for part in np.array_split(bounds, min(len(bounds), MAX_RATE_SAMPLES))])
+def tightest(bounds: np.ndarray, stretches: int = MAX_RATE_SAMPLES) -> np.ndarray:
+    """Subsample (n, 2) upper bounds in order of time, keeping the tightest of each stretch."""
+    return np.array([part[part[:, 1].argmin()] for part in np.array_split(bounds, min(len(bounds), stretches))])
 
 
-def _rates(above: np.ndarray, below: np.ndarray) -> tuple[float, float, float]:
-    """Return the minimum, the likely and the maximum drift rate. `below` holds the negated lower bounds."""
+def _rates(above: np.ndarray, below: np.ndarray) -> Rates:
+    """Return the feasible drift rates. `below` holds the negated lower bounds."""
     later = above[:, :1] - below[:, 0]
     gap = above[:, 1:] + below[:, 1]
     steepest = float((gap[later > GRID_STEP] / later[later > GRID_STEP] + MAX_WANDER).min(initial=np.inf))
     flattest = float((gap[later < -GRID_STEP] / later[later < -GRID_STEP] - MAX_WANDER).max(initial=-np.inf))
+    is_measured = -np.inf < flattest <= steepest < np.inf
     fastest = min(steepest, MAX_DRIFT)
     slowest = max(flattest, -MAX_DRIFT)
+    if slowest > fastest and is_measured:  # steadily beyond MAX_DRIFT, as a poor oscillator is
+        return Rates(flattest, steepest, True)
     if slowest > fastest:  # no crystal does that: the clock is being slewed
         fastest = max(MAX_DRIFT, abs(slowest), abs(fastest))
         slowest = -fastest
-    is_steady = -np.inf < flattest <= steepest < np.inf
-    likely = (flattest + steepest) / 2 if is_steady else 0.0
-    return slowest, min(max(likely, slowest), fastest), fastest
+    return Rates(slowest, fastest, is_measured)
 
 
 def errors(

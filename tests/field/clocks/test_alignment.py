@@ -38,6 +38,16 @@ def test_drift_is_corrected_up_to_both_ends_of_a_walk(until, ppm):
     assert clocks[B].error < 0.0012
 
 
+def test_a_clock_that_stops_early_is_not_bent_by_one_that_drifts_on():
+    field = Field({A: (0.0, 1.0), B: (1.0, 1 + 80e-6), C: (2.0, 1 - 15e-6)}, until=130)
+    for a, b in permutations(field.clocks, 2):
+        delay = 0.001 if {a, b} == {A, C} else 0.0003  # so the best path from A to C leads through B
+        field.talk(a, b, every=0.5, delay=delay, jitter=0.0005, span=(0, 55 if C in (a, b) else math.inf))
+    clocks = align(field.incarnations).clocks
+    for t in range(2, 55):
+        assert clocks[C].run_time(field.local_time(C, t)) == pytest.approx(t, abs=0.0003)
+
+
 def test_over_several_hops_and_incarnations_the_most_accurate_path_is_taken():
     field = Field(
         {(0, 1): (0.0, 1.0), (1, 1): (20.0, 1 - 20e-6), (2, 1): (50.0, 1 + 20e-6), (1, 2): (900.0, 1.0)}, until=1800
