@@ -17,12 +17,14 @@ from roamcast.field.history import History, by_node, union
 from roamcast.field.logs import Record
 from roamcast.mobility.io.tables.links import LINKS
 from roamcast.node.filters.location.attributes import AREA, RADIUS
+from roamcast.node.schema.record_values import RESUMING_CLIENT_PREFIX
 from roamcast.node.types import NodeId
 from roamcast.topologies.scenario import loader
 from roamcast.topologies.scenario.keys import Tables
 
 PUBLICATIONS = "publications.jsonl"
 MIN_DOWNTIME = 1e-3  # s; clock errors can make two incarnations of a node overlap
+LAST_SEND = 5e-3  # s that a host outlives its last record before a crash, which is often a publication that arrived
 
 
 def write_inputs(folder: Path, settings: Tables, histories: Sequence[History], names: Mapping[NodeId, str]) -> Tables:
@@ -52,7 +54,8 @@ def write_inputs(folder: Path, settings: Tables, histories: Sequence[History], n
     tables["node"]["seeds"] = ""  # addresses in the real network
 
     tables["faults"] = []
-    tables["workload"] = {"kinds": 0, "subscribe": []}
+    durable, plain = _count_subscribers(histories)
+    tables["workload"] = {"kinds": 0, "subscribe": [], "catch_up": durable > plain}
     for host, own in incarnations.items():
         tables["faults"] += _outages(host, own, duration)
         tables["workload"]["subscribe"] += _subscriptions(host, own)
@@ -79,7 +82,13 @@ def _write_publications(path: Path, histories: Sequence[History], names: Mapping
 
 
 def check(histories: Sequence[History]) -> Iterator[str]:
-    """Report publications that the replay cannot deliver."""
+    """Report the subscriptions and publications that the replay treats differently from the walk."""
+    durable, plain = _count_subscribers(histories)
+    if durable and plain:
+        yield (
+            f"{durable} of {durable + plain} hosts subscribed durably, but in a replay all do or none does; "
+            "choose with --set workload.catch_up=true or false"
+        )
     count = 0
     for history in histories:
         for record in history.records("published"):
@@ -90,23 +99,50 @@ def check(histories: Sequence[History]) -> Iterator[str]:
         yield f"{count:,} events were sent to an area; they reach nobody in a replay, whose hosts have no positions"
 
 
+def _end(history: History) -> float:
+    """Return when (s) an incarnation ends in the replay."""
+    return history.end if history.records("node_stopped") else round(history.end + LAST_SEND, 6)
+
+
 def _outages(host: int, incarnations: Sequence[History], duration: float) -> Iterator[Tables]:
     """Yield the [[faults]] that start and stop a host."""
     earliest = 0.0
     for history in incarnations:
         ending = "stop" if history.records("node_stopped") else "crash"
-        for action, t in (("start", history.start), (ending, history.end)):
+        for action, t in (("start", history.start), (ending, _end(history))):
             if 0 < (at := max(t, earliest)) < duration:
                 yield {"at": at, "host": host, "action": action}
             earliest = round(at + MIN_DOWNTIME, 6)
 
 
+def _is_durable(subscribed: Record) -> bool:
+    return bool(subscribed["client"].startswith(RESUMING_CLIENT_PREFIX))
+
+
+def _count_subscribers(histories: Sequence[History]) -> tuple[int, int]:
+    """Return how many hosts had a durable subscription, and how many had only others."""
+    records = [record for history in histories for record in history.records("subscribed")]
+    hosts = {record["node"] for record in records}
+    durable = {record["node"] for record in records if _is_durable(record)}
+    return len(durable), len(hosts - durable)
+
+
 def _subscriptions(host: int, incarnations: Sequence[History]) -> Iterator[Tables]:
-    """Yield a host's [[workload.subscribe]]. A simulated host has one client, which takes the filters of all."""
+    """Yield a host's [[workload.subscribe]]. A simulated host has one client, which takes the filters of all.
+
+    A durable subscription that is renewed after a restart lasts through the downtime. To end it with the incarnation
+    would delete its checkpoint, and the client would not catch up.
+    """
     periods = defaultdict(list)
+    interrupted: dict[tuple[str, str], float] = {}  # by durable client and filter: when its incarnation ended
     for history in incarnations:
         for begin, end in history.pairs("subscribed", "unsubscribed", "client", "hash"):
-            periods[begin["filter"]].append((begin["t"], history.end if end is None else end["t"]))
+            key = begin["client"], begin["hash"]
+            at = interrupted.pop(key, begin["t"])
+            until = _end(history) if end is None else end["t"]
+            periods[begin["filter"]].append((at, until))
+            if _is_durable(begin) and until == _end(history):
+                interrupted[key] = until
     for text, spans in periods.items():
         yield from ({"hosts": [host], "filter": text, "at": at, "until": until} for at, until in union(spans))
 

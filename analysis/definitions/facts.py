@@ -63,6 +63,12 @@ class AllDelays(NamedTuple):
     latency: np.ndarray | None  # as in Delivered
 
 
+class Clocks(NamedTuple):
+    """The clocks from which the latencies are taken."""
+
+    error: float  # s; as MeasurementConfig.clock_error
+
+
 class Gaps(NamedTuple):
     """The gap notices that durable subscribers received."""
 

@@ -20,6 +20,7 @@ from roamcast.analysis.definitions.facts import (
     AllDelays,
     AllPairs,
     Churn,
+    Clocks,
     Cost,
     Counters,
     Delivered,
@@ -138,9 +139,14 @@ class Metric:
     @property
     def name(self) -> str:
         """The name to show when the metric appears without its section."""
-        if self.section == "Latency" and self.form == "seconds" and self.formula.facts is not Flows:
+        if self.section == "Latency" and self.form == "seconds" and self.formula.facts not in (Flows, Clocks):
             return f"{self.label} latency"
         return f"lost, {self.label}" if self.section == "Lost" else self.label.rstrip(".")
+
+    @property
+    def is_latency(self) -> bool:
+        """Whether the metric compares the clocks of publishers with those of subscribers."""
+        return self.key.startswith("latency_") and self.form == "seconds"
 
 
 # A reconciler's own messages count as subscriptions, since its cost lies mostly in the SUBs and UNSUBs that it causes.
@@ -297,6 +303,9 @@ METRICS: list[Metric] = [
     Metric("jitter", "Latency", "jitter", "seconds", LOWER, of(Flows, lambda f: f.jitter),
            "mean change in delay between consecutive deliveries from one host to one client", compared=True,
            plain=True),
+    Metric("clock_error", "Latency", "clock error", "seconds", LOWER, of(Clocks, lambda f: f.error),
+           "largest offset between two real devices' aligned clocks, by which any latency may be wrong",
+           shown="never"),
     Metric("latency_withheld", "Latency", "withheld", "count", LOWER, of(Delivered, lambda f: f.withheld),
            "deliveries in time whose clock error has no bound; excluded from the latencies above",
            shown="some"),

@@ -204,7 +204,7 @@ def _outcomes(
         if delivered is not None and delivered <= deadline:
             in_time = True
             if clock_error != math.inf:  # leaving out the delays below a finite error would bias the rest
-                latency = delivered - published
+                latency = max(delivered - published, 0.0)  # only the clock error can make it negative
         elif not subscriber_up:
             if state.unknown_periods.overlaps(host, earliest if config.radio_known else published, deadline):
                 loss = (*MAYBE_DELIVERED, None, None)
@@ -259,7 +259,7 @@ def _count(state: NetworkState, event: Event, subscribers: Subscribers | None, t
     counts["repeats_after_restart"] += totals.safety.check_repeats(
         event, state.uptime, event.id in state.retained_until, subscribers
     )
-    totals.safety.check_publication(event, state.publications)
+    totals.safety.check_publication(event, state.publications, state.config)
     if subscribers is not None:
         totals.error_times.update(totals.safety.check_subscriptions(event, subscribers, state.positions))
 

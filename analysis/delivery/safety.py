@@ -14,6 +14,7 @@ from typing import NamedTuple
 from roamcast.analysis.delivery.areas import PositionIndex
 from roamcast.analysis.delivery.event import Client, Event, PublishedEvent
 from roamcast.analysis.delivery.expected import Subscribers, UptimeIndex
+from roamcast.analysis.io.run import MeasurementConfig
 from roamcast.node.schema.record_values import RESUMING_CLIENT_PREFIX
 
 MAX_EXAMPLES = 5
@@ -80,11 +81,16 @@ class SafetyLog:
                 after_restart += 0 if retained else restarts
         return after_restart
 
-    def check_publication(self, event: Event, recorded: RecordedPublications) -> None:
-        """Check (b)."""
+    def check_publication(self, event: Event, recorded: RecordedPublications, config: MeasurementConfig) -> None:
+        """Check (b). A delivery may seem to precede its publication by the error of the two hosts' clocks."""
         deliveries = event.records("delivered")
         if isinstance(event, PublishedEvent):
-            deliveries = [delivery for delivery in deliveries if delivery.t < event.published]
+            deliveries = [
+                delivery
+                for delivery in deliveries
+                if delivery.t < event.published
+                and event.published - delivery.t > (config.max_clock_offset(event.source, delivery.node) or 0.0)
+            ]
         elif recorded.may_lack(event):
             deliveries = []
         for delivery in deliveries:

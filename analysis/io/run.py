@@ -44,6 +44,12 @@ class MeasurementConfig(NamedTuple):
             return None
         return self.clocks.get(first, math.inf) + self.clocks.get(second, math.inf)
 
+    @property
+    def clock_error(self) -> float:
+        """The largest possible offset between any two clocks whose errors have a bound. NaN without real devices."""
+        errors = sorted(error for error in self.clocks.values() if error < math.inf)
+        return sum(errors[-2:]) if len(errors) > 1 else math.nan
+
 
 @dataclass(frozen=True)
 class Run:

@@ -175,8 +175,8 @@ TABLES = {
                 "latency",
                 "double",
                 "s",
-                "`delivered - published` for deliveries in time; accurate to `clocks_apart`, null if that is infinite "
-                "([clocks](../concepts/clocks.md))",
+                "`delivered - published` for deliveries in time, at least 0; accurate to `clocks_apart`, null if that "
+                "is infinite ([clocks](../concepts/clocks.md))",
             ),
             Column(
                 "clocks_apart",
@@ -218,7 +218,10 @@ TABLES = {
             _in_window("always true, because the table has only the pairs of"),
         ),
     ),
-    "uptime": Table("when each host's node was up", _interval(Column("node", "int64", "", "the host"))),
+    "uptime": Table(
+        "when each host's node was up; no row if that is unknown, as for a device without records",
+        _interval(Column("node", "int64", "", "the host")),
+    ),
     "radio_links": Table(
         "one-way radio links between running hosts",
         _interval(

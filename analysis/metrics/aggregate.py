@@ -44,7 +44,7 @@ class Breakdown(NamedTuple):
     repeats       deliveries after the first
     late          delivered after the deadline
     delivered     in time; the remaining columns cover only these pairs
-    impossible    delivered before the bound, or without one
+    impossible    delivered before the bound by more than the clock error, or without one
     early         delivered before the publication, by more than the clock error
     withheld      without a latency, because the clock error has no bound
     recovered     by backfill, recovery or handoff
@@ -132,6 +132,7 @@ def _indicators(outcomes: pa.Table, window: tuple[float, float]) -> pa.Table:
 
     published = values("published")
     delivered = values("delivered")
+    latest = delivered + values("clocks_apart", 0.0) + TIME_TOLERANCE  # at which the delivery can have happened
     bound = values("bound", math.inf)
     in_time = values("in_time")
     hops = values("hops", 0)
@@ -143,8 +144,8 @@ def _indicators(outcomes: pa.Table, window: tuple[float, float]) -> pa.Table:
         "late": ~in_time & ~np.isnan(delivered),
         "delivered": in_time,
         "repeats": np.maximum(values("times") - 1, 0),
-        "impossible": in_time & (delivered < bound - TIME_TOLERANCE),
-        "early": in_time & (delivered + values("clocks_apart", 0.0) < published - TIME_TOLERANCE),
+        "impossible": in_time & ((latest < bound) | (bound == math.inf)),
+        "early": in_time & (latest < published),
         "withheld": in_time & np.isnan(values("latency")),
         "recovered": in_time & values("recovered", False),
         "hops_sum": in_time * hops,

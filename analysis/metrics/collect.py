@@ -47,6 +47,7 @@ class Measurements(NamedTuple):
     totals: Counter[str]  # EventTotals.counts
     sums: WindowSums
     metric_records: Mapping[str, pa.Table]  # of the kinds in registry.RECORD_KINDS
+    unknown_since: Mapping[int, float] = {}  # uptime.unknown_since
 
 
 def collect_facts(measured: Measurements) -> list[object]:
@@ -82,13 +83,14 @@ def _measurements(result: RunResult) -> Measurements:
         totals=result.totals,
         sums=result.sums,
         metric_records={kind: result.tables.read(kind) for kind in registry.RECORD_KINDS},
+        unknown_since=result.unknown_since,
     )
 
 
 def _host_seconds(result: RunResult) -> float:
     """Return the uptime of the hosts with records. A host without a start record counts for the whole window."""
     start, end = result.run.window
-    recorded = result.uptime[~result.uptime["node"].isin(result.run.missing_hosts)]
+    recorded = result.uptime[result.uptime["node"].isin(result.ingest.nodes)]
     never_started = set(result.ingest.nodes) - set(recorded["node"])
     return uptime.total_uptime(recorded, start, end) + len(never_started) * (end - start)
 
@@ -98,6 +100,7 @@ def _delivery(measured: Measurements) -> Iterator[object]:
     yield aggregate.delivery_facts(aggregate.class_totals(measured.classes, "counted"), radio_known)
     yield aggregate.all_pairs(measured.classes, radio_known)
     yield facts.AllDelays(facts.percentiles(measured.arrivals["latency"].drop_null().to_numpy()))
+    yield facts.Clocks(measured.config.clock_error)
     yield facts.Gaps(len(measured.records["gap"]))
     yield measured.flows
     yield returns.return_facts(measured.arrivals, measured.uptime, measured.config.window)
@@ -146,11 +149,14 @@ def _network(measured: Measurements) -> Iterator[object]:
     config = measured.config
     records = measured.records
     contacts = measured.contacts if config.radio_known else None
-    yield uptime.measure_churn(measured.uptime, contacts, records["host_absent"], measured.hosts, config.window)
+    absences = records["host_absent"]
+    unknown = measured.unknown_since
+    yield uptime.measure_churn(measured.uptime, contacts, absences, measured.hosts, config.window, unknown)
     if config.treeless:
         return
     if measured.node.get("strategy") == "adaptive":
-        brokers = measured.uptime[~measured.uptime["node"].isin(measured.clients)]
+        running = uptime.known_uptime(measured.uptime, unknown)
+        brokers = running[~running["node"].isin(measured.clients)]
         yield modes.mode_facts(records, brokers, config.window)
     if measured.node.get("tree") != "colored":  # which records no repairs
         repairs = tree.repairs(records, config.window)

@@ -41,6 +41,7 @@ class RunResult:
     tree_links: pd.DataFrame
     tree_ends: pd.DataFrame
     truncated: pd.DataFrame  # uptime.truncated_incarnations
+    unknown_since: Mapping[int, float]  # uptime.unknown_since
     outsiders: Outsiders
     moves: pd.DataFrame | None  # roaming.moves; None without roaming clients
     signals: SignalResult

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import math
 from collections import defaultdict
+from collections.abc import Mapping
 from itertools import zip_longest
 from typing import TYPE_CHECKING
 
@@ -25,6 +26,8 @@ if TYPE_CHECKING:
 
 MAX_GAP = 3.0  # report intervals between two traffic records, beyond which records are missing or the host stalled
 MAX_FINAL_GAP = 2.0  # report intervals between a node's last record and its stop
+# A node that is heard for this many seconds after its last record has outlived its records.
+MAX_HEARD_AFTER_CUT = 2 * MAX_UNSYNCED_TIME
 _TRUNCATED = {"node": "int64", "epoch": "int64", "t": "float64", "back": "float64"}
 
 
@@ -34,26 +37,67 @@ def total_uptime(uptime: pd.DataFrame, start: float, end: float) -> float:
 
 
 def measure_churn(
-    uptime: pd.DataFrame, contacts: pd.DataFrame | None, absences: pd.DataFrame, hosts: int, window: tuple[float, float]
+    uptime: pd.DataFrame,
+    contacts: pd.DataFrame | None,
+    absences: pd.DataFrame,
+    hosts: int,
+    window: tuple[float, float],
+    unknown: Mapping[int, float],
 ) -> Churn:
     """Count the departures and link breaks within the measurement `window` (s).
 
     `uptime` and `contacts` have the columns `up` and `down` (s). `contacts` is None if radio links were not recorded.
     `absences` are the `host_absent` records. The window's edges are excluded, because all intervals end with the run.
+    The hosts in `unknown`, from `unknown_since`, count only until their times.
     """
     start, end = window
 
-    def count_ends(intervals: pd.DataFrame) -> int:
-        return int(intervals["down"].between(start, end, inclusive="neither").sum())
+    def count_ends(intervals: pd.DataFrame, *host_columns: str) -> int:
+        is_counted = intervals["down"].between(start, end, inclusive="neither")
+        for column in host_columns:
+            is_counted &= ~is_unknown(intervals[column], intervals["down"], unknown)
+        return int(is_counted.sum())
 
-    up = total_uptime(uptime, start, end)
+    up = total_uptime(known_uptime(uptime, unknown), start, end)
+    absences = absences[~is_unknown(absences["host"], absences["t"], unknown)]
     absent = sum(max(0.0, min(t + seconds, end) - max(t, start)) for t, seconds in iter_rows(absences, "t", "seconds"))
+    unobserved = sum(max(0.0, end - max(since, start)) for since in unknown.values())
+    present = hosts * (end - start) - absent - unobserved
     return Churn(
-        departures=count_ends(uptime),
-        link_breaks=math.nan if contacts is None else count_ends(contacts),
+        departures=count_ends(uptime, "node"),
+        link_breaks=math.nan if contacts is None else count_ends(contacts, "i", "j"),
         uptime=up,
-        host_seconds=max(up, hosts * (end - start) - absent),  # in real time, a node stops just after its host leaves
+        host_seconds=max(up, present),  # in real time, a node stops just after its host leaves
     )
+
+
+def unknown_since(run: Run, records: RecordSummary, truncated: pd.DataFrame) -> dict[int, float]:
+    """Return, by host, the time (s) from which nothing tells whether the host was up.
+
+    That is 0 for a host without records, unless a world ran it and recorded its starts and stops. It is the last
+    record of a field node that others heard long after it. `truncated` is from `truncated_incarnations`.
+    """
+    tables = records.tables
+    hosts = {*run.hosts, *tables["host_up"]["host"].tolist()}
+    is_emulated = run.has_world_records and run.world != "field"
+    unwatched = hosts.intersection(run.per_host("interface")) if is_emulated else hosts
+    unknown = dict.fromkeys(sorted(unwatched - {*records.nodes, *run.manifest.get("never_up", ())}), 0.0)
+    if run.links_observed:
+        last_heard = radio_intervals(tables, run.ended).groupby("tail")["down"].max()
+        for node, t in iter_rows(truncated[truncated["back"].isna()], "node", "t"):
+            if last_heard.get(node, t) > t + MAX_HEARD_AFTER_CUT:
+                unknown[node] = t
+    return unknown
+
+
+def is_unknown(hosts: pd.Series, times: pd.Series, unknown: Mapping[int, float]) -> pd.Series:
+    """Return for each host whether its state is unknown at its time (s). `unknown` is from `unknown_since`."""
+    return times >= hosts.map(pd.Series(unknown, dtype=float))
+
+
+def known_uptime(uptime: pd.DataFrame, unknown: Mapping[int, float]) -> pd.DataFrame:
+    """Return the incarnations without those that are only assumed, so that a relay stays in the physical bound."""
+    return uptime[~is_unknown(uptime["node"], uptime["up"], unknown)]
 
 
 def departures(uptime: pd.DataFrame, stops: pd.DataFrame, end: float) -> dict[tuple[int, float], str]:

@@ -69,6 +69,7 @@ class Network(NamedTuple):
     movement: mobility.Movement | None
     state: NetworkState
     disruptions: list[Episode]
+    unknown_since: dict[int, float]  # uptime.unknown_since
 
 
 class BucketResult(NamedTuple):
@@ -88,7 +89,9 @@ def build_network(run: Run, ingest: RecordSummary, tables: RunTables) -> Network
         records = records | {kind: records[kind].head(0) for kind in ("radio_up", "radio_down")}
     truncated = uptime.truncated_incarnations(run, ingest)
     spans = build_intervals(records, end, truncated)
-    for name in ("uptime", "radio_links", "contacts", "tree_links"):
+    unknown = uptime.unknown_since(run, ingest, truncated)
+    tables.write("uptime", mark_intervals(uptime.known_uptime(spans.uptime, unknown), run.window))
+    for name in ("radio_links", "contacts", "tree_links"):
         tables.write(name, mark_intervals(getattr(spans, name), run.window))
 
     last_radio = int(spans.radio_links[["tail", "head"]].to_numpy().max(initial=-1))
@@ -110,7 +113,7 @@ def build_network(run: Run, ingest: RecordSummary, tables: RunTables) -> Network
     episodes = run_episodes(run, records, spans, attachments, {*run.roaming, *devices}, outside)
     return Network(
         run, ingest, spans, truncated, end, host_count, non_brokers, attachments, outside, audit, movement, state,
-        episodes,
+        episodes, unknown,
     )  # fmt: skip
 
 
@@ -192,6 +195,7 @@ def build_result(
         unrecorded=unrecorded.unrecorded(totals.sequences, network.state.publications.last),
         totals=totals.counts,
         truncated=network.truncated,
+        unknown_since=network.unknown_since,
         episodes=episodes,
         healing=recovery_time.healing_facts(episodes, network.audit),
         outsiders=network.outsiders,

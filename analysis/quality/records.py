@@ -65,6 +65,7 @@ def check_coverage(result: RunResult) -> Iterator[Diagnostic]:
     """Yield warnings about hosts and periods without records."""
     for message in (*_missing_starts(result), *_missing_traffic(result), *_missing_publications(result)):
         yield Diagnostic("missing-records", "", message)
+    yield from _check_unknown_uptime(result)
     yield from _check_unclean_stops(result)
     yield from _check_early_ends(result)
 
@@ -123,11 +124,21 @@ def _missing_publications(result: RunResult) -> Iterator[str]:
         )
 
 
+def _check_unknown_uptime(result: RunResult) -> Iterator[Diagnostic]:
+    if hosts := enumerate_briefly(
+        f"host {result.run.hosts.get(host, host)}" + (f" from {since:.1f} s on" if since else "")
+        for host, since in result.unknown_since.items()
+    ):
+        message = f"the availability of {hosts} is unknown: availability and churn cover only the time with records"
+        yield Diagnostic("missing-records", "", message)
+
+
 def _check_unclean_stops(result: RunResult) -> Iterator[Diagnostic]:
     run = result.run
     truncated = result.truncated
     tolerance = MAX_UNSYNCED_TIME if run.world == "field" else END_TOLERANCE
     early = truncated[(truncated["t"] < run.ended - tolerance) | truncated["back"].notna()]
+    early = early[~uptime.is_unknown(early["node"], early["t"], result.unknown_since)]
     if len(early):
         hosts = enumerate_briefly(
             _describe_end(row.node, row.t, run.ended)

@@ -8,6 +8,7 @@ import pandas as pd
 import pyarrow as pa
 
 from roamcast.analysis.metrics import aggregate
+from roamcast.analysis.network.uptime import is_unknown
 from roamcast.analysis.tracing import sample
 
 if TYPE_CHECKING:
@@ -44,6 +45,7 @@ class Churn(NamedTuple):
 def find_churn(result: RunResult) -> Churn | None:
     """Return None if no host went down, and the delivery ratio leaves out no subscriber. Raises OSError."""
     down = _down_times(result.uptime, result.run.ended)
+    down = down[~is_unknown(down["node"], down["start"], result.unknown_since)]
     if down.empty and not aggregate.class_totals(result.breakdown.classes, "node_down")["expected"]:
         return None
     window = result.run.window

@@ -181,7 +181,14 @@ class Summary(Mapping[str, float]):
     def _explanation(self, metric: Metric, value: Estimate) -> str:
         """Runs without a value are often the worst ones, so the row says when the mean omits some."""
         fewer = f"only {value.runs} of {len(self.numbers)} runs have it" if 0 < value.runs < len(self.numbers) else ""
-        return "; ".join(filter(None, [fewer, "" if metric.plain else metric.description]))
+        return "; ".join(filter(None, [fewer, self._clock_note(metric), "" if metric.plain else metric.description]))
+
+    def _clock_note(self, metric: Metric) -> str:
+        """Return the largest clock error of the runs for a latency, if real devices' clocks measured it."""
+        errors = [numbers["clock_error"] for numbers in self.numbers if numbers.get("clock_error", 0) > 0]
+        if not errors or not metric.is_latency:
+            return ""
+        return f"clock error ± {format_seconds(max(errors))}"
 
     def _by_seed(self) -> list[str]:
         """Return a line for each seed, if there are several."""

@@ -34,7 +34,8 @@ class Arguments(argparse.Namespace):
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.epilog = (
-        "exit codes: 0 done; 1 some runs are damaged, and the others were analysed; 2 nothing was analysed; "
+        "exit codes: 0 done; 1 a run violated safety, or some runs are damaged and the others were analysed; "
+        "2 nothing was analysed; "
         "3 a run is not valid"
     )
     parser.add_argument(
@@ -91,6 +92,8 @@ def run(args: Arguments) -> int:
 
 def print_results(results: Results, full: bool, report: Path | None = None) -> int:
     """Print each setting's metrics, the warnings, the failed runs and the `report` of all. Return the exit code."""
+    from roamcast.analysis.definitions.registry import SAFETY
+
     settings = results.settings()
     print()
     if len(settings) == 1 or full:
@@ -108,7 +111,9 @@ def print_results(results: Results, full: bool, report: Path | None = None) -> i
         print(f"Report: {reports[0]}" + (f" (and {len(reports) - 1} more)" if reports[1:] else ""))
     for failure in results.failed:
         print_error(f"failed: {failure}")
-    return FAILED if results.failed else INVALID if any(run.invalid_because for run in results.runs) else 0
+    if results.failed or any(run.metrics.get(key, 0) > 0 for run in results.runs for key in SAFETY):
+        return FAILED
+    return INVALID if any(run.invalid_because for run in results.runs) else 0
 
 
 def print_summary(summary: Summary, full: bool) -> None:

@@ -61,7 +61,7 @@ class Arguments(argparse.Namespace):
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.epilog = (
-        "exit codes: 0 done; 1 a run failed or was cut short; 2 bad input; 3 the run is not valid "
+        "exit codes: 0 done; 1 a run failed, was cut short or violated safety; 2 bad input; 3 the run is not valid "
         "(see [run.fidelity]); 130 interrupted"
     )
     parser.add_argument(
@@ -234,7 +234,7 @@ def _measure(args: Arguments) -> int:
         print_summary(summary, args.full)
         if summary["delivered"] < summary["expected"]:
             hint("Leave out --measure to learn why events were lost.")
-    return 0
+    return 0 if summary.correct else FAILED
 
 
 def _run_seeds(args: Arguments, text: str) -> int:
@@ -304,8 +304,8 @@ def _run_once(args: Arguments) -> int:
     elif args.no_analysis:
         for warning in warnings(check_fidelity(fidelity)):
             warn(warning)
-    else:
-        _analyse(args, [path])
+    elif _analyse(args, [path]) == FAILED and outcome == "complete":
+        return FAILED
     if outcome == "complete":
         return INVALID if fidelity.get("valid") is False else 0
     return INTERRUPTED if outcome == "interrupted" else FAILED

@@ -11,6 +11,7 @@ from roamcast.emulation import runner
 from roamcast.emulation.workload.plan import all_events
 from roamcast.field.collect import collect
 from roamcast.node.config import NodeConfig
+from tests.support import runs
 from tests.support.guest import require_mininet, roamcast
 from tests.support.inputs import walks
 from tests.support.inputs.field_logs import HASH, WANTED, node_records, record, with_records, write
@@ -42,6 +43,44 @@ def test_the_scenario_has_the_contacts_outages_and_workload_of_nodes_with_any_id
     assert [(fault.host, fault.action, round(fault.at)) for fault in scenario.faults] == [(1, "crash", 40)]
     assert [(table.hosts, round(table.until)) for table in scenario.workload.subscribe] == [((0,), 75), ((1,), 40)]
     assert [round(row.time) for row in scenario.logged_publications() if row.host == 1] == list(range(1, 41))
+
+
+def rebooting_walk(folder, clients):
+    """Collect a walk in which node 1 is off from 20 s to 25 s, after a publication. `clients` are by node."""
+    text = "[run]\nduration = 45\nwarm_up = 6\n[mobility]\npositions = [[0, 0], [50, 0], [0, 50]]\n"
+    text += "[[workload.subscribe]]\nfilter = 'kind = \"walk\"'\n"
+    text += "[[workload.publish]]\nevery = 0.5\nevent = { kind = 'walk' }"
+    faults = [{"at": 20.0, "host": 1, "action": "crash"}, {"at": 25.0, "host": 1, "action": "start"}]
+    walk = walks.scenario(folder, {"faults": faults, "workload.catch_up": True}, text)
+    logs = walks.write_logs(walk, folder / "logs", clients)
+    return collect([logs], folder / "walk", scenario=walk)
+
+
+def test_durable_subscribers_catch_up_after_a_reboot_as_on_the_walk(tmp_path):
+    result = rebooting_walk(tmp_path, dict.fromkeys(range(3), "resuming-a"))
+    walk = analyse_run(result.path).numbers
+    replayed = simulate(topologies.load(result.path / "scenario.toml"), tmp_path / "replay")
+    assert walk["node_down"] > 40
+    assert (walk["ratio_all"], replayed["ratio_all"]) == (1, 1)
+    assert replayed["expected"] == walk["expected"]
+    assert "durably" not in str(result.notes)
+
+
+@pytest.mark.parametrize(("clients", "catch_up"), [({}, False), ({0: "resuming-a", 1: "resuming-b"}, True)])
+def test_a_replay_is_durable_if_most_hosts_were_and_names_a_mixture(tmp_path, clients, catch_up):
+    result = rebooting_walk(tmp_path, clients)
+    workload = topologies.load(result.path / "scenario.toml").workload
+    assert workload.catch_up == catch_up
+    assert sum(table.hosts == (1,) for table in workload.subscribe) == (1 if catch_up else 2)
+    assert ("2 of 3 hosts subscribed durably" in str(result.notes)) == catch_up
+
+
+def test_a_publication_that_is_the_last_record_before_a_power_cut_is_replayed(tmp_path):
+    first = with_records(node_records(0, 1), record(1, 0, "contact_up", peer=1))
+    second = with_records(node_records(1, 0, until=40)[:-2], record(1, 1, "contact_up", peer=0))
+    path = collect([write(tmp_path / "logs", n0=first, n1=second)], tmp_path / "walk", NodeConfig()).path
+    replay = runner.run(topologies.load(path / "scenario.toml"), tmp_path / "replay")
+    assert "1.1.40" in [record["event"] for record in runs.of_kind(replay, "delivered") if record["node"] == 0]
 
 
 def test_a_recorded_subscription_without_events_gets_no_warning(tmp_path):

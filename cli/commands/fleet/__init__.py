@@ -48,7 +48,8 @@ class Arguments(collect.Arguments):
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.epilog = (
-        "exit codes: 0 done; 1 some devices failed, and the others carried on; 2 bad input; "
+        "exit codes: 0 done; 1 some devices failed and the others carried on, or the run violated safety; "
+        "2 bad input; "
         "3 a desk replay is not valid"
     )
     subparsers = parser.add_subparsers(dest="verb", required=True, metavar="VERB")

@@ -11,8 +11,12 @@ import pytest
 from roamcast.analysis.io.run import MeasurementConfig
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report.html import render
+from roamcast.analysis.report.text import Summary
 from roamcast.field.collect import collect
 from roamcast.node.config import NodeConfig
+from tests.analysis.support import field_runs
+from tests.analysis.support.rundirs import Log
+from tests.support.command import here
 from tests.support.inputs.field_logs import HASH, WALK, WANTED, record, write
 
 CLOCK_ZERO = {0: 0.0, 1: -5.5, 2: 3.25}  # true time at which each node's clock began; node 1 lives longest
@@ -108,7 +112,8 @@ def test_latencies_below_the_clock_error_are_kept_and_the_error_is_stated(tmp_pa
     assert numbers["latency_withheld"] == 0
     assert numbers["delivered"] == len(pairs)
     assert numbers["latency_median"] == pytest.approx(measured.median(), abs=1e-9)
-    assert f"clocks agree to {1000 * (errors[0] + errors[2]):.1f} ms" in render(result)
+    assert f"clocks agree to {1000 * (errors[0] + errors[2]):.1f} ms" in (report := render(result))
+    assert f"The clock error is ±&nbsp;{1000 * (errors[0] + errors[2]):.1f}" in report
 
 
 @pytest.mark.extended
@@ -135,3 +140,55 @@ def test_no_latency_is_withheld_if_the_nodes_share_a_clock():
     assert rules._replace(clocks={0: 0.1, 1: 0.2}).max_clock_offset(0, 1) == pytest.approx(0.3)
     assert math.isinf(rules._replace(clocks={0: 0.1}).max_clock_offset(0, 1))
     assert rules._replace(clocks={0: 0.1}).max_clock_offset(0, 0) is None
+
+
+def device_in_the_loop(path, delays, error=0.0028):
+    """Write a run in which the device, host 1, publishes each second. `delays` has each event's deliveries."""
+    log = Log(2, 30.0, world="netns")
+    log.manifest["clocks"] = [
+        {"node": 0, "method": "reference", "error": 0.0},
+        {"node": 1, "epoch": 100, "method": "ssh", "error": error},
+    ]
+    log.up(0, 1)
+    log.contact(0, 1, 0.0)
+    log.subscribe(0, 0.0, "app", *field_runs.WANTED)
+    field_runs.publish(log, 1, range(1, len(delays) + 1))
+    for k, own in enumerate(delays, 1):
+        for seconds in own:
+            log.deliver(0, k + seconds, f"1.100.{k}", 1, float(k))
+    return log.write(path)
+
+
+def test_a_delivery_that_is_early_within_the_clock_error_is_safe_and_has_no_latency(tmp_path):
+    result = analyse_run(device_in_the_loop(tmp_path / "run", [[0.002], [-0.0007], [-0.0027], [0.004]]))
+    assert Summary.of_run(result).correct
+    assert result.numbers["beyond_bound"] == 0
+    assert outcomes(tmp_path / "run").latency.tolist() == pytest.approx([0.002, 0, 0, 0.004])
+
+
+@pytest.mark.parametrize(("delays", "violated"), [([-0.0029], "unpublished"), ([-0.0007, 0.0001], "twice")])
+def test_the_clock_error_excuses_no_real_violation(tmp_path, delays, violated):
+    result = analyse_run(device_in_the_loop(tmp_path / "run", [[0.002], delays]))
+    assert {violation.name: violation.deliveries for violation in result.violations if violation.deliveries} == {
+        violated: 1
+    }
+
+
+@pytest.mark.expensive
+@pytest.mark.parametrize(("delays", "code"), [([-0.0007], 0), ([0.001, 0.002], 1)])
+def test_only_a_real_violation_fails_the_command(tmp_path, spark, delays, code):
+    result = here("analyse", device_in_the_loop(tmp_path / "run", [[0.002], delays]), cwd=tmp_path)
+    assert result.returncode == code
+    assert ("Safety is VIOLATED" in result.stdout) == bool(code)
+
+
+def test_each_latency_is_shown_with_the_largest_clock_error(tmp_path):
+    results = [analyse_run(device_in_the_loop(tmp_path / str(error), [[0.002]], error)) for error in (0.0028, 0.0061)]
+    assert [result.numbers["clock_error"] for result in results] == [0.0028, 0.0061]
+    for summary, note in (
+        (Summary.of_run(results[0]), "clock error ± 2.80 ms"),
+        (Summary("both", [result.numbers for result in results]), "clock error ± 6.10 ms"),
+    ):
+        qualified = [label for _, label, _, explanation in summary.brief_rows() if note in explanation]
+        assert qualified == ["mean end-to-end delay", "median", "95th percentile"]
+    assert "clock error" not in Summary("simulated", [results[0].numbers | {"clock_error": math.nan}]).table()

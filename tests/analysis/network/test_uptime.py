@@ -11,7 +11,7 @@ from roamcast.analysis.network.uptime import UnknownPeriods
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.node import schema
 from roamcast.node.schema.record_values import MAX_UNSYNCED_TIME
-from tests.analysis.support.field_runs import WANTED, field, power_cut, publish, write
+from tests.analysis.support.field_runs import WANTED, field, power_cut, publish, walk_with_a_third_device, write
 from tests.analysis.support.rundirs import Log, network
 
 
@@ -186,3 +186,31 @@ def test_an_unknown_period_begins_after_the_last_record_and_includes_its_end(sta
     unknown = UnknownPeriods(pd.DataFrame(periods, columns=["node", "t", "unknown_until"]))
     assert unknown.hosts(start, end) == hosts
     assert not unknown.overlaps(4, start, end)
+
+
+def test_a_device_without_records_counts_in_no_churn_rate(tmp_path):
+    result = analyse_run(walk_with_a_third_device(tmp_path / "run", last_record=None))
+    assert result.numbers["host_churn"] == pytest.approx(60 * 1 / (60 + 30))
+    assert result.numbers["link_churn"] == pytest.approx(60 * 2 / (60 + 30))
+    assert result.numbers["availability"] == pytest.approx((60 + 30) / 120)
+    assert result.tables.read("uptime")["node"].to_pylist() == [0, 1]
+    assert "the availability of host 2 is unknown" in str(result.notes)
+
+
+@pytest.mark.parametrize(("last_record", "departures", "seconds"), [(20.0, 1, 60 + 60 + 20), (48.0, 2, 3 * 60)])
+def test_a_device_that_is_heard_long_after_its_last_record_did_not_go_down(tmp_path, last_record, departures, seconds):
+    result = analyse_run(walk_with_a_third_device(tmp_path / "run", last_record))
+    up = 60 + 30 + last_record
+    assert result.numbers["host_churn"] == pytest.approx(60 * departures / up)
+    assert result.numbers["availability"] == pytest.approx(up / seconds)
+    assert ("host 2 from 20.0 s on is unknown" in str(result.notes)) == (departures == 1)
+    assert ("host 2's records end" in str(result.notes)) == (departures == 2)
+
+
+def test_a_real_device_without_records_is_not_taken_to_be_up_in_an_emulated_run(tmp_path):
+    log = Log(3, 70.0, world="netns")
+    log.scenario["hosts"]["2"] = {"interface": "eth1"}
+    log.up(0, 1)
+    log.add(-1, 0.0, "host_up", host=2, epoch=1)
+    log.add(-1, 30.0, "host_down", host=1, cause="crash")
+    assert analyse_run(log.write(tmp_path / "run")).numbers["availability"] == pytest.approx((60 + 30) / 120)

@@ -8,6 +8,7 @@ from roamcast.analysis import load
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.emulation import runner
 from tests.analysis.support import reference
+from tests.analysis.support.field_runs import walk_with_a_third_device
 from tests.analysis.support.rundirs import Log
 from tests.support.command import here
 
@@ -137,3 +138,10 @@ def test_the_first_of_two_deliveries_decides_the_latency(tmp_path, spark):
     analyse_run(log.write(tmp_path / "run"))
     [pair] = load(tmp_path / "run").table("expected_pairs").collect()
     assert (pair.in_time, pair.latency) == (True, 0.5)
+
+
+@pytest.mark.expensive
+def test_the_churn_of_a_walk_has_its_power_cut_and_leaves_out_a_device_without_records(tmp_path, spark):
+    analyse_run(walk_with_a_third_device(tmp_path / "walk", last_record=None))
+    walk = load(tmp_path / "walk")
+    assert_same_rows(walk.to_pandas("churn"), walk.metrics(), "run_id")

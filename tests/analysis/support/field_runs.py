@@ -46,3 +46,18 @@ def power_cut(back: float | None, client: str) -> Log:
         log.add(1, 75.0, "unsubscribed", client=client, hash=WANTED[1])
         log.add(1, 75.0, "node_stopped", epoch=101)
     return log
+
+
+def walk_with_a_third_device(path, last_record: float | None):
+    """Write a walk with a window of 60 s. Host 1 loses power at 30 s, and host 0 hears host 2 until 50 s."""
+    recorded = [0, 1] if last_record is None else [0, 1, 2]
+    log = field(len(recorded), 70.0)
+    for node, last in zip(recorded, (70.0, 30.0, last_record), strict=False):
+        log.add(node, 0.0, "node_started", epoch=100, version="0.1.0")
+        log.publish(node, last, f"{node}.100.1", {"kind": "walk"})
+    log.add(0, 70.0, "node_stopped", epoch=100)
+    if last_record is None:
+        log.add(-1, 0.0, "host_up", host=2, epoch=1)
+    log.contact(0, 1, 0.0, 30.0)
+    log.contact(0, 2, 0.0, 50.0)
+    return log.write(path)

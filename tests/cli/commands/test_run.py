@@ -253,3 +253,37 @@ def test_a_trace_is_summarized_once(tmp_path, command):
     (tmp_path / "s.toml").write_text('run.duration = 40\nmobility.trace = "two.movements"')
     result = here(*command.split(), "s.toml", cwd=tmp_path)
     assert result.stdout.count(topologies.load(tmp_path / "s.toml").trace().summary(with_speed=False)) == 1
+
+
+@pytest.mark.parametrize("options", [["--measure"], pytest.param(["--out", "run"], marks=pytest.mark.expensive)])
+def test_a_violation_of_safety_fails_the_run(tmp_path, options):
+    (tmp_path / "corrupt.toml").write_text(
+        """
+        [run]
+        duration = 20
+        warm_up = 2
+        deadline = 2
+        [hosts]
+        count = 12
+        [mobility]
+        model = "random_waypoint"
+        area = [100, 100]
+        [[workload.subscribe]]
+        filters = ['kind = "a"', 'kind = "b"']
+        pick = 1
+        [[workload.publish]]
+        every = 4
+        event = { kind = "a" }
+        [[workload.publish]]
+        every = 4
+        event = { kind = "b" }
+        [[faults]]
+        at = 5
+        action = "corrupt"
+        what = ["clients"]
+        share = 1
+        """
+    )
+    result = here("run", "corrupt.toml", *options, cwd=tmp_path)
+    assert "Safety is VIOLATED" in result.stdout
+    assert result.returncode == 1

@@ -43,12 +43,14 @@ class _FieldBroker(Broker):
         self.datagram_received = ContactRecorder(broker, self.neighbors, env, config).datagram_received
 
 
-def write_logs(walk: topologies.Scenario, folder: Path) -> Path:
-    """Simulate a scenario, and return the folder with its nodes' logs."""
+def write_logs(walk: topologies.Scenario, folder: Path, clients: dict[int, str] | None = None) -> Path:
+    """Simulate a scenario, and return the folder with its nodes' logs. `clients` renames the nodes' clients."""
     clock = Clock()
     logs = {f"n{node}": [] for node in range(len(walk.names))}
 
     def add(node: int, kind: str, /, **fields: object) -> None:
+        if "client" in fields and node in (clients or {}):
+            fields["client"] = clients[node]
         logs[f"n{node}"].append(record(clock.now(), node, kind, **fields))
         if kind == "node_started":
             add(node, "machine_clock", machine="simulator", monotonic_start=0.0)
