@@ -121,7 +121,7 @@ def moves(
     """Return a row for each attachment, with the columns listed below. `arrivals` is `EventTotals.attachments`.
 
     `detached_seconds` is the length of the disruption that it ended. `admission_delay` and `first`, the first event of
-    another host, count from `at`. All are in s, and NaN for what did not happen.
+    another host, count from `at`. All are in s, and NaN for what did not happen or is unknown.
     """
     arrived = pd.DataFrame(list(arrivals.values()), list(arrivals), ["first", "duplicates"], float)
     frame = attachments.join(arrived.replace(math.inf, math.nan)).rename(columns={"up": "at"})
@@ -135,8 +135,7 @@ def moves(
     )
     same_incarnation = frame["device"].eq(frame["device"].shift()) & frame["detached_seconds"].notna()
     frame["moved"] = same_incarnation & frame["broker"].ne(frame["broker"].shift())
-    absences = disruptions[disruptions["kind"] == "client"]
-    away = {(host, joined): seconds for host, joined, seconds in iter_rows(absences, "host", "joined", "seconds")}
+    away = _seconds_away(disruptions, tables["host_association"])
     frame["detached_seconds"] = [away.get(key, math.nan) for key in iter_rows(frame, "device", "at")]
 
     # Turns restart in each incarnation of a device, so the time must match as well.
@@ -178,6 +177,18 @@ def moves(
             "duplicates",
         ]
     ]
+
+
+def _seconds_away(disruptions: pd.DataFrame, associations: pd.DataFrame) -> dict[tuple[int, float], float]:
+    """Return the length (s) of each client's disruption, by the client and the time of its next attachment.
+
+    Only radio links or an access point's records show when a broker was lost. Without them a length would lack the
+    detection, which is nearly all of it, so it is left out.
+    """
+    absences = disruptions[disruptions["kind"] == "client"]
+    has_true_start = absences["no_path_seconds"].notna() | absences["host"].isin(associations["host"])
+    rows = iter_rows(absences[has_true_start], "host", "joined", "seconds")
+    return {(host, joined): seconds for host, joined, seconds in rows}
 
 
 def roaming_facts(

@@ -82,6 +82,16 @@ def test_repairs_and_handoffs_have_their_messages(sample):
     assert "MOVE_IN" in here("explain", "sample", "handoff-1", cwd=sample.path.parent).stdout
 
 
+def test_the_losses_repairs_and_handoffs_have_their_disruptions(sample):
+    results = roamcast.load(sample.path)
+    disruptions = results.to_pandas("disruptions")
+    lost = results.to_pandas("outcomes").query("not local and not in_time")
+    assert {"formed", "repair", "handoff", "restart"} <= set(disruptions["outcome"])
+    assert disruptions["lost_pairs"].sum() == lost["disruption"].count() == len(lost) > 0
+    for table in ("repairs", "handoffs"):
+        assert results.to_pandas(table)["disruption"].isin(disruptions["id"]).all()
+
+
 def test_an_event_has_its_transmissions(sample):
     results = roamcast.load(sample.path)
     outcomes = results.to_pandas("outcomes")

@@ -1,0 +1,45 @@
+"""The disruptions of a field test, against those of the same walk in the simulator."""
+
+from __future__ import annotations
+
+import math
+
+import pytest
+
+from roamcast.analysis.pipeline.driver import analyse_run
+from roamcast.emulation import runner
+from roamcast.field.collect import collect
+from tests.support.inputs import walks
+
+POWER_CUT = [{"at": 30.0, "host": 2, "action": "crash"}, {"at": 45.0, "host": 2, "action": "start"}]
+RECORDED = ["kind", "outcome", "host", "peer", "lost_pairs"]
+
+
+def walk_and_truth(folder, settings: dict):
+    scenario = walks.scenario(folder, {"faults": POWER_CUT, "node.secret": "emulated", **settings})
+    logs = walks.write_logs(scenario, folder / "logs")
+    walk = analyse_run(collect([logs], folder / "walk", scenario=scenario).path)
+    truth = analyse_run(runner.run(scenario, folder / "truth"))
+    assert len(truth.disruptions) >= 5
+    assert walk.disruptions[RECORDED].equals(truth.disruptions[RECORDED])
+    assert_close(walk, truth, ["noticed", "joined", "reconciled"], 0.001)
+    return walk, truth
+
+
+def assert_close(walk, truth, columns: list[str], seconds: float) -> None:
+    expected = pytest.approx(truth.disruptions[columns].to_numpy(), abs=seconds, nan_ok=True)
+    assert walk.disruptions[columns].to_numpy() == expected
+
+
+@pytest.mark.extended
+def test_observed_contacts_date_a_break_to_one_beacon_interval(tmp_path):
+    walk, truth = walk_and_truth(tmp_path, {})
+    assert_close(walk, truth, ["broke", "no_path_seconds"], 0.5)
+
+
+def test_without_contacts_no_time_without_a_broker_is_given_that_lacks_the_detection(tmp_path):
+    walk, truth = walk_and_truth(tmp_path, {"workload.roam": [5], "node.strategy": "subscription"})
+    assert truth.numbers["roam_away"] > 0.3
+    assert walk.numbers["roam_moves"] == truth.numbers["roam_moves"]
+    assert math.isnan(walk.numbers["roam_away"])
+    assert walk.disruptions["no_path_seconds"].isna().all()
