@@ -449,8 +449,8 @@ METRICS: list[Metric] = [
     Metric("heal_unjudged", "Healing", "cannot be judged", "count", NEITHER, of(Healing, lambda f: f.inconclusive),
            "corruptions without a verdict; a note says why", shown="some", compared=True),
 
-    Metric("recovered_events", "Recovery", "events recovered", "count", NEITHER,
-           of(Recovery, lambda f: len(f.events)), "from another host's cache",
+    Metric("recovered_events", "Recovery", "recovered by gossip", "count", NEITHER,
+           of(Recovery, lambda f: len(f.events)), "events from another host's cache; backfill is not among them",
            shown="known"),
     Metric("recovered_from_source", "Recovery", "from the publisher itself", "share", NEITHER,
            of(Recovery, lambda f: float((f.events["received_from"] == f.events["source"]).mean())),
