@@ -81,6 +81,7 @@ class Driver:
         driven = range(hosts) if only is None else only
         self._filters: dict[int, dict[Filter, tuple[str, float]]] = {host: {} for host in driven}  # text, start time
         self._catches_up = workload.catch_up
+        self._max_wait = workload.max_wait
         self._checkpoints: dict[int, Checkpoint] = {}  # of the hosts that have started
         self._advertising = advertise
         self._advertised: dict[int, Counter[Filter]] = {host: Counter() for host in driven}  # reference counts
@@ -132,7 +133,7 @@ class Driver:
         broker.attach(CLIENT, partial(self._deliver, host))
         if self._catches_up:
             checkpoint = self._checkpoints.setdefault(host, Checkpoint())
-            broker.resume(CLIENT, partial(self._on_update, host, checkpoint))
+            broker.resume(CLIENT, partial(self._on_update, host, checkpoint), self._max_wait)
             for cursor in checkpoint.cursors.values():
                 broker.seek(CLIENT, cursor)
             broker.grant(CLIENT, UNLIMITED_CREDIT)

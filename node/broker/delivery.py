@@ -97,6 +97,16 @@ class EventDelivery:
         if self._retained is not None:
             self._env.call_later(0.0, partial(self._deliver_retained, self._retained, client, filters))
 
+    def schedule_eviction(self, event: AnyEvent) -> None:
+        """Tell the matching durable subscribers of an evicted retained value, once the store has made its room."""
+        self._env.call_later(0.0, partial(self._report_eviction, event))
+
+    def _report_eviction(self, event: AnyEvent) -> None:
+        if self._retained is None or self._retained.get(options_of(event).key) is not None:  # a newer value has come
+            return
+        for client in self._clients.subscribers(event.attributes, self._env.now()):
+            self._clients.report_eviction(client, untagged(event))
+
     def _deliver_stored(self, client: str, subscription: Filter) -> None:
         for entry in self._store:
             if subscription.matches(entry.event.attributes) and not options_of(entry.event).is_value:
@@ -106,6 +116,8 @@ class EventDelivery:
         for entry in retained.matching(filters):
             if client in self.subscribers(entry.event.attributes):
                 self.deliver(client, entry.event, entry.published_at)
+        for event in retained.evicted(filters):
+            self._clients.report_eviction(client, event)
 
     def _deliver_carried(self, carrier: Carrier, session: Session, waited: bool) -> None:
         """Send carried events to a device that has just attached. The device drops those that it has seen.

@@ -16,7 +16,7 @@ from socket import socket as Socket
 from time import monotonic
 from typing import Any, Generic, TypeVar
 
-from roamcast.node.client.core import CatchUp, Request, Session, log, open_checkpoint, unlocked
+from roamcast.node.client.core import CatchUp, Request, Session, check_max_wait, log, open_checkpoint, unlocked
 from roamcast.node.client.errors import CheckpointError, ClientError
 from roamcast.node.client.inbox import OnGap
 from roamcast.node.client.received import Received
@@ -59,11 +59,13 @@ class BaseClient(Generic[W]):
         reconnect: bool = True,
         catch_up: CatchUp = False,
         on_gap: OnGap | None = None,
+        max_wait: float | None = None,
     ) -> None:
+        check_max_wait(max_wait, catch_up)
         self._lock = threading.RLock()  # guards all state; reentrant for signal handlers
         on_lost = unlocked(self._lock, on_lost)
         on_gap = unlocked(self._lock, on_gap)
-        self._session = Session("", reconnect, on_lost, open_checkpoint(catch_up), on_gap)
+        self._session = Session("", reconnect, on_lost, open_checkpoint(catch_up), on_gap, max_wait)
         self._transport = Transport(self._session, path)
         self._timeout = math.inf if timeout is None else timeout
         self._process = os.getpid()

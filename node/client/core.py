@@ -106,6 +106,16 @@ def open_checkpoint(catch_up: CatchUp) -> Checkpoint | None:
     return CheckpointFile(catch_up)
 
 
+def check_max_wait(max_wait: float | None, catch_up: CatchUp) -> None:
+    """Raise ClientError unless a client's argument `max_wait` is valid."""
+    if max_wait is None:
+        return
+    if not catch_up:
+        raise ClientError("max_wait: found it without catch_up; only durable subscriptions wait for missing events")
+    if (error := protocol.MAX_WAIT.error(max_wait)) is not None:
+        raise ClientError(f"max_wait: found {error[1]}; expected {error[2]}")
+
+
 def publication(
     attributes: Mapping[str, object], payload: bytes, synced: bool = True, **options: object
 ) -> dict[str, object]:
@@ -157,6 +167,7 @@ class Session:
         on_lost: Callable[[int], object] | None,
         checkpoint: Checkpoint | None = None,
         on_gap: OnGap | None = None,
+        max_wait: float | None = None,
     ) -> None:
         self.path = path
         self.greeting: dict[str, Any] = {}  # of the latest connection
@@ -171,6 +182,7 @@ class Session:
         self._reconnect = reconnect
         self._on_lost = on_lost
         self._checkpoint = checkpoint
+        self._max_wait = max_wait
         self.inbox = Inbox(checkpoint, on_gap)
         self._state: dict[tuple[str, str], Mapping[str, Any]] = {}  # requests to repeat, by operation and filter
         self._waiting: deque[Request] = deque()
@@ -310,8 +322,9 @@ class Session:
 
     def _resume(self, checkpoint: Checkpoint) -> None:
         """Restore all durable subscriptions first, because they share the cursors."""
+        wait = {} if self._max_wait is None else {"max_wait": self._max_wait}
         requests: list[Mapping[str, Any]] = [
-            {"do": "resume", "name": checkpoint.name},
+            {"do": "resume", "name": checkpoint.name, **wait},
             *({"do": "seek", "cursor": cursor} for cursor in self.inbox.resume()),
             *({"do": "subscribe", "filter": text, "start": start} for text, start in checkpoint.subscriptions.items()),
         ]

@@ -58,6 +58,7 @@ class DurableSubscriber(Protocol):
     def subscribe(self, subscription: Filter, start: float | None) -> None: ...
     def unsubscribe(self, subscription: Filter) -> None: ...
     def offer(self, event: wire.Event, published_at: float | None) -> bool: ...
+    def report_eviction(self, event: wire.Event) -> None: ...
 
 
 class _Client:
@@ -388,6 +389,12 @@ class LocalClients:
         callback = self._clients[client].on_tombstone
         if callback is not None and options_of(event).clear:
             callback(untagged(event))
+
+    def report_eviction(self, client: str, event: wire.Event) -> None:
+        """Give a durable subscriber a notice that the store has dropped a matching retained value."""
+        state = self._clients.get(client)
+        if state is not None and state.durable is not None:
+            state.durable.report_eviction(event)
 
     def _check_advertised(self, client: str, attributes: Attributes) -> None:
         filters = self.advertising.of(client)

@@ -77,6 +77,7 @@ GAP_REASONS = {
     "expired": "their lifetime is over",
     "log_lost": "its log was damaged, deleted or restored from a copy",
     "replaced": "a newer retained value has arrived first",
+    "evicted": "a full store has dropped this retained value, so later subscribers do not get it; raise cache_bytes",
 }
 LINK_LOST = {
     "silent": "the neighbor was silent for hello_losses intervals",

@@ -130,6 +130,13 @@ def checkpoint_file() -> Path | None:
     return agent.CURRENT_RUN / "checkpoint.db" if scenario.get("workload", {}).get("catch_up") else None
 
 
+def max_wait() -> float | None:
+    """Return the wait (s) that the scenario's durable subscribers have chosen, if any."""
+    scenario = tomllib.loads(agent.SCENARIO.read_text("utf-8"))
+    seconds: float | None = scenario.get("workload", {}).get("max_wait")
+    return seconds
+
+
 def main() -> None:
     while not agent.RUN_FILE.exists():
         time.sleep(RETRY_DELAY)
@@ -137,7 +144,8 @@ def main() -> None:
     catch_up: Path | bool = checkpoint_file() or False
     while True:
         try:
-            with Client(agent.CONTROL, reconnect=False, catch_up=catch_up) as client:
+            wait = max_wait() if catch_up else None
+            with Client(agent.CONTROL, reconnect=False, catch_up=catch_up, max_wait=wait) as client:
                 _play(client, clock)
         except CheckpointError as error:  # the workload continues on a full card
             print_status(f"no longer catching up: {error}")

@@ -505,6 +505,8 @@ class Bridge:
         now = trio.current_time()
         message = message_of(event, received_at)
         is_own = event.id.startswith(f"{self._node}.") and event.attributes.get(ORIGIN) == str(self._address)
+        if message.is_stripped and self.is_inbound(topic) and not is_own:
+            self._notices.add_drop(message, "properties")
         if message.retain and now <= message.expires_at:
             self._retained.from_mesh(message, event.age + now - received_at, stored=event.recovered)
             if event.recovered:

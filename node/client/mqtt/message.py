@@ -15,6 +15,7 @@ from roamcast.node.wire.options import BEST_EFFORT, VERSION
 ORIGIN = "mqtt"  # attribute: the broker's address
 EXPIRY = "mqtt_expiry"  # attribute: s from the event's publication
 DROPPED = "mqtt_dropped"  # attribute: the reason for which the event only stands in for a message
+STRIPPED = "mqtt_stripped"  # attribute: true if the message has lost its properties
 TIMESTAMP = "mqtt_time"  # attribute: microseconds since its host booted, unique among a bridge's messages with QoS 0
 PREDECESSOR = "mqtt_after"  # attribute: the fields of a `Predecessor`
 MAX_EXPIRY = 2**32 - 1
@@ -60,6 +61,7 @@ class Message(NamedTuple):
     event: str | None = None  # the id of the event that has brought the message
     late: bool = False  # later messages of its host may have arrived first
     queued_at: float = math.inf  # s; the local broker got a message with QoS 0 no earlier than this
+    is_stripped: bool = False  # its properties were too large for an event
 
     @property
     def version(self) -> int:
@@ -91,6 +93,8 @@ def attributes_of(message: Message, origin: str, now: float) -> dict[str, object
         attributes[BEST_EFFORT] = True
     if message.dropped:
         attributes[DROPPED] = message.dropped
+    if message.is_stripped:
+        attributes[STRIPPED] = True
     return attributes | {PROPERTIES[name][0]: value for name, value in message.properties.items()}
 
 
@@ -112,6 +116,7 @@ def message_of(event: Received, now: float) -> Message:
         dropped=dropped if isinstance(dropped, str) else None,
         event=event.id,
         late=event.late,
+        is_stripped=attributes.get(STRIPPED) is True,
     )
 
 

@@ -40,7 +40,7 @@ class Notices:
         self._notices.append(Notice(gap.publisher, gap.after, gap.before, gap.reason))
 
     def add_drop(self, message: Message, reason: str) -> None:
-        """Note that a message does not reach the broker. One that no event has brought needs no notice."""
+        """Note that a message does not reach the broker whole. One that no event has brought needs no notice."""
         if message.event is None:
             return
         publisher, epoch, sequence = map(int, message.event.split("."))

@@ -239,7 +239,7 @@ class Connection:
             self._broker.set_position(Position(*parse_point([request["x"], request["y"]])))
             return {}
         if operation == "resume":
-            self._resume(RESUMING_CLIENT_PREFIX + request["name"])
+            self._resume(RESUMING_CLIENT_PREFIX + request["name"], request.get("max_wait"))
             return {"client": self._name}
         if operation == "seek":
             self._broker.seek(self._name, request["cursor"])
@@ -249,7 +249,7 @@ class Connection:
             return {}
         return self._control.status()
 
-    def _resume(self, name: str) -> None:
+    def _resume(self, name: str, max_wait: float | None) -> None:
         """Take the program's lasting name, unless its previous connection is still open."""
         if not self._is_first_request:
             raise RequestError('found "resume" after another request; send it first')
@@ -261,7 +261,7 @@ class Connection:
             connections[name] = connections.pop(self._name)
             self._name = name
             self._broker.attach(name, self._deliver, partial(self._deliver, recovered=True))
-        self._broker.resume(self._name, self._send_update)
+        self._broker.resume(self._name, self._send_update, max_wait)
         self._is_durable = True
 
     def _watch_tombstones(self, subscription: Filter) -> None:

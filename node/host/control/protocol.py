@@ -7,6 +7,7 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
+from roamcast.node.recovery.durable.gap import LONGEST_WAIT
 from roamcast.node.schema.key import Key
 from roamcast.node.schema.strict_parsing import DuplicateKeyError, loses_precision, unique_keys
 from roamcast.node.util import compact_json
@@ -57,6 +58,7 @@ def _keys(*keys: Key) -> dict[str, Key]:
 
 _FILTER = Key("filter", "text", required=True)
 _AREA = Key("area", "any")
+MAX_WAIT = Key("max_wait", "float", unit="s", range=(0.0, LONGEST_WAIT))
 # The keys of each request besides "do". The broker checks those of type "any".
 _REQUESTS = {
     "subscribe": _keys(_FILTER, _AREA, Key("cleared", "bool"), Key("start", "float", unit="s")),
@@ -78,7 +80,7 @@ _REQUESTS = {
     "unadvertise": _keys(_FILTER),
     "status": _keys(),
     "position": _keys(Key("x", "float", required=True), Key("y", "float", required=True)),
-    "resume": _keys(Key("name", "text", longest=32, required=True)),
+    "resume": _keys(Key("name", "text", longest=32, required=True), MAX_WAIT),
     "seek": _keys(Key("cursor", "text", required=True)),
     "grant": _keys(Key("credit", "int", unit="bytes", range=(1, 1 << 24), required=True)),
 }

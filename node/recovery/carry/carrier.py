@@ -74,6 +74,7 @@ class Context:
     subscribers: Callable[[Attributes], list[str]]  # the matching clients and sessions
     was_routed: Callable[[AnyEvent, float], bool]  # whether routing or recovery brought an event, given its time
     deliver: Callable[[str, AnyEvent, float], bool]  # as in `Delivery`
+    report_eviction: Callable[[AnyEvent], None]  # of a retained value
 
 
 class Carrier(Component):
@@ -191,6 +192,9 @@ class Carrier(Component):
         if (key := options_of(event).key) is not None:
             fields["key"] = key
         self._env.record("event_evicted", **fields)
+        if options_of(event).is_value:
+            self.retained.note_eviction(event)
+            self._ctx.report_eviction(event)
 
     def _poll(self) -> None:
         self._poll_scheduled = False

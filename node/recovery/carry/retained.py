@@ -10,14 +10,18 @@ import math
 from collections.abc import Callable, Collection
 from typing import NamedTuple
 
+from roamcast.node import wire
 from roamcast.node.base.event_cache import CachedEvent, EventCache
 from roamcast.node.filters import Filter
 from roamcast.node.types import AGE_ERROR
-from roamcast.node.wire.events import MAX_AGE, AnyEvent, key_of
+from roamcast.node.util.containers import BoundedDict
+from roamcast.node.wire.events import MAX_AGE, AnyEvent, key_of, untagged
 from roamcast.node.wire.options import MAX_REVISION, VERSION, options_of
 
 SEQUENCE_HORIZON = 30.0  # s beyond which ages also order one publisher's events, so that a forgery does not last
 UNDATED = MAX_AGE / 1000  # Seconds of age that stand for an unknown age, as after a reboot without a clock.
+# This many evicted values are remembered without their payloads, so that later subscribers get a notice.
+MAX_EVICTED = 1024
 
 
 class Value(NamedTuple):
@@ -43,6 +47,7 @@ class RetainedValues:
         self._store = store
         self._keep_replaced = keep_replaced
         self._values: dict[str | None, Value] = {}
+        self._evicted: BoundedDict[str | None, wire.Event] = BoundedDict(MAX_EVICTED)
         store.on_remove.append(self._removed)
 
     def get(self, key: str | None) -> Value | None:
@@ -66,7 +71,16 @@ class RetainedValues:
         if entry is None or entry.event.options != event.options:
             return None
         self._values[key] = Value(entry, set())
+        self._evicted.pop(key, None)
         return entry
+
+    def note_eviction(self, event: AnyEvent) -> None:
+        """Remember a value for which the store has no room, until its key gets another."""
+        self._evicted.put(options_of(event).key, untagged(event)._replace(payload=b""))
+
+    def evicted(self, filters: Collection[Filter]) -> list[wire.Event]:
+        """Return the values that a new subscriber would have got from a larger store, without their payloads."""
+        return [event for event in self._evicted.values() if any(one.matches(event.attributes) for one in filters)]
 
     def matching(self, filters: Collection[Filter], tombstones: bool = False) -> list[CachedEvent]:
         """Return the values for a new subscriber, or else the tombstones, oldest first."""

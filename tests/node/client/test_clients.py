@@ -14,7 +14,7 @@ from itertools import islice
 import pytest
 import trio
 
-from roamcast import AsyncClient, Client, ClientError
+from roamcast import AsyncClient, Client, ClientError, RoamingClient
 from roamcast.node.client.checkpoint_file import CheckpointFile
 from roamcast.node.host.control import protocol
 from roamcast.node.routing import local_clients
@@ -87,6 +87,28 @@ def test_catch_up_does_not_take_a_filter_for_its_file(words, tmp_path):
     result = here(words[0], "--catch-up", *words[1:], cwd=tmp_path)
     assert result.returncode == 2
     assert "name a file first" in result.stderr
+
+
+@pytest.mark.parametrize(
+    ("max_wait", "catch_up", "message"),
+    [
+        (5, False, "without catch_up"),
+        (-1, True, "from 0 to"),
+        (1e9, True, "expected"),
+        ("5", True, "expected"),
+    ],
+)
+@pytest.mark.parametrize("kind", [Client, AsyncClient, RoamingClient])
+def test_a_wait_must_be_a_time_and_needs_catch_up(kind, max_wait, catch_up, message):
+    with pytest.raises(ClientError, match=f"max_wait: .*{message}"):
+        kind(catch_up=catch_up, max_wait=max_wait)
+
+
+@pytest.mark.parametrize("words", [("--max-wait", "5"), ("--max-wait", "-1", "--catch-up", "file")])
+def test_sub_refuses_a_wait_that_is_negative_or_lacks_catch_up(words, tmp_path):
+    result = here("sub", *words, "page exists", cwd=tmp_path)
+    assert (result.returncode, list(tmp_path.iterdir())) == (2, [])
+    assert "--max-wait" in result.stderr
 
 
 def test_more_missed_events_than_the_queue_holds_reach_a_client_under_its_old_name(node, tmp_path):

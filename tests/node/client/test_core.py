@@ -226,10 +226,11 @@ def test_each_reconnection_restores_the_latest_position_and_sends_no_rest_of_an_
         assert (request.reply["ok"], session.greeting["epoch"]) == (True, x)
 
 
-def test_each_reconnection_resumes_the_durable_subscriptions_under_the_same_name():
+@pytest.mark.parametrize("wait", [{}, {"max_wait": 0}, {"max_wait": 2.5}])
+def test_each_reconnection_resumes_the_durable_subscriptions_under_the_same_name(wait):
     checkpoint = Checkpoint()
-    session = Session("node.sock", True, None, checkpoint)
-    expected = [{"do": "resume", "name": checkpoint.name}]
+    session = Session("node.sock", True, None, checkpoint, **wait)
+    expected = [{"do": "resume", "name": checkpoint.name, **wait}]
     subscription = {"do": "subscribe", "filter": "a"}
     for cursor in ("first", "second", "third"):
         feed(session, GREETING)

@@ -26,6 +26,7 @@ MININET = {"run.world": "mininet"}
 WARNINGS = [
     ("unused-key", "node.gossip_interval", {"node.gossip_interval": 2}, {"node.recovery": "push"}),
     ("unused-key", "node.roam_dwell", {"node.roam_dwell": 9}, {"workload.roam": [2]}),
+    ("unused-key", "workload.max_wait", {"workload.max_wait": 5}, {"workload.catch_up": True}),
     ("unused-key", "node.client_age", {"node.client_age": 30}, {"run.world": "netns", "hosts.command": ["a"]}),
     ("unused-key", "workload.payload", flow(payload=1) | {"workload.payload": 9}, {"workload.kinds": 2}),
     ("unused-key", "radio.coherence", LOG | {"radio.shadowing": 0, "radio.coherence": 9}, {"radio.shadowing": 1}),

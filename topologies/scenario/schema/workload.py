@@ -11,6 +11,7 @@ from typing import Annotated, Any, Literal
 
 from pydantic import AfterValidator, BeforeValidator, Field
 
+from roamcast.node.recovery.durable.gap import LONGEST_WAIT
 from roamcast.topologies.scenario.schema.base import AsTuple, Host, Hosts, NotNegative, Positive, Section, Share
 from roamcast.topologies.scenario.schema.distributions import Amount, Distribution, Value, mean
 
@@ -247,6 +248,9 @@ class Workload(Section):
     catch_up: bool = Field(
         False,
         description="subscriptions are durable: every event arrives in its publisher's order, even after a restart",
+    )
+    max_wait: Annotated[float, Field(ge=0, le=LONGEST_WAIT)] | None = Field(
+        None, description="s: with catch_up, how long later events wait for a missing one; by default a minute"
     )
     subscribe: Annotated[tuple[Subscribe, ...], AsTuple] = Field((), description="explicit subscriptions")
     publish: Annotated[tuple[Publish, ...], AsTuple] = Field((), description="explicit events")

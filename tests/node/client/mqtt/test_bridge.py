@@ -436,12 +436,15 @@ async def test_each_oversize_message_becomes_a_notice_where_it_was_wanted_even_a
     assert a.notices() == c.notices() == b.seen() == []
 
 
+@pytest.mark.parametrize(("qos", "retain"), [(0, False), (1, False), (1, True)])
 @virtual_time
-async def test_a_message_with_oversize_properties_crosses_without_them():
+async def test_a_message_with_oversize_properties_crosses_without_them_and_with_a_notice(qos, retain):
     async with mesh() as (a, b):
-        a.write("t", "x", properties={"CorrelationData": bytes(2000)})
+        a.write("t", "x", qos, retain, properties={"CorrelationData": bytes(2000)})
+        a.write("u", "y", qos, retain, properties={"CorrelationData": bytes(20)})
         await trio.sleep(1)
-    assert b.seen() == ["x"]
+    assert b.seen() == ["x", "y"]
+    assert (a.notices(), b.notices()) == ([], [("properties", "t")])
     assert a.logged("dropped a message's properties") == 1
 
 

@@ -62,6 +62,40 @@ def test_a_restored_card_causes_a_notice_and_hides_no_new_event():
     assert [gap.reason for gap in program.gaps] == ["log_lost"]
 
 
+@pytest.mark.parametrize("returns", ["before the witness", "after the witness", "after another restart"])
+def test_a_subscriber_that_was_away_hears_of_a_restored_card_once_any_other_has_noticed(returns):
+    world = chain(3, backfill_window=0.0)
+    witness = world.subscribe(1)
+    absent = world.subscribe(2)
+    world.run(2)
+    expected = [world.publish()]
+    world.run(4)
+    world.crash(2)
+    world.crash(0)
+    image = deepcopy(world.disks[0])
+    world.boot(0)
+    forgotten = world.publish()
+    world.run(20)
+    witness.kill()
+    world.crash(0)
+    world.disks[0] = image
+    world.boot(0)
+    if returns == "before the witness":
+        world.boot(2)
+        world.run(20)
+    witness.start()
+    world.run(20)
+    if returns == "after another restart":
+        world.crash(0)
+        world.boot(0)
+    if returns != "before the witness":
+        world.boot(2)
+    expected.append(world.publish())
+    world.run(20)
+    assert (absent.ids, world.reasons(absent, forgotten)) == (expected, {"log_lost"})
+    assert (len(absent.gaps), len(witness.gaps)) == (1, 1)
+
+
 def test_a_card_restored_to_an_empty_log_causes_a_notice_with_its_next_event():
     world = chain(2, backfill_window=0.0)
     program = world.subscribe(1)

@@ -332,6 +332,35 @@ def test_a_backlog_does_not_undo_a_newer_retained_value():
     assert [gap.reason for gap in program.gaps] == ["replaced"]
 
 
+def test_a_retained_value_that_a_full_store_drops_causes_a_notice_now_and_for_later_subscribers_until_it_is_replaced():
+    world, program = subscribed_chain(cache_bytes=5000)
+    values = []
+    for key in "abc":
+        values.append(world.publish(n=5, payload=bytes(1800), retain=key))
+        world.run(2)
+    assert program.ids == values
+    assert [world.reasons(program, value) for value in values] == [{"evicted"}, set(), set()]
+    later = world.subscribe(1, "n = 5")
+    other = world.subscribe(0, "n = 6")
+    world.run(1)
+    assert (later.stored, world.reasons(later, values[0]), other.gaps) == (values[1:], {"evicted"}, [])
+    later.kill()
+    later.gaps.clear()
+    world.publish(n=5, retain="a")
+    world.run(2)
+    later.start()
+    world.run(1)
+    assert not later.gaps
+
+
+def test_a_retained_value_that_makes_room_for_its_successor_causes_no_notice():
+    world, program = subscribed_chain(cache_bytes=3000)
+    for _ in range(3):
+        world.publish(payload=bytes(1800), retain="a")
+        world.run(2)
+    assert (len(program.ids), program.gaps) == (3, [])
+
+
 @pytest.mark.parametrize("is_same_epoch", [True, False])
 def test_a_cursor_that_a_forgery_has_moved_recovers_within_a_minute(is_same_epoch):
     world, program = subscribed_chain()

@@ -41,6 +41,7 @@ class CarrierHost(LoneHost):
                 subscribers=lambda attributes: self.clients,
                 was_routed=lambda event, published_at: event.sequence in self.routed,
                 deliver=lambda client, event, published_at: self.delivered.append((event.sequence, published_at)),
+                report_eviction=lambda event: None,
             )
         )
         self.contacts = self.carrier.contacts
