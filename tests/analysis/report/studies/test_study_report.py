@@ -18,7 +18,7 @@ def study(uptimes, protocols):
     for uptime in uptimes:
         for index, protocol in enumerate(protocols):
             metrics = {"ratio": 0.9 - 5 / uptime - index / 100, "host_churn": 60 / uptime, "availability": 0.9}
-            metrics |= {"normalized_cost": 100.0 + index, "expected": 200.0, "lost_late": 10.0}
+            metrics |= {"reconciliation_bytes": 100.0 + index, "expected": 200.0, "lost_late": 10.0}
             values = [metrics | {"latency_mean": 0.01 * seed} for seed in (1, 2, 3)]
             keys = {"churn.uptime": uptime, "node.reconcile": protocol}
             runs += samples(values, keys, setting=f"uptime={uptime:g}, reconcile={protocol}")
@@ -34,7 +34,7 @@ def test_the_report_opens_with_the_metrics_of_its_keys_against_the_swept_key(tmp
     study([20.0, 60.0, math.inf], ["timed", "path"]).write_report(tmp_path / "report.html", ["mind the gap"])
     page = (tmp_path / "report.html").read_text()
     drawn = figures(page)
-    assert {"ratio", "normalized_cost", "availability"} <= set(drawn)
+    assert {"ratio", "reconciliation_bytes", "availability"} <= set(drawn)
     assert list(drawn["ratio"]["churn.uptime"]) == [20, 60, math.inf] * 2
     assert set(zip(drawn["ratio"]["metric"], drawn["ratio"]["unit"], strict=True)) == {("ratio", "0 to 1")}
     assert f'<figure data-name="{tmp_path.name}-ratio">' in page
