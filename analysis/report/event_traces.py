@@ -194,7 +194,7 @@ def _describe_pair(pair: dict[str, Any], forest: Forest | None, names: Names) ->
         "detail": pair["detail"] and with_names(pair["detail"], names),
         "t": _ticks(pair["published"]),
         "path": None if path is None else [pair["source"], *(int(hop.far) for hop in path)],
-        "latency": None if pd.isna(pair["delivered"]) else _ticks(pair["delivered"] - pair["published"]),
+        "latency": None if pd.isna(pair["delivered"]) else _ticks(max(pair["delivered"] - pair["published"], 0)),
     }
 
 

@@ -141,10 +141,17 @@ def _describe_outcome(outcome: Outcome, names: Names) -> str:
     return _describe_fate(outcome, names) + during
 
 
+def _describe_latency(outcome: Outcome) -> str:
+    if outcome["latency"] is None:
+        return "an unknown time, because the clock error has no bound"
+    error = f" ± {format_seconds(outcome['clocks_apart'])}" if outcome["clocks_apart"] else ""
+    return format_seconds(outcome["latency"]) + error
+
+
 def _describe_fate(outcome: Outcome, names: Names) -> str:
     subscriber = f"{outcome['client']} at host {_hosts([outcome['node']], names)}"
     if outcome["in_time"]:
-        return f"{subscriber}: delivered after {format_seconds(outcome['delivered'] - outcome['published'])}"
+        return f"{subscriber}: delivered after {_describe_latency(outcome)}"
     if outcome["reason"] is None:
         return f"{subscriber}: lost while the host was down, which counts only in the ratio over all subscribers"
     if (outcome["reason"], outcome["detail"]) == MAYBE_DELIVERED:

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 # The columns of `outcomes` that describe a pair.
 COLUMNS = [
-    *("event", "node", "client", "source", "published", "delivered", "in_time", "latency"),
+    *("event", "node", "client", "source", "published", "delivered", "in_time", "latency", "clocks_apart"),
     *("reason", "detail", "near", "far", "node_down", "disruption"),
 ]
 _GOLDEN_RATIO = (1 + 5**0.5) / 2

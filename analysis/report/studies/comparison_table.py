@@ -14,7 +14,7 @@ from roamcast.analysis.comparison.confidence import estimate
 from roamcast.analysis.comparison.groups import HASH_KEYS, RunGroup, partition
 from roamcast.analysis.definitions.registry import FORMS, Metric
 from roamcast.analysis.report.studies import key_labels
-from roamcast.analysis.report.text import OBSERVED_BOUND, align, format_mean, has_observed_bound
+from roamcast.analysis.report.text import OBSERVED_BOUND, align, format_mean, format_seconds, has_observed_bound
 from roamcast.topologies.scenario.errors import one_line
 
 MAX_KEYS = 6  # The notes name this many of the keys in which settings differ.
@@ -267,6 +267,9 @@ def format_seeds(seeds: Sequence[int]) -> str:
 def _notes(comparisons: Sequence[Comparison]) -> Iterator[str]:
     """Yield the keys in which the settings differ, the test, and the legend of the verdicts that occur."""
     yield _differences_note(comparisons)
+    runs = [run for comparison in comparisons for run in (*comparison.left.runs, *comparison.right.runs)]
+    if errors := [run.metrics["clock_error"] for run in runs if run.metrics.get("clock_error", 0) > 0]:
+        yield f"The latencies of real devices have a clock error of ± {format_seconds(max(errors))}."
     tests = dict.fromkeys(f"{comparison.test}-test" for comparison in comparisons if comparison.test)
     if not tests:
         yield "One run per setting cannot tell a difference from chance: give several seeds for a verdict."

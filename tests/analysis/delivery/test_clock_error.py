@@ -8,6 +8,7 @@ import math
 import pandas as pd
 import pytest
 
+from roamcast.analysis import load
 from roamcast.analysis.io.run import MeasurementConfig
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report.html import render
@@ -192,3 +193,13 @@ def test_each_latency_is_shown_with_the_largest_clock_error(tmp_path):
         qualified = [label for _, label, _, explanation in summary.brief_rows() if note in explanation]
         assert qualified == ["mean end-to-end delay", "median", "95th percentile"]
     assert "clock error" not in Summary("simulated", [results[0].numbers | {"clock_error": math.nan}]).table()
+
+
+def test_explain_and_compare_state_the_clock_error(tmp_path):
+    paths = [device_in_the_loop(tmp_path / str(error), [[-0.0007], [0.002]], error) for error in (0.0028, 0.0061)]
+    (paths[1] / "scenario.toml").write_text((paths[1] / "scenario.toml").read_text().replace("150.0", "200.0"))
+    for path in paths:
+        analyse_run(path)
+    assert "delivered after 0 ms ± 2.80 ms" in here("explain", paths[0], "1.100.1", cwd=tmp_path).stdout
+    assert "delivered after 2.00 ms ± 6.10 ms" in here("explain", paths[1], "1.100.2", cwd=tmp_path).stdout
+    assert "have a clock error of ± 6.10 ms" in str(load(paths).compare())
