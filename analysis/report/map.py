@@ -88,7 +88,7 @@ def playback_data(result: RunResult) -> Playback:
         "tree": layer("tree links", result.tree_links, ["i", "j", "up", "down"]),
         "clients": sorted({*run.roaming, *attached["device"].tolist()}),
         "bystanders": sorted(result.outsiders.bystanders),
-        "real": sorted(run.per_host("interface")),
+        "real": [] if run.world == "sim" else sorted(run.per_host("interface")),
         "attachments": layer("attachments", attached, ["device", "broker", "up", "down"]),
         "broadcasting": layer("broadcasting hosts", suspended, ["node", "up", "down"]),
         "leaders": layer("leader changes", _leader_changes(result.tree_states), ["node", "up", "leader", "repairing"]),

@@ -137,8 +137,9 @@ class RealTimeRun:
         self._expected = expected
         self._progress = progress
         self.stopping = False
-        # These three serve the real devices that the run has started. See `Plan` for the first two.
+        # These four serve the real devices that the run has started. See `Plan` for the first three.
         self.device_macs: dict[int, bytes] = {}
+        self.device_channels: dict[int, Channel] = {}
         self.start_delay = 0.0
         self.on_announcement: Callable[[float], None] = lambda began: None  # gets the start on the monotonic clock
         self._now = 0.0
@@ -188,6 +189,7 @@ class RealTimeRun:
         if self._scenario.netns.neighbors == "permanent":
             plan.neighbors = netlink.permanent_neighbors(plan.hosts)
         plan.device_macs = self.device_macs
+        plan.device_channels = self.device_channels
         plan.start_delay = self.start_delay
         here, there = Channel.pair()
         pid = _start(plan, there)
@@ -310,7 +312,7 @@ def _supervise(plan: Plan, channel: Channel) -> None:
         for descriptor, target in ((null, 0), (log, 1), (log, 2)):
             os.dup2(descriptor, target)
         sys.stdout = sys.stderr = _Log(open(2, "wb", buffering=0, closefd=False), line_buffering=True, errors="replace")
-        release_all_but({channel.fileno(), plan.poll.fileno()})
+        release_all_but({kept.fileno() for kept in (channel, plan.poll, *plan.device_channels.values())})
         Supervisor(plan, channel).run()
     except Failed as error:
         channel.send({"failed": str(error), "refused": isinstance(error, Refused)})

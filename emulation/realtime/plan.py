@@ -142,6 +142,7 @@ class Plan:
     interfaces: dict[int, Interface] = field(default_factory=dict)  # by host, where a user's script has chosen them
     notes: list[str] = field(default_factory=list)  # from that process, for the manifest
     device_macs: dict[int, bytes] = field(default_factory=dict)  # by host, of the real devices that the run has started
+    device_channels: dict[int, Channel] = field(default_factory=dict)  # by host: takes a worker's requests to those
     start_delay: float = 0.0  # further seconds between the announcement of the start and the start, for those devices
     churn: Schedule = field(init=False)
     nodes: list[ProcessStats] = field(init=False)  # by host

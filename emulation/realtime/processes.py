@@ -1,7 +1,8 @@
 """Starting and reaping the hosts' processes, and applying faults to them.
 
 Every fault is a signal. A command or a middleware adapter has its own process and gets the signal from the kernel. A
-node shares a worker with other nodes, and gets the signal as a message to that worker.
+node shares a worker with other nodes, and gets the signal as a message to that worker. A real device that the
+run has started takes the same messages.
 """
 
 from __future__ import annotations
@@ -31,6 +32,7 @@ from roamcast.node.broker import planned_stop
 
 REPLY_TIMEOUT = 60.0  # s for any answer before the run
 MAX_REPORTED = 20  # disturbances
+REMOTE_PID = 1 << 30  # stands for the processes on a real device; no process on Linux has this id
 
 
 class Failed(Exception):
@@ -89,6 +91,13 @@ class Worker:
             self.channel.send(request, wait=wait)
 
 
+class DeviceWorker(Worker):
+    """The handle on a real device. Each request has the monotonic time at which it was sent, to measure its delay."""
+
+    def send(self, request: dict[str, Any], wait: bool = True) -> None:
+        super().send({**request, "sent": time.monotonic()}, wait)
+
+
 @dataclass(slots=True)
 class Host:
     """The processes and descriptors of one host."""
@@ -122,7 +131,7 @@ class Host:
         return "up" if self.up else "down"
 
     def pids(self) -> list[int]:
-        return [pid for pid in (self.node, self.stopping, self.command) if pid is not None]
+        return [pid for pid in (self.node, self.stopping, self.command) if pid not in (None, REMOTE_PID)]
 
     def end_drain(self) -> None:
         """Have a stopping node exit at once."""
@@ -161,7 +170,10 @@ class Hosts:
         for process in self.workers:
             for number in process.hosts:
                 self.all[number].worker = process
-        self.exits, self._exits_sender = Channel.pair()  # on which all workers report the nodes that have ended
+        for number, channel in plan.device_channels.items():
+            self.all[number].worker = DeviceWorker([number], REMOTE_PID, channel)
+        worker_exits, self._exits_sender = Channel.pair()
+        self.exits = [worker_exits, *plan.device_channels.values()]  # these report the nodes that have ended
         self._waiting: list[tuple[int, Channel]] = []  # the processes that wait for the run to begin, with a host each
         # externally suspended processes: (host, pid) -> (role, since)
         self._suspended: dict[tuple[int, int], tuple[str, float]] = {}
@@ -209,6 +221,12 @@ class Hosts:
         """Announce the run's start on the monotonic clock."""
         self._began = began
         self._announce_start()
+
+    def start_devices(self) -> None:
+        """Start the nodes of the real devices that are up at time 0. Unlike a worker, a device waits to be asked."""
+        for host in self.all:
+            if isinstance(host.worker, DeviceWorker) and host.up:
+                host.worker.send({"host": host.number, "start": host.epoch})
 
     def _announce_start(self) -> None:
         for _, channel in self._waiting:
@@ -317,9 +335,9 @@ class Hosts:
                 _kill(-pid, signal.SIGKILL)  # an adapter's daemons
                 self._node_ended(host, os.waitstatus_to_exitcode(status))
 
-    def on_exit(self) -> None:
-        """Handle the next report on `exits`."""
-        report = self.exits.receive()
+    def on_exit(self, channel: Channel) -> None:
+        """Handle the next report on one of `exits`."""
+        report = channel.receive()
         if report and (host := self.all[report["host"]]).epoch == report["epoch"]:
             self._node_ended(host, report["code"])
 
@@ -363,7 +381,7 @@ class Hosts:
             last = (
                 max(host.since, stats.counters[LAST_HEARTBEAT] * 1e-9, stats.counters[THAWED] * 1e-9) + COUNTER_INTERVAL
             )
-            if host.node is not None and not host.frozen and now > last:
+            if host.node not in (None, REMOTE_PID) and not host.frozen and now > last:
                 stats.late(now - last, last)
 
     def _command_ended(self, host: Host, code: int) -> None:

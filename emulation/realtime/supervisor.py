@@ -137,6 +137,7 @@ class Supervisor:
         hosts.begin(self._began)
         self._write_live()
         self._caller.send({"began": self._began, "epoch": epoch, "up": round(self._began - launch_time, 3)})
+        self._call_at(0.0, hosts.start_devices)
         presence = {(change.at, change.host) for change in plan.churn.presence}
         for change in plan.churn.host_changes():
             leaves = change.action == "stop" and (change.at, change.host) in presence
@@ -197,7 +198,7 @@ class Supervisor:
         """Run the event loop, and return whether the run ended early. Raises Failed."""
         duration = self._plan.scenario.run.duration
         with selectors.DefaultSelector() as selector:
-            readables: tuple[int | HasFileno, ...] = (self._wake, self._caller, self._medium, self._hosts.exits)
+            readables: tuple[int | HasFileno, ...] = (self._wake, self._caller, self._medium, *self._hosts.exits)
             for readable in (*readables, *self._monitors):
                 selector.register(readable, selectors.EVENT_READ)
             while self._now() < duration:
@@ -211,8 +212,8 @@ class Supervisor:
                     os.read(self._wake, 4096)
                 for pid, status in reap():
                     self._hosts.on_status(pid, status)
-                if self._hosts.exits in ready:
-                    self._hosts.on_exit()
+                for channel in filter(ready.__contains__, self._hosts.exits):
+                    self._hosts.on_exit(channel)
                 for host in [host for monitor, host in self._monitors.items() if monitor in ready]:
                     self._interfaces.handle_changes(host)
                     self._hosts.interface_changed(host)

@@ -97,8 +97,8 @@ def files(fleet: Fleet, device: Device, root: str = "") -> dict[Path, bytes]:
         player.WORKLOAD: workload.encode(fleet.scenario, device.id, fleet.desk or fleet.in_the_loop),
         **{agent.CONFIG / name: source.read_bytes() for name, source in keys.values()},
         **{
-            agent.UNITS / name: _unit(device, name, words).encode()
-            for name, words in commands(device).items()
+            agent.UNITS / name: _unit(fleet, device, name, words).encode()
+            for name, words in (host_commands() if fleet.in_the_loop else commands(device)).items()
             if not root
         },
         **(
@@ -118,6 +118,11 @@ def commands(device: Device, root: str = "") -> dict[str, list[str]]:
         "roamcast-workload.service": [f"{root}{agent.SOFTWARE}/bin/python", "-P", "-m", player.__name__],
         **({"roamcast-mqtt.service": [roamcast, "mqtt", *device.mqtt]} if device.mqtt else {}),
     }
+
+
+def host_commands(root: str = "") -> dict[str, list[str]]:
+    """Like `commands`, for a device in an emulated run. One service runs both its node and its workload."""
+    return {"roamcast.service": _module_command("host_service", root)}
 
 
 def setup(fleet: Fleet, device: Device) -> Setup:
@@ -172,7 +177,9 @@ def _node_table(fleet: Fleet, device: Device) -> dict[str, Any]:
     return {key: value for key, value in values.items() if key == "strategy" or value != getattr(defaults, key)}
 
 
-def _unit(device: Device, name: str, command: list[str]) -> str:
+def _unit(fleet: Fleet, device: Device, name: str, command: list[str]) -> str:
+    if fleet.in_the_loop:
+        return units.host(command)
     return units.node(bool(device.radio)) if name == "roamcast.service" else units.client(command)
 
 

@@ -24,6 +24,8 @@ _RESTART = "Restart=always\nRestartSec=5\n"
 _SANDBOX = f"{systemd.SANDBOX}ProtectHome=yes\nPrivateTmp=yes\nBindReadOnlyPaths={agent.BOOT_ID}\n"
 _CLIENT = _RESTART + systemd.UNPRIVILEGED + _SANDBOX
 _MANAGER = f"{_CLIENT}RuntimeDirectory=roamcast-manager\nRuntimeDirectoryMode=0700\n"
+# The service ends its processes itself, so that they write their records. It stays down after a failure.
+_HOST = f"{systemd.UNPRIVILEGED}{_SANDBOX}RuntimeDirectory=roamcast\nKillMode=mixed\n"
 _EXECUTOR = f"""\
 {_RESTART}RuntimeDirectory=roamcast-executor
 RestrictAddressFamilies=AF_UNIX
@@ -57,6 +59,11 @@ def client(command: list[str]) -> str:
     """Return the unit of a client of the node. Like the node, a client may keep files in `agent.STATE`."""
     # The node stops first, so that its records show no deliberate unsubscription.
     return _unit(command, _CLIENT, "Before=roamcast.service")
+
+
+def host(command: list[str]) -> str:
+    """Return the unit of device/host_service.py."""
+    return _unit(command, _HOST)
 
 
 def manager(command: list[str]) -> str:

@@ -38,25 +38,23 @@ class Activity(NamedTuple):
     traffic: list[Traffic]
     published: int
     delivered: int  # events of other hosts
-    last_records: list[float]  # s at which each incarnation wrote its last record
+    last_record: float  # s
 
 
 def read(path: Path) -> Activity:
     """Summarize a device's log in a run directory."""
     traffic = []
     counts: Counter[str] = Counter()
-    last_records: list[float] = []
+    last_record = 0.0
     with path.open(encoding="utf-8") as lines:
         for record in map(json.loads, lines):
             kind = record["kind"]
-            if kind == "node_started":
-                last_records.append(record["t"])
-            last_records[-1] = record["t"]
+            last_record = record["t"]
             if kind == "traffic":
                 traffic.append(_traffic(record))
             elif kind != "delivered" or logs.publisher(record["event"])[0] != record["node"]:
                 counts[kind] += 1
-    return Activity(traffic, counts["published"], counts["delivered"], last_records)
+    return Activity(traffic, counts["published"], counts["delivered"], last_record)
 
 
 def _traffic(record: logs.Record) -> Traffic:

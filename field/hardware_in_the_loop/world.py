@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import signal
 import tempfile
 import time
 from collections.abc import Callable
@@ -33,6 +34,7 @@ from roamcast.field.fleet.session import Session
 from roamcast.field.fleet.ssh import Connection
 from roamcast.field.hardware_in_the_loop import checks, link, records
 from roamcast.field.hardware_in_the_loop.monitor import Monitor, best_samples
+from roamcast.field.hardware_in_the_loop.relay import Relay
 from roamcast.mobility import Movement
 from roamcast.topologies import Scenario
 from roamcast.topologies.scenario.inputs.churn import churn
@@ -54,13 +56,6 @@ class WorldWithDevices:
     def prepare(
         self, scenario: Scenario, movement: Movement, progress: Report | None, notify: Notify
     ) -> RunWithDevices:
-        schedule = churn(scenario.all_faults(), movement)
-        for host in sorted({*schedule.late, *(change.host for change in schedule.host_changes())}):
-            if scenario.hosts.ssh_of(host) is not None:
-                raise WorldError(
-                    f"{scenario.naming.describe(host)} is a real device, which runs throughout, but the trace has it "
-                    "absent for a time; choose another host, or give this one a `position`"
-                )
         run = self._world.prepare(scenario, movement, progress, notify)
         assert isinstance(run, RealTimeRun)  # a guest refuses real devices
         return RunWithDevices(run, scenario, movement, notify)
@@ -74,7 +69,9 @@ class RunWithDevices:
         self._scenario = scenario
         self._movement = movement
         self._notify = notify
+        self._schedule = churn(scenario.all_faults(), movement)
         self._monitors: dict[Device, Monitor] = {}
+        self._relays: dict[Device, Relay] = {}
         self._connected_interfaces: list[str] = []  # of this machine, each with a device behind it
         self._began = 0.0  # on the monotonic clock
         self._clocks: dict[IncarnationId, Clock] = {}
@@ -120,6 +117,9 @@ class RunWithDevices:
         if self._faults:
             faults = [f"{self._name(device)}: {fault}" for device, fault in self._faults.items()]
             fidelity.update(valid=False, invalid_because=[*faults, *fidelity.get("invalid_because", ())])
+        for device, relay in self._relays.items():
+            if port := fidelity.get("ports", {}).get(str(device.id)):
+                port["longest_fault_delay"] = round(relay.longest_delay, 6)
         if self._notes:
             fidelity["notes"] = [*fidelity.get("notes", ()), *self._notes]
         if counts := entries["workload"]:
@@ -141,7 +141,7 @@ class RunWithDevices:
 
     # ---- before the run ---------------------------------------------------------------------------
     def _start(self, session: Session, undo: ExitStack) -> None:
-        """Bring the devices to the point at which their workloads wait for the start time. Raises Refusal."""
+        """Bring the devices to the point at which they wait for their first start. Raises Refusal."""
         fleet = session.fleet
         bundle.write_emulated_keys(fleet)
         self._notify(f"preparing {', '.join(device.host for device in fleet.devices)}...")
@@ -149,7 +149,11 @@ class RunWithDevices:
         self._require(session, partial(self._deploy, fleet))
         for device in fleet.devices:  # one after the other, because a local radio's commands redirect our output
             self._require(session, partial(self._connect, undo), [device])
-        self._require(session, _start_node)
+        self._require(session, _try_node)
+        for device in fleet.devices:
+            relay = self._relays[device] = Relay(session.connect(device), self._scenario, self._schedule)
+            undo.callback(relay.close)
+            self._run.device_channels[device.id] = relay.supervisor_end
         self._notify("the devices are ready; their deliveries are counted only after the run")
 
     def _require(self, session: Session, step: Callable[[Connection], T], devices: list[Device] | None = None) -> None:
@@ -209,6 +213,8 @@ class RunWithDevices:
             connection.call(agent.set_start_time, times, None)
 
         session.each(set_start_time)
+        for relay in self._relays.values():
+            relay.begin(began)
 
     # ---- after the run ----------------------------------------------------------------------------
     def _collect(self, session: Session, copies: Path, nodes: Path) -> None:
@@ -222,10 +228,9 @@ class RunWithDevices:
         device_logs = {}
         for device, failure in failures.items():
             path = copies / str(device.id) / f"{device.id}.jsonl"
-            if failure:
-                self._faults[device] = failure
             if not path.exists():
-                self._faults.setdefault(device, "its node left no records; check the space on its card")
+                if failure or self._has_started(device):
+                    self._faults[device] = failure or "its node left no records; check the space on its card"
                 continue
             device_logs[device] = logs.scan(path, device.id)
             self._clocks |= records.clocks_of(device_logs[device], self._monitors[device].samples, self._began)
@@ -236,16 +241,29 @@ class RunWithDevices:
             path = nodes / f"{device.id}.jsonl"
             records.write_device_log(log, self._clocks, self.now(), path)
             self._activities.append(checks.read(path))
-            self._check(device, self._activities[-1])
+            if failure := failures[device]:
+                self._faults[device] = f"its node ended at {self._activities[-1].last_record:.1f} s, and {failure}"
+            self._check_delay(device)
+            self._check_link(device, self._activities[-1])
 
-    def _check(self, device: Device, activity: checks.Activity) -> None:
+    def _has_started(self, device: Device) -> bool:
+        """Return whether the device's host was due to start before the run ended."""
+        return device.id not in self._schedule.late or self._schedule.last_start(device.id, self.now()) > 0
+
+    def _check_delay(self, device: Device) -> None:
+        relay = self._relays[device]
+        limit = self._scenario.run.fidelity.stall
+        if relay.longest_delay > limit:
+            self._faults.setdefault(
+                device,
+                f"it followed the scenario {relay.longest_delay:.2f} s late at {relay.longest_delay_at:.1f} s, and "
+                f"run.fidelity.stall allows {limit:g} s; check its load, its card and the link for SSH",
+            )
+
+    def _check_link(self, device: Device, activity: checks.Activity) -> None:
         entries: dict[str, Any] = self._run.manifest_entries()
         port = entries["fidelity"].get("ports", {}).get(str(device.id))
-        if len(activity.last_records) > 1:
-            ended_at = activity.last_records[0]
-            fault = f"its node ended at {ended_at:.1f} s, and started again; see its `journalctl -t roamcast`"
-            self._faults.setdefault(device, fault)
-        if port is None or port["down_at"] is not None or port["device"] is None:
+        if port is None or port["down_at"] is not None:
             return  # the emulation has reported that
         if link_fault := checks.link_fault(activity.traffic, port):
             self._faults.setdefault(device, link_fault)
@@ -284,12 +302,13 @@ def _fleet(scenario: Scenario, scratch: Path) -> Fleet:
     )
 
 
-def _start_node(connection: Connection) -> None:
-    """Start a device's node. Raises FleetError if the device's firewall blocks the node."""
-    connection.call(agent.start_node, RUN_ID, bundle.commands(connection.device, connection.root))
+def _try_node(connection: Connection) -> None:
+    """Start a device's service, and end its trial node. Raises FleetError if that node fails, or is blocked."""
+    connection.call(agent.start_node, RUN_ID, bundle.host_commands(connection.root))
     for check in connection.call(agent.doctor):
         if check["name"] == "firewall" and check["level"] == "problem":
             raise FleetError(f"firewall: {check['found']}; on the device: {check['fix']}")
+    connection.call(agent.ask_host_service, {"signal": signal.SIGKILL})
 
 
 def _stop_and_download(copies: Path, connection: Connection) -> str | None:

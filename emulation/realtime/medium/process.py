@@ -51,7 +51,7 @@ class MediumProcess:
         self._up = set(range(plan.hosts)) - plan.late()  # hosts whose radios are on by the scenario
         self._running = True
         self.scheduler = RealTimeScheduler()
-        self.stations = Stations(plan.hosts, plan.ports)
+        self.stations = Stations(plan.hosts, plan.ports, plan.device_macs)
         world = RecordWriter(plan.path / "world.jsonl", -1, self.scheduler.now)
         self._record = world.record
         self.carrier = plan.backend.carrier(

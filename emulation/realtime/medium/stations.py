@@ -6,6 +6,7 @@ A host has its planned address until it assigns itself another. A port learns it
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Collection
 
 from roamcast.emulation import addresses
 
@@ -14,10 +15,14 @@ MIN_UNICASTS = 10
 
 
 class Stations:
-    """The interfaces of all hosts. `ports` maps each host that is a real device to a local interface."""
+    """The interfaces of all hosts. `ports` maps each host that is a real device to a local interface.
 
-    def __init__(self, hosts: int, ports: dict[int, str]) -> None:
+    The devices in `started` may stay silent, as a client out of range does. Their records tell whether they have sent.
+    """
+
+    def __init__(self, hosts: int, ports: dict[int, str], started: Collection[int] = ()) -> None:
         self.ports = ports
+        self._started = started
         self.unplugged: set[int] = set()  # hosts that took their interface down or removed it
         self.disturbed: set[int] = set()  # hosts that ever did so
         self._count = hosts
@@ -101,7 +106,7 @@ class Stations:
         for host, interface in self.ports.items():
             if host in self._down_since:
                 messages.append(f"host {host}'s interface {interface} went down at {self._down_since[host]:.1f} s")
-            elif host not in self._device_macs:
+            elif host not in self._device_macs and host not in self._started:
                 messages.append(f"no frame came from host {host}'s device behind {interface}")
             elif self._unicasts_to[host] >= MIN_UNICASTS and not self._unicasts_from[host]:
                 messages.append(

@@ -64,6 +64,7 @@ STATE = ROOT / "var/lib/roamcast"  # The folder in which the unprivileged servic
 RUNS = STATE / "runs"
 CURRENT_RUN = STATE / "current"  # A link to the latest run.
 CONTROL = ROOT / "run/roamcast/control.sock"
+HOST_SOCKET = CONTROL.with_name("host.sock")  # The socket of host_service.py.
 RADIO_STATE = ROOT / "run/roamcast-radio/state.json"
 RADIO_UNIT = "roamcast-radio.service"  # This service also runs between runs.
 MANAGER_UNIT = "roamcast-manager.service"
@@ -505,16 +506,31 @@ def _ask_manager(request: dict[str, Any], patience: float) -> Any:
     """Return the manager's reply, after waiting up to `patience` s for the manager to start."""
     deadline = time.monotonic() + patience
     while True:
-        with suppress(OSError, ValueError), socket.socket(socket.AF_UNIX) as manager:
-            manager.settimeout(30)
-            manager.connect(str(MANAGER_SOCKET))
-            manager.sendall(json.dumps(request).encode())
-            manager.shutdown(socket.SHUT_WR)
-            with manager.makefile("rb") as reply:
-                return json.load(reply)
+        with suppress(OSError, ValueError):
+            return _ask(MANAGER_SOCKET, request)
         if not MANAGER_FILE.exists() or time.monotonic() > deadline:
             raise AgentError(f"{MANAGER_UNIT} does not answer; `roamcast fleet start` starts it")
         time.sleep(0.5)
+
+
+@as_node_user()
+def ask_host_service(request: dict[str, Any]) -> bool:
+    """Give host_service.py a request, and return whether the node runs. Raises AgentError without an answer."""
+    try:
+        return bool(_ask(HOST_SOCKET, request))
+    except (OSError, ValueError):
+        raise AgentError("roamcast.service does not answer; see `journalctl -t roamcast` on the device") from None
+
+
+def _ask(path: Path, request: dict[str, Any]) -> Any:
+    """Return the reply of the service at a socket. Raises OSError, or ValueError if the reply is cut off."""
+    with socket.socket(socket.AF_UNIX) as service:
+        service.settimeout(30)
+        service.connect(str(path))
+        service.sendall(json.dumps(request).encode())
+        service.shutdown(socket.SHUT_WR)
+        with service.makefile("rb") as reply:
+            return json.load(reply)
 
 
 def advance_sequence(now: int) -> int:

@@ -9,7 +9,7 @@ import time
 import tomllib
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from itertools import chain
+from itertools import chain, takewhile
 from pathlib import Path
 from typing import Any, TypedDict
 
@@ -105,10 +105,9 @@ def resume(calls: Iterator[Call], now: float) -> Iterable[Call]:
     return latest.values()
 
 
-def _play(client: Client, clock: ScenarioClock) -> None:
-    """Make the remaining calls, and stay subscribed. Raises ClientError when the node goes away."""
-    clock.record_start(client.epoch)
-    for due, method, arguments in chain(resume(read_calls(WORKLOAD), clock.now()), [(math.inf, "", {})]):
+def _play(client: Client, clock: ScenarioClock, calls: Iterable[Call]) -> None:
+    """Make the calls, and stay subscribed. Raises ClientError when the node goes away."""
+    for due, method, arguments in chain(calls, [(math.inf, "", {})]):
         while (remaining := due - clock.now()) > 0:
             clock.save()
             client.receive(min(remaining, SAVE_INTERVAL))
@@ -137,16 +136,38 @@ def max_wait() -> float | None:
     return seconds
 
 
+def _connect(catch_up: Path | bool) -> Client:
+    return Client(agent.CONTROL, reconnect=False, catch_up=catch_up, max_wait=max_wait() if catch_up else None)
+
+
+def _read_clock() -> ScenarioClock:
+    return ScenarioClock(json.loads(agent.RUN_FILE.read_text()), agent.CURRENT_RUN / "progress.json")
+
+
+def play_between(since: float, until: float) -> None:
+    """Be the client of a node that is due from `since` to `until` (s), for as long as it runs. Raises ClientError.
+
+    Calls that became due while the node was starting are made late, as on an emulated host.
+    """
+    calls = takewhile(lambda call: call[0] < until, resume(read_calls(WORKLOAD), since))
+    with _connect(checkpoint_file() or False) as client:
+        try:
+            _play(client, _read_clock(), calls)
+        except ClientError:
+            if client.connected:
+                raise
+
+
 def main() -> None:
     while not agent.RUN_FILE.exists():
         time.sleep(RETRY_DELAY)
-    clock = ScenarioClock(json.loads(agent.RUN_FILE.read_text()), agent.CURRENT_RUN / "progress.json")
+    clock = _read_clock()
     catch_up: Path | bool = checkpoint_file() or False
     while True:
         try:
-            wait = max_wait() if catch_up else None
-            with Client(agent.CONTROL, reconnect=False, catch_up=catch_up, max_wait=wait) as client:
-                _play(client, clock)
+            with _connect(catch_up) as client:
+                clock.record_start(client.epoch)
+                _play(client, clock, resume(read_calls(WORKLOAD), clock.now()))
         except CheckpointError as error:  # the workload continues on a full card
             print_status(f"no longer catching up: {error}")
             catch_up = False

@@ -15,12 +15,16 @@ from tests.support.machines import loop_bed
 from tests.support.machines.radio_testbed import RadioBed
 from tests.support.machines.testbed import run
 
+CHAIN = loop_bed.start_chain, "hosts.1.interface=spare0"
+WALK = loop_bed.start_walk, "hosts.3.interface=spare0"
 RUNS = {
-    "plain": (),
-    "keyed": loop_bed.KEYS,
-    "hwsim": ("run.world=hwsim",),
-    "mininet": ("run.world=mininet",),
-    "without a cable": ("hosts.1.ssh=roam-1.local",),
+    "plain": CHAIN,
+    "keyed": (*CHAIN, *loop_bed.KEYS),
+    "hwsim": (*CHAIN, "run.world=hwsim"),
+    "mininet": (*CHAIN, "run.world=mininet"),
+    "walk-netns": WALK,
+    "walk-hwsim": (*WALK, "run.world=hwsim"),
+    "without a cable": (*CHAIN, "hosts.1.ssh=roam-1.local"),
 }
 
 
@@ -33,8 +37,8 @@ def main(out: Path) -> None:
         [radio] = os.listdir(f"/sys/class/ieee80211/{phy}/device/net")
         run("ip", "link", "set", radio, "name", "spare0")
         run("iw", "phy", phy, "set", "netns", "name", bed.namespace)
-        for name, values in RUNS.items():
-            process = loop_bed.start_chain(bed, out / name, "hosts.1.interface=spare0", *values)
+        for name, (start, *values) in RUNS.items():
+            process = start(bed, out / name, *values)
             _, errors = process.communicate()
             observed[name] = {
                 "code": process.returncode,

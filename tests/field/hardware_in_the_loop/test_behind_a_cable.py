@@ -16,26 +16,11 @@ from roamcast.field.fleet.device import agent
 from tests.support import pages, runs
 from tests.support.command import here
 from tests.support.machines import loop_bed, testbed
-from tests.support.machines.loop_bed import leftovers, start_chain
+from tests.support.machines.loop_bed import TIMEOUT, finish, leftovers, start_chain
 
 pytestmark = [pytest.mark.expensive, pytest.mark.real_time, pytest.mark.needs(*testbed.PROGRAMS, "tc")]
 DEVICE = "host 1's device roam-0.local"
 EVENTS = 18  # of each host
-TIMEOUT = 600.0  # s
-
-
-@pytest.fixture(scope="module")
-def bed(tmp_path_factory, container_platform):
-    with loop_bed.CableBed(tmp_path_factory.mktemp("bed")) as bed:
-        result = bed.roamcast("fleet", "wheels", *container_platform)
-        assert result.returncode == 0, result.stderr
-        yield bed
-
-
-def finish(process: subprocess.Popen, code: int) -> str:
-    _, errors = process.communicate(timeout=TIMEOUT)
-    assert process.returncode == code, errors
-    return errors
 
 
 def refusal(process: subprocess.Popen) -> str:
@@ -86,7 +71,7 @@ def test_a_device_publishes_subscribes_and_relays_and_again_with_keys_on_the_cab
 
 
 def test_the_tutorial_adds_a_pi_to_park_12(bed, tmp_path):
-    [(name, text)] = pages.files("tutorials/pi-in-the-loop.md")
+    (name, text), _ = pages.files("tutorials/pi-in-the-loop.md")
     (bed.folder / name).write_text(text.replace("eth1", "lab0").replace("roam-3", "roam-0"))
     out = tmp_path / "pi"
     _, errors = loop_bed.start(bed, "run", name, "--out", out, "--set", "run.duration=50").communicate(timeout=TIMEOUT)

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.field.hardware_in_the_loop import behind_a_radio
-from tests.support import guest, runs
+from tests.support import guest, roaming_device, runs
 from tests.support.command import here
 from tests.support.machines import loop_bed, radio_testbed, testbed
 
@@ -44,6 +44,12 @@ def test_unicasts_carry_all_events_in_both_directions(folder, observed, name):
     assert all(0 < statistics.median(values) < 0.01 for values in latencies.values())  # in virtual time
     sent = [row["type"] for record in runs.of_kind(folder / name, "traffic") for row in record["sent"]]
     assert "ADDRESSED" not in sent
+
+
+@pytest.mark.parametrize("name", ["walk-netns", "walk-hwsim"])
+def test_a_roaming_clients_handoffs_and_its_crash_are_disruptions(folder, observed, name):
+    assert observed[name]["code"] == 0, observed[name]["errors"]
+    roaming_device.check(folder / name)
 
 
 def test_the_report_has_the_devices_events(folder):

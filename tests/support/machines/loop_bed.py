@@ -6,7 +6,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from tests.support import runs
+from tests.support import roaming_device, runs
 from tests.support.command import ENVIRONMENT
 from tests.support.machines import testbed
 
@@ -39,6 +39,7 @@ until = 13.9
 every = 0.5
 event = { kind = "temp" }
 """
+TIMEOUT = 600.0  # s
 KEYS = ("node.secret=emulated", "node.encryption=true", "node.signatures=true")
 
 
@@ -90,11 +91,29 @@ def start(bed: testbed.Bed, *arguments: object) -> subprocess.Popen[str]:
     )
 
 
-def start_chain(bed: testbed.Bed, out: Path, *values: str) -> subprocess.Popen[str]:
-    """Start to record CHAIN. `values` are those of --set."""
-    (bed.folder / "chain.toml").write_text(CHAIN)
+def record(bed: testbed.Bed, scenario: str, out: Path, *values: str) -> subprocess.Popen[str]:
+    """Start to record a scenario in the bed's folder. `values` are those of --set."""
     options = [word for value in values for word in ("--set", value)]
-    return start(bed, "run", "chain.toml", "--no-analysis", "-q", "--out", out, *options)
+    return start(bed, "run", scenario, "--no-analysis", "-q", "--out", out, *options)
+
+
+def start_chain(bed: testbed.Bed, out: Path, *values: str) -> subprocess.Popen[str]:
+    """Start to `record` CHAIN."""
+    (bed.folder / "chain.toml").write_text(CHAIN)
+    return record(bed, "chain.toml", out, *values)
+
+
+def start_walk(bed: testbed.Bed, out: Path, *values: str) -> subprocess.Popen[str]:
+    """Start to `record` the walk of roaming_device.py."""
+    roaming_device.write(bed.folder)
+    return record(bed, "walk.toml", out, *values)
+
+
+def finish(process: subprocess.Popen[str], code: int) -> str:
+    """Wait for a command, assert its exit code, and return its messages."""
+    _, errors = process.communicate(timeout=TIMEOUT)
+    assert process.returncode == code, errors
+    return errors
 
 
 def leftovers(device: testbed.Device) -> str:

@@ -183,7 +183,10 @@ ONE_PROBLEM = [
     ),
     ({"hosts": 'count = 3\ncommand = ["babeld"]'}, 'hosts.command: found a setting for world "sim"'),
     ({"hosts": "count = 3\n[hosts.1]\nnode = false"}, 'hosts.1.node: found a setting for world "sim"'),
-    ({"hosts": 'count = 3\n[hosts.1]\ninterface = "eth1"'}, 'hosts.1.interface: found a setting for world "sim"'),
+    (
+        {"hosts": 'count = 3\n[hosts.1]\ninterface = "eth1"'},
+        "hosts.1.interface: found a device whose programs",
+    ),
     (
         {"run": 'duration = 60\nworld = "netns"', "hosts": 'count = 3\n[hosts.1]\ninterface = "eth1"\nnode = true'},
         "hosts.1.node: found a program for a host that is a real device; leave it out",
@@ -210,10 +213,10 @@ ONE_PROBLEM = [
     (
         {
             "run": 'duration = 60\nworld = "netns"',
-            "hosts": 'count = 3\n[hosts.1]\ninterface = "eth1"\nssh = "pi"',
-            "tail": '[[faults]]\nat = 5\naction = "crash"\nhost = 1\n',
+            "hosts": 'count = 3\n[hosts.1]\ninterface = "eth1"',
+            "tail": '[[faults]]\nat = 5\naction = "freeze"\nhost = 1\n',
         },
-        'faults[0].action: found "crash" of host 1, a real device that runs throughout',
+        'faults[0].action: found "freeze" of host 1, a real device that runs its own programs',
     ),
     ({"hosts": "count = 3\n[hosts.1]\nnodes = false"}, 'hosts.1.nodes: found an unknown key; did you mean "node"?'),
     (

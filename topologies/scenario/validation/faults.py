@@ -45,10 +45,7 @@ def check(scenario: Scenario) -> Iterator[Finding]:
             yield from check_id(f"faults[{k}].host", fault.host, count)
             if fault.action in ("freeze", "thaw") and scenario.run.world == "sim":
                 yield f"faults[{k}].action", f'"{fault.action}" in world "sim"', 'use run.world = "netns", or "crash"'
-            elif scenario.hosts.ssh_of(fault.host) is not None:
-                found = f'"{fault.action}" of {naming.describe(fault.host)}, a real device that runs throughout'
-                yield f"faults[{k}].action", found, 'choose an emulated host, or "cut" the links of this one'
-            elif fault.action in ("freeze", "thaw") and scenario.hosts.interface_of(fault.host) is not None:
+            elif fault.action in ("freeze", "thaw") and scenario.hosts.is_started_by_hand(fault.host):
                 found = f'"{fault.action}" of {naming.describe(fault.host)}, a real device that runs its own programs'
                 yield f"faults[{k}].action", found, 'use "stop" or "crash", which take it off the air'
     yield from _check_transitions(scenario)

@@ -40,8 +40,9 @@ def _check_devices(scenario: Scenario) -> Iterator[Finding]:
     """Check the hosts that are real devices behind interfaces of this machine."""
     ports = {key: table for key, table in scenario.hosts.each.items() if table.interface is not None}
     for key, table in ports.items():
-        if scenario.run.world == "sim":
-            yield f"hosts.{key}.interface", 'a setting for world "sim", in virtual time', 'use run.world = "netns"'
+        if scenario.run.world == "sim" and table.ssh is None:
+            found = 'a device whose programs world "sim" cannot simulate'
+            yield f"hosts.{key}.interface", found, 'use run.world = "netns", or give `ssh`'
         if table.command:
             yield f"hosts.{key}.command", "a program for a host that is a real device", "leave it out"
         if table.node and table.ssh is None:
@@ -56,22 +57,16 @@ def _check_devices(scenario: Scenario) -> Iterator[Finding]:
 
 
 def _check_started_devices(scenario: Scenario) -> Iterator[Finding]:
-    """Check the real devices that the run starts over SSH. Each runs a broker from the run's start to its end."""
+    """Check the real devices that the run starts over SSH."""
     tables = {int(key): table for key, table in scenario.hosts.each.items() if table.ssh is not None}
     for host, table in tables.items():
-        device = f"{scenario.naming.describe(host)}, a real device that runs a broker throughout"
+        device = f"{scenario.naming.describe(host)}, a real device that runs Roamcast's node"
         if table.interface is None:
             yield f"hosts.{host}.interface", "nothing beside `ssh`", "add the local interface that leads to the device"
         if table.node is False:
             yield f"hosts.{host}.node", f"false for {device}", "leave out `node` or `ssh`"
         if scenario.middleware is not None:
             yield "middleware", f"this table with {device}", "leave out one of the two"
-        if host in scenario.workload.roam:
-            yield "workload.roam", device, "choose an emulated host"
-        if scenario.churn is not None and host in (scenario.churn.hosts or ()):
-            yield "churn.hosts", device, "choose emulated hosts"
-        if host in scenario.batteries:
-            yield f"hosts.{host}", f"a battery for {device}", "give batteries only to emulated hosts"
     names = Counter(table.ssh for table in tables.values())
     for name in (name for name, count in names.items() if count > 1):
         yield "hosts", f"ssh {show(name)} for two hosts", "expected one device per host"

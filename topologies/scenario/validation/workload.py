@@ -102,7 +102,7 @@ def _node_disabled_by(scenario: Scenario, host: int) -> str:
     """Return the setting because of which a host runs no node, or ""."""
     if scenario.hosts.runs_node(host):
         return ""
-    if scenario.hosts.interface_of(host) is not None:
+    if scenario.hosts.is_started_by_hand(host):
         return f"hosts.{host}.interface but no hosts.{host}.ssh"
     settings = scenario.hosts.each.get(str(host))
     return f"hosts.{host}.node = false" if settings is not None and settings.node is False else "hosts.node = false"
