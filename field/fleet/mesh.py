@@ -14,7 +14,7 @@ from roamcast.field.fleet import FleetError, bundle
 from roamcast.field.fleet.config import Device, Fleet
 from roamcast.field.fleet.device import agent
 from roamcast.field.fleet.management import command
-from roamcast.field.fleet.management.collection import URGENT_INTERVAL, poll_interval
+from roamcast.field.fleet.management.collection import WATCH_TIME, poll_interval
 from roamcast.field.fleet.management.report import Report
 from roamcast.field.fleet.session import Session
 from roamcast.field.fleet.ssh import Connection
@@ -22,7 +22,6 @@ from roamcast.node.schema import canonical
 
 ASK_INTERVAL = 0.5  # Seconds between requests for a gateway's reports.
 MISSED_POLLS = 3  # Unanswered polls after which a device counts as out of reach.
-SURVEY_TIME = MISSED_POLLS * URGENT_INTERVAL  # Seconds for which a gateway polls in a survey.
 COMMAND_TIMEOUT = 120.0  # Seconds in which a device that answers must follow a command.
 _REPORT = TypeAdapter(Report)
 
@@ -73,9 +72,9 @@ def remote_devices(session: Session) -> list[Device]:
 
 
 def each_with_survey(session: Session, step: Callable[[Connection], T]) -> tuple[dict[Device, T], Survey]:
-    """Run a step like `Session.each`. While SSH waits for some devices, those that are done poll for them.
+    """Run a step like `Session.each`. While SSH waits for some devices, the others poll for them.
 
-    A dead device thus costs the longer of the two waits, and not their sum.
+    A dead device thus costs only the longest of three times: the step's, SSH's and the mesh's.
     """
     fleet = session.fleet
     began = time.monotonic()
@@ -85,17 +84,24 @@ def each_with_survey(session: Session, step: Callable[[Connection], T]) -> tuple
         answered = {id_ for id_, latest in newest(by_gateway.values()).items() if latest.polled_at >= began}
         return {device for device in fleet.devices if device not in session.reached and device.id not in answered}
 
-    def step_and_poll(gateway: Connection) -> T:
-        result = step(gateway)
-        deadline = time.monotonic() + SURVEY_TIME
+    def ask(gateway: Connection, is_urgent: bool) -> bool:
         with suppress(FleetError):  # its manager is not running
-            while fleet.management and silent() and time.monotonic() < deadline:
-                time.sleep(ASK_INTERVAL)
-                if silent():  # SSH may just have been slower
-                    by_gateway[gateway.device] = fetch(gateway, is_urgent=True)
+            by_gateway[gateway.device] = fetch(gateway, is_urgent)
+            return True
+        return False
+
+    def step_and_poll(gateway: Connection) -> T:
+        if silent():
+            time.sleep(ASK_INTERVAL)  # the other logins may just be slower, and then the radios stay quiet
+        is_polling = bool(silent()) and ask(gateway, is_urgent=True)
+        deadline = time.monotonic() + WATCH_TIME
+        result = step(gateway)
+        while is_polling and silent():
+            time.sleep(min(ASK_INTERVAL, max(deadline - time.monotonic(), 0)))
+            is_polling = ask(gateway, is_urgent=False) and time.monotonic() < deadline
         return result
 
-    results = session.each(step_and_poll)
+    results = session.each(step_and_poll if fleet.management else step)
     remote = remote_devices(session)
     reports = newest(by_gateway.values())
     known = {device: reports[device.id] for device in remote if device.id in reports}

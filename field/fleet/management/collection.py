@@ -19,7 +19,7 @@ from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.ratelimit import Rate, TokenBucket
 
 WATCH_TIME = 3.0  # s of polling after the laptop's last request
-URGENT_INTERVAL = 1.0  # s between polls while the user waits for the answers
+URGENT_INTERVAL = 1.0  # s between polls for the WATCH_TIME after an urgent request, for whose answers the user waits
 JITTER = 0.05  # s before a poll is forwarded (RFC 5148)
 POLL_RATE = Rate(burst=16, per_second=2)  # of the polls that a device follows
 MAX_POLLS = 64  # remembered
@@ -58,18 +58,17 @@ class Collection:
         self._watched = trio.Event()
 
     def watch(self, is_urgent: bool = False) -> None:
-        """Act as a gateway for the next WATCH_TIME. An urgent request shortens the interval until the next poll."""
-        now = trio.current_time()
-        self._watched_until = now + WATCH_TIME
+        """Act as a gateway for the next WATCH_TIME."""
+        self._watched_until = trio.current_time() + WATCH_TIME
         if is_urgent:
-            self._urgent_until = now + URGENT_INTERVAL
+            self._urgent_until = self._watched_until
         self._watched.set()
 
     async def run(self) -> None:
         """Send the polls, until cancelled."""
         while True:
             now = trio.current_time()
-            interval = URGENT_INTERVAL if now <= self._urgent_until else self._interval
+            interval = URGENT_INTERVAL if now < self._urgent_until else self._interval
             next_poll = max(self._polled_at + interval, self._deferred_at + 1.5 * interval)
             if now > self._watched_until:
                 next_poll = math.inf

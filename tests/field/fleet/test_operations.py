@@ -167,7 +167,7 @@ def test_a_dead_device_costs_one_short_survey_of_the_mesh(bed, monkeypatch, verb
         print(f"fleet {verb} took {time.monotonic() - began:.1f} s")
         assert result.returncode == 1
         assert f"{FAULTY}: unreachable by SSH and over the mesh" in result.stderr
-        assert 0 < sum(sleeps) <= mesh.SURVEY_TIME
+        assert 0 < sum(sleeps) <= mesh.ASK_INTERVAL + mesh.WATCH_TIME
         assert f"ConnectTimeout={ssh.QUICK_CONNECT_TIMEOUT} " in (bed.folder / "ssh/commands").read_text()
     finally:
         bed.cable(1, True)

@@ -256,18 +256,15 @@ async def test_status_travels_only_while_it_is_watched_and_one_gateway_polls(cha
 
 
 @on_a_chain
-async def test_urgent_requests_get_a_poll_a_second_from_one_gateway_and_only_while_they_last(chain):
-    await chain.watch(6, 0, 2)
-    chain.air.clear()
-    for _ in range(6):
-        for n in (0, 2):
-            chain.devices[n].collection.watch(is_urgent=True)
-        await trio.sleep(0.49)
-    first_polls = len(chain.air)
-    await chain.watch(2, 0, 2)
+async def test_an_urgent_request_gets_a_poll_a_second_for_a_short_time(chain):
     datagrams_per_poll = 4 + 1 + 2 + 3
-    assert 3 * datagrams_per_poll <= first_polls <= 4 * datagrams_per_poll + 1  # the first may have two gateways
-    assert len(chain.air) <= first_polls + datagrams_per_poll
+    for _ in range(2):
+        await chain.watch(2, 0)  # the next regular poll is 2 s away
+        chain.air.clear()
+        chain.devices[0].collection.watch(is_urgent=True)
+        await chain.watch(5, 0)
+        assert len(chain.air) == 3 * datagrams_per_poll
+        await trio.sleep(10)
 
 
 @on_a_chain
