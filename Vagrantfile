@@ -10,11 +10,15 @@ MININET_WIFI = "eaa5accbddee4f43d5743fabf6748ef5d4d75608".freeze
 # The checkout is synced one way only, because the providers have no kind of shared folder in common.
 FETCH = "vagrant ssh -- tar -cf - runs | tar -xf -".freeze
 
-# The box exists for amd64 and arm64. Older versions ignore a box's architecture, and may take the wrong one.
-Vagrant.require_version ">= 2.4.0"
+require_relative "cli/bootstrap/vagrant_box"
+
+box = DebianBox.new(ENV.fetch("ROAMCAST_IMAGE_URL", DebianBox::DEFAULT_URL), File.join(__dir__, ".vagrant"))
 
 Vagrant.configure("2") do |config|
-  config.vm.box = "cloud-image/debian-13"
+  config.trigger.before(:up) { |trigger| trigger.ruby { |_, machine| box.pack(machine) } }
+  config.trigger.after(:up, :destroy) { |trigger| trigger.ruby { box.remove } }
+  config.vm.box = box.name
+  config.vm.box_url = box.path
   config.vm.box_check_update = false
   config.vm.hostname = "roamcast"
   config.vm.post_up_message = "To copy the machine's runs and reports into ./runs: #{FETCH}"
@@ -23,18 +27,16 @@ Vagrant.configure("2") do |config|
                           rsync__exclude: [".venv*", ".hypothesis", "__pycache__", "/build/",
                                            "runs", "/reproduction/", "/studies/"]
 
-  config.vm.provider "virtualbox" do |machine, override|
+  config.vm.provider "virtualbox" do |machine|
     machine.memory = 4096
     machine.cpus = 2
     # On x86, a second processor needs this. Arm has no such option.
-    machine.customize ["modifyvm", :id, "--ioapic", "on"] unless RUBY_PLATFORM.match?(/arm|aarch64/)
-    override.vm.disk :disk, size: "20GB", primary: true
+    machine.customize ["modifyvm", :id, "--ioapic", "on"] if DebianBox::ARCHITECTURE == "amd64"
   end
 
   config.vm.provider "libvirt" do |machine|
     machine.memory = 4096
     machine.cpus = 2
-    machine.machine_virtual_size = 20
     machine.driver = "qemu" unless File.exist?("/dev/kvm")
   end
 

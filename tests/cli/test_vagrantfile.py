@@ -1,6 +1,6 @@
 """The Vagrantfile, as far as it can be checked without Vagrant: its syntax, its settings and its pin.
 
-tests/system/test_stock_kernel.py runs two of its steps.
+tests/system/test_stock_kernel.py runs two of its steps, and bootstrap/test_vagrant_box.py packs its box.
 """
 
 from __future__ import annotations
@@ -30,22 +30,26 @@ class Recorder
     here = @path.empty? ? name.to_s : "#{@path}.#{name}"
     @said << ([here] + arguments + options.map { |key, value| "#{key}=#{value}" }).join(" ")
     inner = Recorder.new(arguments.first.is_a?(String) && block_given? ? "#{here}(#{arguments.first})" : here, @said)
-    yield(inner, Recorder.new("override", @said)) if block_given?
+    yield(inner) if block_given? && name != :ruby
     inner
   end
   def respond_to_missing?(*) = true
 end
 module Vagrant
-  def self.require_version(requirement) = puts("require_version #{requirement}")
+  module Errors
+    VagrantError = Class.new(StandardError)
+  end
   def self.configure(version)
     said = ["configure #{version}"]
     yield Recorder.new("", said)
     puts said
   end
 end
+Kernel.prepend(Module.new { def require(name) = name.start_with?("vagrant/") || super })
 Object.send(:remove_const, :RUBY_PLATFORM)
 RUBY_PLATFORM = ARGV[1]
 load ARGV[0]
+puts DebianBox::DEFAULT_URL
 """
 
 
@@ -62,12 +66,11 @@ def test_the_providers_are_configured_and_arm_gets_no_x86_option(platform):
     assert "vm.provider(qemu).memory= 4G" in said
     assert ("vm.provider(virtualbox).customize modifyvm id --ioapic on" in said) == platform.startswith("x")
     assert "configure 2" in said
-    assert any(line.startswith("vm.box= ") for line in said)
+    assert any(line.startswith("vm.box_url= /") for line in said), "without one, Vagrant asks its closed registry"
+    architecture = "amd64" if platform.startswith("x") else "arm64"
+    assert f"https://cloud.debian.org/images/cloud/trixie/latest/debian-13-generic-{architecture}.qcow2" in said
+    assert not [line for line in said if "disk" in line or "virtual_size" in line]
     assert list(scripts()) == re.findall(r"^vm\.provision ([\w-]+) type=shell", done.stdout, re.MULTILINE)
-
-
-def test_a_vagrant_that_ignores_the_architecture_of_a_box_is_refused():
-    assert re.search(r'^Vagrant.require_version ">= 2.4.0"$', TEXT, re.MULTILINE)
 
 
 def test_the_scripts_are_valid_shell():
