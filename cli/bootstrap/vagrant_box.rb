@@ -1,4 +1,4 @@
-# Packs Debian's cloud image into a Vagrant box, because Debian's site has no boxes and Vagrant's registry has closed.
+# Packs Debian's cloud image into a Vagrant box, so that `vagrant up` needs no registry of boxes.
 #
 # The box has two disks: the image, and a seed from which cloud-init creates Vagrant's user (data source NoCloud).
 
@@ -12,7 +12,7 @@ require "vagrant/util/which"
 
 class DebianBox
   ARCHITECTURE = RUBY_PLATFORM.match?(/arm|aarch64/) ? "arm64" : "amd64"
-  # The kernel of `generic` has the virtual radios, unlike that of `genericcloud`.
+  # `generic` has the stock kernel, whereas `genericcloud` has one with fewer drivers.
   DEFAULT_URL = "https://cloud.debian.org/images/cloud/trixie/latest/debian-13-generic-#{ARCHITECTURE}.qcow2".freeze
   DISK_SIZE = "20G".freeze # The image has no room for Java and Spark. cloud-init grows its file system.
   DISKS = %w[debian seed].freeze

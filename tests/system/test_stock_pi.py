@@ -82,7 +82,7 @@ def wait_for_the_node_in_its_cell(machine: VirtualMachine) -> None:
     wait_until(machine, "test -S /run/roamcast/control.sock && ip -4 address show wlan0 | grep -q 169.254")
     assert "SSID: walk" in machine.run("/usr/sbin/iw dev wlan0 link")
     assert "wlan0:unmanaged" in machine.run("nmcli -g DEVICE,STATE device")
-    assert "169.254." in machine.run("roamcast status")
+    assert "node 1, version" in machine.run("roamcast status")
     assert machine.run("systemctl is-active roamcast roamcast-watchdog").split() == ["active", "active"]
 
 
