@@ -149,9 +149,9 @@ def test_spark_reads_the_records_and_the_frames_of_all_releases(spark, tmp_path)
     paths = [stored.unpack(archive, tmp_path / stored.name_of(archive)) / "sample" for archive in ARCHIVES]
     ratios = sorted(json.loads((path / "summary.json").read_bytes())["numbers"]["ratio"] for path in paths)
     oldest = read(paths[0])
-    distributed.analyse_run(spark, oldest, run_tables(oldest))
+    distributed.analyse_large_run(spark, oldest, run_tables(oldest))
     results = roamcast.analyse(paths, spark=spark)
-    assert not results.warnings
+    assert [warning.code for warning in results.warnings] == ["mixed-runs"]
     assert sorted(row.ratio for row in results.sql("SELECT ratio FROM runs").collect()) == ratios
     query = "SELECT count(DISTINCT run_id) FROM {}"
     for source in ("device_attached", "frames WHERE messages[0].type = 'ATTACH'"):
