@@ -2,6 +2,7 @@
 
 import json
 import re
+import shlex
 import shutil
 import threading
 import tomllib
@@ -204,7 +205,7 @@ def test_a_damaged_schema_is_named(current):
     [
         "analyse sample",
         "explain sample",
-        "sql sample SELECT",
+        "sql sample 'SELECT 1'",
         "compare sample",
         "capture frames sample",
         "capture ingest sample",
@@ -216,7 +217,7 @@ def test_a_newer_run_is_refused_and_left_untouched(current, command):
     manifest = json.loads((current / "manifest.json").read_bytes())
     (current / "manifest.json").write_text(json.dumps(manifest | {"format": RUN.version + 1}))
     before = contents(current.parent)
-    done = here(*command.split(), cwd=current.parent)
+    done = here(*shlex.split(command), cwd=current.parent)
     assert done.returncode == 2
     assert f"found version {RUN.version + 1} of the format of a run" in done.stderr
     assert f"up to version {RUN.version};" in done.stderr
