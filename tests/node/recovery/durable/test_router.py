@@ -9,7 +9,7 @@ from roamcast.node.link.unicast.relay import Relay
 from roamcast.node.link.unicast.source_route import SourceRouter
 from roamcast.node.recovery.durable.router import MAX_ROUTE, SEARCH_DELAY, DurableRouter
 from roamcast.node.recovery.durable.scheduler import fetch_airtime
-from tests.node.support.recovery.budget_nodes import BudgetHost, Charges
+from tests.node.support.recovery.budget_nodes import BudgetHost, Charges, saturate
 from tests.node.support.recovery.lone_subscriber import heartbeat, log_reply, log_request
 
 
@@ -172,3 +172,14 @@ def test_a_broker_answers_a_search_for_itself_and_passes_the_rest_on_once():
         host.wait(0.2)
     assert host.routed() == [((1, 2, 5), wire.PublisherFound((1,)))]
     assert host.messages(wire.PublisherSearch) == [wire.PublisherSearch(42, (7,), (5, 2, 1))]
+
+
+@pytest.mark.parametrize(("is_busy", "senders", "copies"), [(False, [2, 3], 1), (True, [2], 1), (True, [2, 3], 0)])
+def test_the_copies_of_neighbors_cancel_a_heartbeat_only_on_a_busy_channel(is_busy, senders, copies):
+    host = Host()
+    if is_busy:
+        saturate(host.budget.load)
+    for nonce in (1, 2):
+        for sender in senders:
+            host.receive(sender, heartbeat(0, nonce=nonce, route=(7, sender)))
+        assert len(host.router.heartbeats.beacon_messages()) == copies
