@@ -19,6 +19,7 @@ from roamcast.node.client.inbox import Inbox, OnGap
 from roamcast.node.client.received import Received
 from roamcast.node.host.control import protocol
 from roamcast.node.recovery.durable.gap import Gap
+from roamcast.node.schema.max_wait import MAX_WAIT
 
 CatchUp = bool | str | Path | Checkpoint
 T = TypeVar("T")
@@ -112,7 +113,7 @@ def check_max_wait(max_wait: float | None, catch_up: CatchUp) -> None:
         return
     if not catch_up:
         raise ClientError("max_wait: found it without catch_up; only durable subscriptions wait for missing events")
-    if (error := protocol.MAX_WAIT.error(max_wait)) is not None:
+    if (error := MAX_WAIT.error(max_wait)) is not None:
         raise ClientError(f"max_wait: found {error[1]}; expected {error[2]}")
 
 

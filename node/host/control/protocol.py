@@ -7,8 +7,8 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
-from roamcast.node.recovery.durable.gap import LONGEST_WAIT
 from roamcast.node.schema.key import Key
+from roamcast.node.schema.max_wait import MAX_WAIT
 from roamcast.node.schema.strict_parsing import DuplicateKeyError, loses_precision, unique_keys
 from roamcast.node.util import compact_json
 
@@ -58,7 +58,6 @@ def _keys(*keys: Key) -> dict[str, Key]:
 
 _FILTER = Key("filter", "text", required=True)
 _AREA = Key("area", "any")
-MAX_WAIT = Key("max_wait", "float", unit="s", range=(0.0, LONGEST_WAIT))
 # The keys of each request besides "do". The broker checks those of type "any".
 _REQUESTS = {
     "subscribe": _keys(_FILTER, _AREA, Key("cleared", "bool"), Key("start", "float", unit="s")),

@@ -59,7 +59,7 @@ class ChainTable:
         is_full: Whether filters have been refused since room was last made.
     """
 
-    def __init__(self, limiter: RateLimiter, now: float) -> None:
+    def __init__(self, limiter: RateLimiter) -> None:
         self.is_full = False
         self._limiter = limiter
         self._chains: dict[Key, Chain] = {}
@@ -67,7 +67,7 @@ class ChainTable:
         self._quota = capacity.FilterQuota(capacity.DURABLE_FILTERS)
         self._recent: deque[Recent] = deque()
         self._recent_bytes = 0
-        self._earlier = Match(0, now)  # stands for all events before the recent ones
+        self._earlier = Match(0, math.inf)  # stands for all events before the recent ones
 
     def get(self, key: Key) -> Chain | None:
         return self._chains.get(key)

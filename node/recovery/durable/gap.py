@@ -6,9 +6,6 @@ from typing import NamedTuple
 
 from roamcast.node.schema.record_values import GAP_REASONS
 
-# A subscriber may let later events wait up to this many seconds for a missing one, before it gets a notice.
-LONGEST_WAIT = 86400.0
-
 
 class Gap(NamedTuple):
     """A span of one publisher's events, of which a durable subscriber may lack some. Both ends are excluded."""

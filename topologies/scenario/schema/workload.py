@@ -11,7 +11,7 @@ from typing import Annotated, Any, Literal
 
 from pydantic import AfterValidator, BeforeValidator, Field
 
-from roamcast.node.recovery.durable.gap import LONGEST_WAIT
+from roamcast.node.schema.max_wait import LONGEST_WAIT
 from roamcast.topologies.scenario.schema.base import AsTuple, Host, Hosts, NotNegative, Positive, Section, Share
 from roamcast.topologies.scenario.schema.distributions import Amount, Distribution, Value, mean
 

@@ -42,7 +42,7 @@ class LonePublisher(LoneNode):
         self.local = Peer(PUBLISHER, epoch)
         self.database = Database(self.env, 1)
         self.log = PublicationLog(self.database, epoch, self.log_bytes)
-        self.chains = ChainTable(self.limiter, self.time)
+        self.chains = ChainTable(self.limiter)
         self.server = LogServer(self.local, self.database, self.log, self.chains, None)
         self.database.open()
         self.chains.restore(self.log.previous_events())
