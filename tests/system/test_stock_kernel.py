@@ -17,7 +17,9 @@ import pytest
 
 from roamcast.analysis.io.run import read
 from roamcast.analysis.pipeline.driver import analyse_run
-from tests.support import access_points, pages, runs
+from tests.field.hardware_in_the_loop import on_stock_kernel
+from tests.support import access_points, pages, roaming_device, runs
+from tests.support.command import here
 from tests.support.guest import require_mininet
 from tests.support.machines import vagrant, virtual_machine
 from tests.support.machines.debian_root import CHECKOUT, run_in
@@ -146,6 +148,18 @@ def test_ctrl_c_leaves_no_radio_or_process_and_the_own_connection_stays_up(world
 def test_clients_roam_between_access_points(mininet, machine, tmp_path):
     machine.run("sudo ./roamcast run access-points --allow-commands --no-analysis --out runs/roaming")
     access_points.check_example(machine.fetch("runs/roaming", tmp_path))
+
+
+def test_a_real_client_roams_and_crashes_behind_a_cable_and_behind_a_radio(mininet, machine, tmp_path):
+    assert here("fleet", "wheels", "--arch", "x86_64", "--python", "3.13", cwd=tmp_path).returncode == 0
+    wheels = subprocess.check_output(["tar", "-C", tmp_path, "-c", "wheelhouse"])
+    subprocess.run([*machine.ssh, f"cd /{CHECKOUT}; mkdir runs; tar -C runs -xm"], input=wheels, check=True)
+    try:
+        machine.run(f"sudo PYTHONPATH=src .venv/bin/python -m {on_stock_kernel.__name__} runs")
+    finally:
+        machine.run("sudo modprobe -r mac80211_hwsim; sudo rm -rf runs/bed; sudo chown -R user: .")
+    for name in on_stock_kernel.INTERFACES:
+        roaming_device.check(machine.fetch(f"runs/{name}", tmp_path))
 
 
 @pytest.mark.parametrize(("program", "package"), [("iwconfig", "wireless-tools"), ("hostapd", "hostapd")])
