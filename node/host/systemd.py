@@ -19,7 +19,7 @@ RUNTIME = Path("/run/roamcast")
 RADIO_STEPS = """\
 # Only these steps run as root, and outside the restrictions below.
 ExecStartPre=+$roamcast radio up --config $config --take
-ExecStartPost=-+systemd-run --collect --unit=%N-watchdog --property=BindsTo=%n \\
+ExecStartPost=-+systemd-run --collect --unit=%N-watchdog --property=BindsTo=%n --property=SuccessExitStatus=130 \\
     $roamcast radio watch --config $config --take"""
 # The settings of a service that runs as the node's user, and keeps its files in STATE.
 UNPRIVILEGED = f"""\

@@ -79,8 +79,7 @@ def wait_until(machine: VirtualMachine, condition: str) -> None:
 
 
 def wait_for_the_node_in_its_cell(machine: VirtualMachine) -> None:
-    wait_until(machine, "test -S /run/roamcast/control.sock && ip -4 address show wlan0 | grep -q 169.254")
-    assert "SSID: walk" in machine.run("/usr/sbin/iw dev wlan0 link")
+    wait_until(machine, "test -S /run/roamcast/control.sock && /usr/sbin/iw dev wlan0 link | grep -q 'SSID: walk'")
     assert "wlan0:unmanaged" in machine.run("nmcli -g DEVICE,STATE device")
     assert "node 1, version" in machine.run("roamcast status")
     assert machine.run("systemctl is-active roamcast roamcast-watchdog").split() == ["active", "active"]
@@ -124,6 +123,7 @@ def the_same_process_finds_a_neighbor_through_a_replugged_radio(machine):
 
 def network_manager_gets_the_radio_back(machine):
     machine.run(step("--give-back"))
+    assert "Failed" not in machine.run("sudo journalctl --unit roamcast-watchdog")
     wait_until(machine, "nmcli -g DEVICE,STATE device | grep -q wlan0:disconnected")
     refused = machine.attempt("sudo roamcast radio up --config /etc/roamcast/node.toml")
     assert refused.returncode == 2
