@@ -15,6 +15,12 @@ from tests.support.machines import loop_bed
 from tests.support.machines.radio_testbed import RadioBed
 from tests.support.machines.testbed import run
 
+# Like a Pi's driver, this iw creates a cell with its own BSSID, whichever one is requested.
+IW_OF_A_PI = """\
+#!/bin/sh
+[ "$3 $4" = "ibss join" ] || exec /usr/sbin/iw "$@"
+exec /usr/sbin/iw dev $2 ibss join $5 $6 fixed-freq 02:b8:27:eb:00:01
+"""
 CHAIN = loop_bed.start_chain, "hosts.1.interface=spare0"
 WALK = loop_bed.start_walk, "hosts.3.interface=spare0"
 RUNS = {
@@ -22,6 +28,7 @@ RUNS = {
     "keyed": (*CHAIN, *loop_bed.KEYS),
     "hwsim": (*CHAIN, "run.world=hwsim"),
     "mininet": (*CHAIN, "run.world=mininet"),
+    "pi": CHAIN,
     "walk-netns": WALK,
     "walk-hwsim": (*WALK, "run.world=hwsim"),
     "without a cable": (*CHAIN, "hosts.1.ssh=roam-1.local"),
@@ -38,8 +45,13 @@ def main(out: Path) -> None:
         run("ip", "link", "set", radio, "name", "spare0")
         run("iw", "phy", phy, "set", "netns", "name", bed.namespace)
         for name, (start, *values) in RUNS.items():
+            iw = bed.devices[0].root / "local/bin/iw"
+            if name == "pi":
+                iw.write_text(IW_OF_A_PI)
+                iw.chmod(0o755)
             process = start(bed, out / name, *values)
             _, errors = process.communicate()
+            iw.unlink(missing_ok=True)
             observed[name] = {
                 "code": process.returncode,
                 "errors": errors,

@@ -34,7 +34,7 @@ def observed(folder) -> dict:
     return json.loads((folder / "observed.json").read_text())
 
 
-@pytest.mark.parametrize("name", ["plain", "keyed", "hwsim", "mininet"])
+@pytest.mark.parametrize("name", ["plain", "keyed", "hwsim", "mininet", "pi"])
 def test_unicasts_carry_all_events_in_both_directions(folder, observed, name):
     if name == "mininet":
         guest.require_mininet()
