@@ -10,6 +10,8 @@ import math
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
 
+import numpy as np
+
 from roamcast.analysis.delivery.matching import Attributes, Constraints
 from roamcast.analysis.network.intervals import Tables, iter_rows
 
@@ -57,6 +59,11 @@ class PositionIndex:
         for t, host, x, y in sorted([*starts, *iter_rows(fixes, "t", "node", "x", "y")], key=lambda row: row[0]):
             self._times[host].append(t)
             self._points[host].append((x, y))
+
+    def points(self, host: int, times: np.ndarray) -> np.ndarray:
+        """Return the host's x and y (m) at each of the n times, with the shape (n, 2). NaN while unknown."""
+        known = np.array([(math.nan, math.nan), *self._points[host]])
+        return known[np.searchsorted(self._times[host], times, "right")]
 
     def stayed_in(self, area: Area, host: int, start: float, end: float) -> bool:
         """Return whether the host was in the area throughout [start, end]."""

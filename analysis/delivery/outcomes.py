@@ -45,6 +45,7 @@ BATCH_ROWS = 20_000  # outcomes that are held as Python objects
 _COMPUTED_AT_ONCE = (
     "disruption",
     "speed",
+    "meters",
     "since_change",
     "since_subscriber_start",
     "since_publisher_start",
@@ -235,6 +236,8 @@ def _to_table(state: NetworkState, rows: list[tuple[object, ...]]) -> pa.Table:
     columns["speed"] = pa.array(_speeds(state.trajectories, hosts, published), from_pandas=True)
     history = state.uptime_history
     sources = columns["source"].to_numpy()
+    offsets = _points(state, hosts, published) - _points(state, sources, published)
+    columns["meters"] = pa.array(np.linalg.norm(offsets, axis=1).round(6), from_pandas=True)
     columns["since_subscriber_start"] = pa.array(history.since_start(hosts, published), from_pandas=True)
     columns["since_publisher_start"] = pa.array(history.since_start(sources, published), from_pandas=True)
     columns["hosts_down"] = pa.array(history.hosts_down(published))
@@ -250,6 +253,19 @@ def _speeds(trajectories: Sequence[Trajectory], hosts: np.ndarray, times: np.nda
         rows = np.flatnonzero(hosts == host)
         speeds[rows] = positions.speeds(trajectories[host], times[rows])
     return speeds
+
+
+def _points(state: NetworkState, hosts: np.ndarray, times: np.ndarray) -> np.ndarray:
+    """Return x, y and z (m) of each host at its time, from the movement or else from its own records, or NaN."""
+    points = np.zeros((len(hosts), 3))
+    for host in np.unique(hosts).tolist():
+        rows = np.flatnonzero(hosts == host)
+        if host < len(state.trajectories):
+            coordinates = positions.points(state.trajectories[host], times[rows])
+        else:
+            coordinates = state.positions.points(host, times[rows])
+        points[rows, : coordinates.shape[1]] = coordinates
+    return points
 
 
 def _count(state: NetworkState, event: Event, subscribers: Subscribers | None, totals: EventTotals) -> None:

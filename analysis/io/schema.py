@@ -201,6 +201,7 @@ TABLES = {
             Column("far", "int64", "", "the far host of that hop"),
             Column("speed", "double", "m/s", "the subscriber's speed at publication; null if unknown"),
             Column("distance", "int64", "", "radio hops from the publisher at publication; null without a known path"),
+            Column("meters", "double", "m", "distance from the publisher at publication; null without positions"),
             Column("since_change", "double", "s", "time since a tree link last ended; null if none has"),
             Column(
                 "since_subscriber_start",

@@ -14,6 +14,7 @@ AXIS_LABELS = {
     "time": "time of publication (s)",
     "speed": "subscriber's speed at publication (m/s)",
     "distance": "radio hops at publication",
+    "meters": "distance from the publisher (m)",
     "change": "time since the last reconfiguration (s)",
     "subscriber_start": "time since the subscriber's start (s)",
     "publisher_start": "time since the publisher's start (s)",
@@ -24,6 +25,7 @@ TIME_WIDTHS = (1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1800, 3600, 7200, 21600, 
 CHANGE_EDGES = (0.0, 0.5, 1.0, 2.0, 5.0, 10.0, 30.0, math.inf)  # s
 START_EDGES = (0.0, 1.0, 2.0, 5.0, 10.0, 30.0, math.inf)  # s
 HOP_EDGES = (*range(1, 9), math.inf)
+METER_EDGES = (0, 10, 25, *range(50, 400, 50), 400, 500, 600, 800, 1000, 1500, 2000, 3000, 5000, 10_000, math.inf)
 HOSTS_DOWN_EDGES = (0, 1, 2, 3, 4, 5, 7, 10, 15, 20, 30, 50, 100, math.inf)
 _Bin = tuple[str, float | None, float | None]  # label, inclusive lower edge, upper edge; no edges for null values
 
@@ -37,6 +39,7 @@ def bins_table(start: float, end: float) -> pa.Table:
         "time": _between([*(round(start + index * width, 9) for index in range(count)), end]),
         "speed": [*_between(SPEEDS), ("not known", None, None)],
         "distance": [*_counts(HOP_EDGES), ("no path", None, None)],
+        "meters": [*_between(METER_EDGES), ("not known", None, None)],
         "change": [*_between(CHANGE_EDGES), ("none before", None, None)],
         "subscriber_start": _between(START_EDGES),
         "publisher_start": [*_between(START_EDGES), ("down", None, None)],

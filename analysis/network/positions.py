@@ -33,8 +33,8 @@ def sample_positions(trajectories: Sequence[Trajectory], end: float) -> pd.DataF
         rows = np.full((len(times), len(_COLUMNS)), np.nan)
         rows[:, 0] = host
         rows[:, 1] = times
-        for column, coordinates in enumerate(trajectory.points.T, _COLUMNS.index("x")):
-            rows[:, column] = np.interp(times, trajectory.times, coordinates)
+        first = _COLUMNS.index("x")
+        rows[:, first : first + trajectory.points.shape[1]] = points(trajectory, times)
         rows[:, -1] = speeds(trajectory, times)
         parts.append(rows)
     return pd.DataFrame(np.concatenate(parts), columns=_COLUMNS).astype({"node": "int64"})
@@ -43,6 +43,13 @@ def sample_positions(trajectories: Sequence[Trajectory], end: float) -> pd.DataF
 def recorded_positions(records: pd.DataFrame) -> pd.DataFrame:
     """Return the columns of `sample_positions` for those `position` records that have coordinates."""
     return records.dropna(subset=["x", "y"]).sort_values(["node", "t"]).reindex(columns=_COLUMNS)
+
+
+def points(trajectory: Trajectory, times: np.ndarray) -> np.ndarray:
+    """Return the coordinates (m) at each of the n times (s), with the shape (n, 2) or (n, 3). NaN while absent."""
+    coordinates = np.column_stack([np.interp(times, trajectory.times, axis) for axis in trajectory.points.T])
+    coordinates[~present_at(trajectory, times)] = np.nan
+    return coordinates
 
 
 def speeds(trajectory: Trajectory, times: np.ndarray) -> np.ndarray:

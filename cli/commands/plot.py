@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from roamcast.analysis.report.points import Chart
 
 HELP = "plot metrics against a scenario key, churn, time, speed or distance, with 95 % intervals"
-OVER = ("time", "speed", "distance", "change", "subscriber_start", "publisher_start", "hosts_down")
+OVER = ("time", "speed", "distance", "meters", "change", "subscriber_start", "publisher_start", "hosts_down")
 SCALES = ("linear", "log")
 
 
@@ -51,7 +51,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     axis.add_argument(
         "--over",
         choices=OVER,
-        help="bin the deliveries by publication time, subscriber speed, radio hops from publisher to subscriber, "
+        help="bin the deliveries by publication time, subscriber speed, radio hops (distance) or meters from publisher "
+        "to subscriber, "
         "time since the last reconfiguration (change), time since the start of the subscriber's or the publisher's "
         "host, or the number of hosts that are down",
     )

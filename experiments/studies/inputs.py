@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import copy
+import hashlib
 import os
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -44,20 +45,40 @@ def files_in(value: object) -> Iterator[str]:
         yield value
 
 
+def file_digest(path: str) -> str:
+    """Return the SHA-256 of a file. Raises OSError."""
+    with open(path, "rb") as file:
+        return hashlib.file_digest(file, "sha256").hexdigest()
+
+
 def relocate(scenario: Tables, root: str) -> Tables:
     """Return a copy of the scenario in which the absolute path P of each input is replaced by `root + P`."""
 
-    def relocated(value: Any) -> Any:
+    def relocated(name: str) -> str:
+        is_input = os.path.isabs(name) and name.strip("./")
+        return root + name if is_input and os.path.exists(root + name) else name
+
+    return _replace_names(scenario, relocated)
+
+
+def rename(scenario: Tables, moved: Mapping[str, str]) -> Tables:
+    """Return a copy of the scenario that names its files, and the folders that hold them, as `moved` says."""
+    folders = {os.path.dirname(old): os.path.dirname(new) for old, new in moved.items()}
+    places = {**folders, **moved}
+    return _replace_names(scenario, lambda name: places.get(str(Path(name)), name))
+
+
+def _replace_names(scenario: Tables, new_name: Callable[[str], str]) -> Tables:
+    def replaced(value: Any) -> Any:
         if isinstance(value, dict):
-            return {key: relocated(inner) for key, inner in value.items()}
+            return {key: replaced(inner) for key, inner in value.items()}
         if isinstance(value, list):
-            return list(map(relocated, value))
-        is_input = isinstance(value, str) and os.path.isabs(value) and value.strip("./")
-        return root + value if is_input and os.path.exists(root + value) else value
+            return list(map(replaced, value))
+        return new_name(value) if isinstance(value, str) else value
 
     scenario = copy.deepcopy(scenario)
     for table, key in _places(scenario):
-        table[key] = relocated(table[key])
+        table[key] = replaced(table[key])
     return scenario
 
 

@@ -345,7 +345,7 @@ scenario = topologies.load("near.toml", {"run.duration": 2, "run.deadline": 1, "
 for number in "12":
     pathlib.Path("helper.py").write_text(f"A = {number}")
     plugins._imported.cache_clear()
-    print(study._plugin_digest(study._tables(scenario)))
+    print(study.plugin_digest(study._tables(scenario)))
     runner.run(scenario, pathlib.Path(number))
 """
 

@@ -213,7 +213,7 @@ PACKAGE = {
 
 
 def key_of(folder: Path) -> str:
-    return study._plugin_digest(study._tables(topologies.load(folder / "circle.toml")))
+    return study.plugin_digest(study._tables(topologies.load(folder / "circle.toml")))
 
 
 @pytest.mark.parametrize("installed", [False, True])
@@ -240,10 +240,10 @@ def test_the_cache_key_covers_the_version_and_input_files(site):
     folder = site(PACKAGE | {"trajectories.csv": "1"})
     tables = study._tables(topologies.load(folder / "circle.toml"))
     tables["mobility"]["parameters"] = {"files": [str(folder / "trajectories.csv")]}
-    keys = {(study._key(tables), study._plugin_digest(tables))}
+    keys = {(study._key(tables), study.plugin_digest(tables))}
     for files in ({"trajectories.csv": "2"}, {"my_walks-1.0.dist-info/METADATA": "Name: my_walks\nVersion: 1.1\n"}):
         site(files)
-        keys.add((study._key(tables), study._plugin_digest(tables)))
+        keys.add((study._key(tables), study.plugin_digest(tables)))
     assert len(keys) == 3
 
 

@@ -274,11 +274,11 @@ def test_a_changed_log_or_model_invalidates_cached_runs(tmp_path, monkeypatch):
         for cached in (plugins.load, study._digest):
             cached.cache_clear()
         tables = study._tables(topologies.load(tmp_path / "x.toml"))
-        keys.append((study._key(tables), study._plugin_digest(tables)))
+        keys.append((study._key(tables), study.plugin_digest(tables)))
     plugins.load.cache_clear()
     study._digest.cache_clear()
     assert len(set(keys)) == 3
     assert keys[2] == keys[3]
     (tmp_path / "more.py").write_text("METRICS = []\n")
     monkeypatch.setenv("ROAMCAST_METRIC_PLUGINS", str(tmp_path / "more.py"))
-    assert (study._key(tables), study._plugin_digest(tables)) not in keys
+    assert (study._key(tables), study.plugin_digest(tables)) not in keys
