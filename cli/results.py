@@ -32,6 +32,13 @@ def add_selection(parser: argparse.ArgumentParser) -> None:
         metavar="PATH",
         help="a study, a warehouse, a run directory or a folder of them; may have wildcards or start with s3://",
     )
+    add_where(parser)
+    spark_options.add_arguments(parser)
+    add_verbosity(parser)
+
+
+def add_where(parser: argparse.ArgumentParser) -> None:
+    """Add --where."""
     parser.add_argument(
         "--where",
         action="append",
@@ -39,18 +46,25 @@ def add_selection(parser: argparse.ArgumentParser) -> None:
         metavar="KEY=VALUE",
         help="use only the runs with this value, such as churn.uptime=60; repeat a key to allow several values",
     )
-    spark_options.add_arguments(parser)
-    add_verbosity(parser)
 
 
 def load(args: SelectionArguments, paths: Sequence[str]) -> Results:
     """Return the selected runs. Raises UserError or AnalysisError."""
     from roamcast import analysis
+
+    wanted = parse_conditions(args.where)
+    if args.master or args.remote:
+        spark_options.check(args)
+    return analysis.analyse(paths, reports=False, notify=info, master=args.master, remote=args.remote).where(wanted)
+
+
+def parse_conditions(conditions: Sequence[str]) -> dict[str, set[str]]:
+    """Return the values of --where by key, for `Results.where`. Raises UserError."""
     from roamcast.analysis.comparison.groups import format_value
     from roamcast.topologies.scenario.keys import parse_value
 
     wanted: dict[str, set[str]] = {}
-    for condition in args.where:
+    for condition in conditions:
         key, equals, value = condition.partition("=")
         if not equals:
             raise UserError(f'--where: found "{condition}"; give KEY=VALUE, such as churn.uptime=60')
@@ -59,6 +73,4 @@ def load(args: SelectionArguments, paths: Sequence[str]) -> Results:
             texts.add(format_value(parse_value(value)))
         except ValueError:  # a label may begin with a bracket
             texts.add(value)
-    if args.master or args.remote:
-        spark_options.check(args)
-    return analysis.analyse(paths, reports=False, notify=info, master=args.master, remote=args.remote).where(wanted)
+    return wanted

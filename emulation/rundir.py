@@ -68,9 +68,13 @@ def default_path(name: str, seed: int | None = None) -> Path:
 
     Without a seed, return runs/<name>-seeds-<yyyymmdd-hhmmss>, the folder for a sweep of several.
     """
-    slug = re.sub(r"[^\w.-]+", "-", name).strip(".-").encode()[:MAX_NAME_BYTES].decode(errors="ignore") or "run"
     seeds = "seeds" if seed is None else f"s{seed}"
-    return Path("runs") / f"{slug}-{seeds}-{datetime.now():%Y%m%d-%H%M%S}"
+    return Path("runs") / f"{slug(name)}-{seeds}-{datetime.now():%Y%m%d-%H%M%S}"
+
+
+def slug(name: str) -> str:
+    """Return a name that is safe for a file system."""
+    return re.sub(r"[^\w.-]+", "-", name).strip(".-").encode()[:MAX_NAME_BYTES].decode(errors="ignore") or "run"
 
 
 class RunDirectory:

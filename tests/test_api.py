@@ -8,6 +8,8 @@ import pandas as pd
 import pytest
 
 import roamcast
+from roamcast.experiments.studies import engine
+from tests.analysis.support.small_study import run_here
 from tests.support.command import here
 from tests.support.inputs.study import BASE
 
@@ -35,6 +37,25 @@ def test_paths_are_relative_to_their_file_or_the_current_folder(tmp_path, monkey
     shipped = roamcast.Scenario("split-and-merge").replace({"run.seed": 2})
     assert shipped.hosts.count == 10
     assert roamcast.Scenario("park-12", mobility={"trace": "two.movements"}, hosts={"count": 2}).hosts.count == 2
+
+
+def test_a_family_of_files_waits_for_the_grid(calm, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    for group in (1, 2):
+        (tmp_path / f"down-{group}-7.csv").write_text(f"node,down,up\n{group},5,6\n")
+    family = calm.replace(churn={"trace": "down-{group}-{seed}.csv"}).replace({"node.reconcile": "path"})
+    assert "family of files" in repr(family)
+    with pytest.raises(roamcast.ScenarioError, match="{group}, which has no value"):
+        roamcast.record(family)
+    with pytest.raises(roamcast.ScenarioError, match="no file down-3-7.csv"):
+        roamcast.sweep(family, grid={"group": [1, 2, 3]}, seeds=[7])
+    by_seed = family.replace(churn={"trace": "down-2-{seed}.csv"})  # the default seed has no file
+    assert by_seed.replace({"run.seed": 7}).churn.trace.endswith("down-2-7.csv")
+
+    monkeypatch.setattr(engine, "run_all", run_here)
+    runs = roamcast.sweep(family, grid={"group": [1, 2]}, seeds=[7]).metrics()
+    assert list(runs["setting"]) == ["group=1", "group=2"]
+    assert list(runs["churn_trace"]) == ["down-1-7.csv", "down-2-7.csv"]
 
 
 def test_commands_in_a_scenario_need_consent(calm, tmp_path):

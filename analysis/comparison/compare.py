@@ -23,7 +23,8 @@ from roamcast.analysis.comparison.groups import (
     varying_keys,
 )
 from roamcast.analysis.comparison.relevant_metrics import MAIN_METRICS, following_keys
-from roamcast.analysis.definitions.registry import BUILTIN_METRICS, Metric, require_metric, with_counters
+from roamcast.analysis.comparison.row_metrics import require_metric
+from roamcast.analysis.definitions.registry import BUILTIN_METRICS, Metric, with_counters
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io.catalog import STUDY_KEYS
 from roamcast.diagnostics import Diagnostic

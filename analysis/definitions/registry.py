@@ -92,6 +92,8 @@ FORMS = {
     "energy": NumberFormat(1, " J", 3, 3),
     "power": NumberFormat(1, " dBm", 0, 1),
     "gain": NumberFormat(1, " dB", 1, 1),
+    "length": NumberFormat(1, " m", 0, 1),
+    "speed": NumberFormat(1, " m/s", 1, 2),
     "seconds": NumberFormat(1, " s", 2, 2),  # printed in ms if small
 }
 
@@ -631,6 +633,8 @@ UNITS = {
     "energy": "J",
     "power": "dBm",
     "gain": "dB",
+    "length": "m",
+    "speed": "m/s",
 }
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import difflib
 import math
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -13,6 +14,7 @@ from roamcast.analysis.errors import AnalysisError, file_errors
 from roamcast.analysis.io import earlier_runs, membership, study_table
 from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path, expand
 from roamcast.analysis.io.membership import Member
+from roamcast.analysis.io.schema import TABLES
 from roamcast.analysis.io.warehouse import REPORT_FILE, RunTables, Warehouse, is_record_kind, is_warehouse
 from roamcast.analysis.io.warehouse import table_names as warehouse_tables
 from roamcast.diagnostics import Diagnostic
@@ -22,6 +24,7 @@ from roamcast.topologies.scenario.schema.aliases import PAIRS
 
 MAX_DEPTH = 3  # of the search for runs, as in runs/PROTOCOL/RATE/SEED
 STUDY_KEYS = ("study", "setting", "label")  # A study gives these to its runs, besides the keys of their scenarios.
+RUN_KEY = "run_id"  # selects a run like a key, but is no part of a setting
 FORMAT_KEY = "stored.format"
 # A study may vary one end of a range, as with `mobility.maxspeed`. This gives the range's key and the end's index.
 _HALVES = {
@@ -84,7 +87,7 @@ class RunSummary:
         """Return the value of a dotted key, or None. `label` is `setting` without the values of the study's grid."""
         if key == "label":
             return study_table.label_of(self.setting)
-        return getattr(self, key) if key in STUDY_KEYS else self.keys.get(key)
+        return getattr(self, key) if key in (*STUDY_KEYS, RUN_KEY) else self.keys.get(key)
 
 
 def find(patterns: Iterable[PathLike]) -> Iterator[AnyPath]:
@@ -382,6 +385,8 @@ def partitions(runs: Sequence[RunSummary], table: str) -> list[RunTables]:
             raise AnalysisError(f"{run.study or run.name}: {run}: has metrics but no tables; {remedy}")
         if run.path is None and is_record_kind(table):
             remedy = 'repeat its sweep with `keep="records"`'
+            if near := difflib.get_close_matches(table, TABLES, 1, cutoff=0.85):  # `handoff` is a kind of record
+                raise AnalysisError(f"{table}: did you mean {near[0]}? For the records of this name, {remedy}")
             raise AnalysisError(f"{table}: the study {run.study or run.name} kept no records; {remedy}")
     return [run.tables for run in copies if run.tables]
 

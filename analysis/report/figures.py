@@ -22,6 +22,7 @@ from matplotlib.ticker import AutoLocator, LogLocator
 
 from roamcast.analysis.definitions.registry import FORMS, find_metric
 from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.report import row_figures
 from roamcast.analysis.report.line_styles import LineStyle, distinguish
 from roamcast.analysis.report.points import Chart, format_x, is_ordered, value_label
 from roamcast.analysis.report.text import notes_cell
@@ -97,7 +98,7 @@ def draw(charts: Sequence[Chart], appearance: Appearance = Appearance(), ax: Axe
     if ax is not None:
         if len(charts) > 1:
             raise AnalysisError(f"ax: found {len(charts)} panels for one Axes; give one metric, and no `panels=`")
-        draw_metric([ax], charts, styles, appearance)
+        _DRAWERS[charts[0].kind]([ax], charts, styles, appearance)
         if appearance.title:
             ax.set_title(appearance.title)
         if any(styles):
@@ -121,7 +122,7 @@ def draw(charts: Sequence[Chart], appearance: Appearance = Appearance(), ax: Axe
                 for index, chart in enumerate(charts)
                 if chart.metric.key == metric
             }
-            draw_metric(list(panels), list(panels.values()), styles, appearance)
+            _DRAWERS[charts[0].kind](list(panels), list(panels.values()), styles, appearance)
         if len({tuple(chart.points["x"].unique()) for chart in charts}) == 1 and not is_ordered(charts[0].points["x"]):
             for index, axes in enumerate(figure.axes):  # a row of dot plots names its categories once
                 axes.tick_params(labelleft=index % columns == 0)
@@ -211,6 +212,48 @@ def draw_metric(
             _set_log_scale(axes, axis, values["mean"])
         limits = _limits(axes, axis, values, is_share, includes_zero=chart.against is not None)
         axes.set(**{f"{axis}label": appearance.ylabels.get(chart.metric.key, label), f"{axis}lim": limits})
+
+
+def _draw_distributions(
+    panels: Sequence[Axes], charts: Sequence[Chart], styles: Mapping[str, LineStyle], appearance: Appearance
+) -> None:
+    """Draw the distributions of one column, whose values are on the x axis."""
+    values = pd.concat(chart.points["x"] for chart in charts)
+    factor, label = _unit(charts[0], values)
+    values *= factor
+    positive = values[values > 0]
+    is_wide = not positive.empty and positive.max() / positive.median() >= LOG_X_SPAN
+    for axes, chart in zip(panels, charts, strict=True):
+        row_figures.draw_distributions(axes, chart.points.assign(x=chart.points["x"] * factor), styles, chart.names)
+        if (appearance.xscale or ("log" if is_wide else "linear")) == "log":
+            _set_log_scale(axes, "x", values)
+        ylabel = appearance.ylabels.get(chart.metric.key, "cumulative share (%)")
+        limits = _limits(axes, "x", values.to_frame("mean"), is_share=False, includes_zero=False)
+        axes.set(title=chart.panel, xlabel=appearance.xlabel or label, ylabel=ylabel, xlim=limits)
+        if appearance.yscales.get(chart.metric.key) == "log":
+            axes.set(yscale="log", ylim=(100 * chart.points["mean"].min() / 2, 110))
+
+
+def _draw_phases(
+    panels: Sequence[Axes], charts: Sequence[Chart], styles: Mapping[str, LineStyle], appearance: Appearance
+) -> None:
+    """Draw the phases of one table, sideways like a dot plot."""
+    if appearance.yscales.get(charts[0].metric.key) == "log":
+        raise AnalysisError("`yscale=`: stacked phases add up only on a linear scale; leave it out")
+    totals = pd.concat(chart.points.groupby("x")["mean"].sum() for chart in charts)
+    factor, label = _unit(charts[0], totals)
+    for axes, chart in zip(panels, charts, strict=True):
+        points = chart.points.copy()
+        points[["mean", "low", "high"]] *= factor
+        row_figures.draw_phases(axes, points, _row_labels(chart))
+        xlabel = appearance.ylabels.get(chart.metric.key, label)
+        axes.set(title=chart.panel, xlabel=xlabel, ylabel=appearance.xlabel or "")
+    longest = max(axes.get_xlim()[1] for axes in panels)
+    for axes in panels:
+        axes.set_xlim(0, longest)
+
+
+_DRAWERS = {"means": draw_metric, "cdf": _draw_distributions, "phases": _draw_phases}
 
 
 def _unit(chart: Chart, means: pd.Series) -> tuple[float, str]:
@@ -341,9 +384,9 @@ def _height(chart: Chart, columns: int) -> float:
     if is_ordered(chart.points["x"]):
         return 2.5 if columns < MAX_COLUMNS else 2.2
     labels = _row_labels(chart)
-    return 0.7 + len(labels) * (
-        0.1 + 0.12 * max(len(set(chart.points["line"])), *(label.count("\n") + 1 for label in labels))
-    )
+    marks = 2 if chart.kind == "phases" else chart.points["line"].nunique()  # a bar is as high as two dots
+    text_lines = max(label.count("\n") + 1 for label in labels)
+    return 0.7 + len(labels) * (0.1 + 0.12 * max(marks, text_lines))
 
 
 def _add_legend(figure: Figure) -> None:

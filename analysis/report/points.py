@@ -5,15 +5,16 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Literal
 
 import numpy as np
 import pandas as pd
 from pandas.api.types import is_any_real_numeric_dtype
 
 from roamcast.analysis.comparison.confidence import Repetition, difference, estimate
+from roamcast.analysis.comparison.row_metrics import require_metric
 from roamcast.analysis.definitions.messages import enumerate_briefly
-from roamcast.analysis.definitions.registry import UNITS, Metric, find_metric, require_metric
+from roamcast.analysis.definitions.registry import UNITS, Metric, find_metric
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.report.line_styles import LineStyle
 from roamcast.diagnostics import Diagnostic
@@ -35,9 +36,11 @@ class Chart:
         missing: Labels of the points for which no run has a value.
         repetitions: The plural noun for the samples of each point, such as "seeds".
         names: The text to print for a line or a value of x, if it is not the value itself.
-        warnings: Reasons to doubt the intervals.
+        warnings: Reasons to doubt the intervals, and notes on rows that are left out.
         styles: For each line, and each row of a dot plot, the style of its protocol if it has just one.
         panel: The label of the runs, if a key divides the figure into panels.
+        kind: In a "cdf", `x` is a value in the metric's unit, and `mean` the share of the rows up to it. In "phases",
+            `x` is a setting, and `line` a phase.
     """
 
     metric: Metric
@@ -51,6 +54,7 @@ class Chart:
     warnings: Sequence[Diagnostic] = ()
     styles: Mapping[str, LineStyle | None] = field(default_factory=dict)
     panel: str = ""
+    kind: Literal["means", "cdf", "phases"] = "means"
 
 
 def summarize(

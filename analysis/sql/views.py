@@ -17,12 +17,10 @@ from roamcast.analysis.io.schema import RUN_TABLES, TABLES
 from roamcast.analysis.io.warehouse import common_schema, is_record_kind
 from roamcast.analysis.spark.parquet import from_arrow, read_parquet
 from roamcast.analysis.spark.session import is_connect
-from roamcast.analysis.sql import VIEWS, functions
+from roamcast.analysis.sql import CAPTURE_VIEWS, NAMES, VIEWS, functions
 from roamcast.analysis.sql.comments import add_comments
 from roamcast.migrations.tables import is_earlier
 
-CAPTURE_VIEWS = ("frames", "airtime")
-NAMES = (*TABLES, *VIEWS, "bins", *CAPTURE_VIEWS)  # besides the kinds of records
 _COMMENT_OR_STRING = re.compile(r"--[^\n]*|/\*.*?\*/|'[^']*'", re.DOTALL)
 
 

@@ -26,8 +26,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         action="append",
         default=[],
         metavar="KEY",
-        help="metric to test, or `all`; may be repeated (default: a few main ones, those that the "
-        "keys are about, and those of plug-ins)",
+        help="metric to test, a table's column such as repairs.seconds:median, or `all`; may be repeated (default: a "
+        "few main ones, those that the keys are about, and those of plug-ins)",
     )
     grouping = parser.add_mutually_exclusive_group()
     grouping.add_argument(

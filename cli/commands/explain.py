@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import argparse
+import shlex
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from roamcast.cli.console import hint, info, print_lines
+from roamcast.cli.console import hint, info, print_lines, warn
+from roamcast.cli.errors import UserError
+from roamcast.cli.results import add_where, parse_conditions
 
 if TYPE_CHECKING:
     from roamcast.analysis.io.catalog import RunSummary
@@ -16,23 +19,31 @@ HELP = "show each transmission of an event, or the messages of a disruption, a r
 MAX_LOSSES = 20
 MAX_SLOW = 5
 MAX_DISRUPTIONS = 5  # The overview lists this many.
+MAX_STUDY_DISRUPTIONS = 20
 MAX_EVENTS = 20  # A diagram is followed by this many lost or delayed events.
 
 
 class Arguments(argparse.Namespace):
-    run: str
+    path: str
     subject: str | None
+    run_id: str | None
+    where: list[str]
+    seed: int | None
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("run", metavar="RUN", help="a run directory")
-    parser.add_argument(
+    parser.add_argument("path", metavar="PATH", help="a run directory, a study or a warehouse")
+    subject = parser.add_argument(
         "subject",
-        nargs="?",
-        metavar="ID",
+        metavar="[ID]",
         help="an event such as 2.1.46 (publisher.epoch.number), disruption-3, repair-3 or handoff-3; `disruptions`, "
         "`repairs` and `handoffs` list all of these; by default, some events and disruptions are listed",
     )
+    subject.required = False  # with nargs="?", it could not follow an option
+    parser.add_argument("--run", dest="run_id", metavar="RUN_ID", help="the run of a study, by its `run_id`")
+    add_where(parser)
+    parser.add_argument("--seed", type=int, metavar="N", help="with --where, the run of that setting with this seed")
+    parser.epilog = "A simulated run whose records are gone is simulated again, into the folder runs."
 
 
 def run(args: Arguments) -> int:
@@ -42,15 +53,25 @@ def run(args: Arguments) -> int:
     from roamcast.analysis.sequences.replacements import KINDS
     from roamcast.analysis.tracing import lookup
 
-    runs = analysis.analyse(args.run, reports=False, notify=info).runs
+    wanted = parse_conditions(args.where)
+    if args.run_id is not None:
+        wanted["run_id"] = {args.run_id}
+    if args.seed is not None:
+        wanted["run.seed"] = {str(args.seed)}
+    runs = analysis.analyse(args.path, reports=False, notify=info).where(wanted).runs
+    if len(runs) > 1:
+        _print_worst(runs, args)
+        return 0
+    path = shlex.join([args.path, "--run", runs[0].run_id] if wanted else [args.path])
+    runs = [_with_records(runs[0])]
     tables = lookup.tables_of(runs)
     with file_errors(tables.root):
         if args.subject is None:
-            _print_overview(runs, args.run)
+            _print_overview(runs, path)
         elif args.subject.removesuffix("s") == "disruption":
-            _print_disruptions(_history(runs), args.run)
+            _print_disruptions(_history(runs), path)
         elif args.subject.removesuffix("s") in KINDS:
-            _print_replacements(_history(runs), args.subject.removesuffix("s"), args.run)
+            _print_replacements(_history(runs), args.subject.removesuffix("s"), path)
         elif args.subject.startswith("disruption"):
             _print_disruption(_history(runs), args.subject)
         elif args.subject.startswith(KINDS):
@@ -59,6 +80,42 @@ def run(args: Arguments) -> int:
             trace = lookup.find_trace(runs, args.subject)
             print_lines(trace_text.format_trace(trace, lookup.outcomes_of(tables, args.subject), _names(runs)))
     return 0
+
+
+def _with_records(run: RunSummary) -> RunSummary:
+    if run.path and not run.study and run.path.is_dir():  # without the import of the simulator
+        return run
+    from roamcast.experiments.studies.repeat import with_records
+
+    run, notes = with_records(run, info)
+    for note in notes:
+        if note.level == "info":
+            info(note.text)
+        else:
+            warn(note)
+    return run
+
+
+def _print_worst(runs: Sequence[RunSummary], args: Arguments) -> None:
+    """List the costliest disruptions of several runs. Raises UserError for a subject that belongs to one run."""
+    from roamcast.analysis.comparison.groups import factors, spellings
+    from roamcast.analysis.report import sequence_text
+    from roamcast.analysis.report.studies import key_labels, worst_disruptions
+
+    first = runs[0]
+    keys = key_labels.distinguishing_keys(runs) if factors(runs) else []
+    conditions = [word for key in keys for word in ("--where", f"{key}={spellings(first.value(key))[0]}")]
+    advice = f"select one with --run {first.run_id}, or with {shlex.join([*conditions, '--seed', str(first.seed)])}"
+    if args.subject not in (None, "disruption", "disruptions"):
+        raise UserError(f"found {len(runs)} runs, and {args.subject} belongs to one; {advice}")
+    if not (worst := worst_disruptions.find(runs, MAX_STUDY_DISRUPTIONS)):
+        print(f"The tables of the {len(runs)} runs have no disruption; {advice}")
+        return
+    print(f"The costliest disruptions of {len(runs)} runs:")
+    for one in worst:
+        [line] = sequence_text.format_disruptions([one.row], _names([one.run]))
+        print_lines([f"{one.run.run_id}  {one.run}", line])
+    hint(f"For a sequence diagram: {worst[0].command(args.path)}")
 
 
 def _names(runs: Sequence[RunSummary]) -> dict[int, str]:

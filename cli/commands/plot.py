@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import argparse
+import re
 from collections.abc import Iterator
+from dataclasses import replace
 from itertools import groupby
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -13,8 +15,9 @@ from roamcast.cli.results import SelectionArguments, add_selection, load
 
 if TYPE_CHECKING:
     from roamcast.analysis.report.points import Chart
+    from roamcast.diagnostics import Diagnostic
 
-HELP = "plot metrics against a scenario key, churn, time, speed or distance, with 95 % intervals"
+HELP = "plot metrics against a scenario key, time or distance, distributions, or phases, with 95 % intervals"
 OVER = ("time", "speed", "distance", "meters", "change", "subscriber_start", "publisher_start", "hosts_down")
 SCALES = ("linear", "log")
 
@@ -23,6 +26,8 @@ class Arguments(SelectionArguments):
     metric: list[str]
     x: str | None
     over: str | None
+    cdf: bool
+    phases: list[str]
     by: list[str]
     against: str | None
     panels: str | None
@@ -40,7 +45,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         action="append",
         default=[],
         metavar="KEY",
-        help="metric to plot; repeat for a panel each (default: ratio, latency_mean and airtime_per_delivery)",
+        help="metric to plot, or a table's column such as repairs.seconds:median; repeat for a panel each (default: "
+        "ratio, latency_mean and airtime_per_delivery)",
     )
     axis = parser.add_mutually_exclusive_group()
     axis.add_argument(
@@ -55,6 +61,22 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "to subscriber, "
         "time since the last reconfiguration (change), time since the start of the subscriber's or the publisher's "
         "host, or the number of hosts that are down",
+    )
+    axis.add_argument(
+        "--cdf",
+        action="store_true",
+        help="draw the distribution of the column that --metric names, with a line for each setting (default: "
+        "disruptions.seconds)",
+    )
+    axis.add_argument(
+        "--phases",
+        action="append",
+        nargs="?",
+        const="disruptions",
+        default=[],
+        metavar="TABLE",
+        help="draw the phases of disruptions (default), repairs or handoffs as stacked bars; may be repeated, and "
+        "takes options such as disruptions:median:kind=link",
     )
     parser.add_argument(
         "--by",
@@ -97,47 +119,73 @@ def run(args: Arguments) -> int:
     suffix = ""
     if args.over:
         suffix += f"-over-{args.over}"
+    if args.cdf:
+        suffix += "-cdf"
     if args.against:
         suffix += "-difference"
 
     results = load(args, args.paths)
-    charts = results.charts(args.metric, x=args.x, by=args.by, over=args.over, against=args.against, panels=args.panels)
-    chart_warnings = dict.fromkeys(warning for chart in charts for warning in chart.warnings)
+    options = {name: getattr(args, name) for name in ("x", "by", "over", "cdf", "phases", "against", "panels")}
+    charts = results.charts(args.metric, **options)
+    chart_warnings = dict.fromkeys(warning for chart in charts for warning in _warnings(chart))
     warnings = [*results.warnings, *chart_warnings]
     ylabels = figures.by_metric(charts, "ylabel", args.ylabel)
     yscales = figures.by_metric(charts, "yscale", args.yscale)
     appearance = figures.Appearance(args.title, args.xlabel, args.xscale, ylabels, yscales)
     panels = {key: list(group) for key, group in groupby(charts, lambda chart: chart.metric.key)}
+    together = "phases" if args.phases else "panels"
     if len(panels) > 1:
-        panels["panels"] = charts
+        panels[together] = charts
 
     files = {}
     contents = {}
     for name, group in panels.items():
-        exported = figures.export(group, folder / f"figure-{name}{suffix}", warnings, appearance)
+        exported = figures.export(group, folder / f"figure-{_file_name(name)}{suffix}", warnings, appearance)
         files[name] = list(exported)
         contents.update(exported)
     figures.write_files(contents)
 
     for name, group in panels.items():
-        title = "all panels" if name == "panels" else group[0].metric.name
+        title = "all panels" if name == together else group[0].metric.name
         paths = ", ".join(map(str, files[name]))
-        print(f"{title}: {_describe_points(group)}, bars are 95 % intervals: {paths}")
+        print(f"{title}: {_describe_points(group)}: {paths}")
     notes = dict.fromkeys(note for chart in charts for note in _notes(chart))
     for note in notes:
         print(f"note: {note}")
     for warning in warnings:
-        warn(warning)
+        if warning.level == "info":
+            print(warning.format())
+        else:
+            warn(warning)
     return 0
 
 
+def _warnings(chart: Chart) -> Iterator[Diagnostic]:
+    """Yield a chart's warnings. The notes count the rows of one panel, so they name it."""
+    for warning in chart.warnings:
+        is_of_panel = chart.panel and warning.level == "info"
+        yield replace(warning, key=f"{chart.panel}: {warning.key}") if is_of_panel else warning
+
+
+def _file_name(metric: str) -> str:
+    """Return a key such as repairs.seconds:median without the characters that trouble LaTeX and Windows."""
+    return re.sub(r"\W+", "-", metric)
+
+
 def _describe_points(charts: list[Chart]) -> str:
-    """Return the number of points, and the number of repetitions behind each."""
+    """Return the number of points, the number of repetitions behind each, and the mark of the intervals."""
     counts = [count for chart in charts for count in chart.points["runs"]]
     repetitions = str(min(counts))
     if max(counts) > min(counts):
         repetitions += f" to {max(counts)}"
-    return f"{len(counts)} points, {repetitions} {charts[0].repetitions} each"
+    each = f"{repetitions} {charts[0].repetitions} each"
+    if charts[0].kind == "cdf":
+        lines = sum(chart.points["line"].nunique() for chart in charts)
+        return f"{lines} lines, {each}, bands are 95 % intervals"
+    if charts[0].kind == "phases":
+        bars = sum(chart.points["x"].nunique() for chart in charts)
+        return f"{bars} bars, {each}, whiskers are the 95 % intervals of each phase"
+    return f"{len(counts)} points, {each}, bars are 95 % intervals"
 
 
 def _notes(chart: Chart) -> Iterator[str]:

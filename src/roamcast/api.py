@@ -19,6 +19,7 @@ from roamcast.emulation.workload.validation import WorkloadError
 from roamcast.topologies import ScenarioError
 from roamcast.topologies.scenario import examples, inheritance, loader
 from roamcast.topologies.scenario import study as studies
+from roamcast.topologies.scenario.file_names import FamilyError
 from roamcast.util.operating_system import require_linux
 
 if TYPE_CHECKING:
@@ -39,6 +40,9 @@ class Scenario:
         Scenario("park-12", churn={"uptime": 60, "downtime": 10})
         Scenario("my.toml", {"node.reconcile": "path"})
         Scenario(run={"duration": 60}, hosts={"count": 10}, mobility={"area": [300, 300]})
+
+    A file's name may have [placeholders](study-file.md#families-of-files), as in `outages/{group}-{seed}.csv`. Until
+    they name a file, only `sweep` and `run` validate the scenario, and its sections cannot be read.
 
     Args:
         base: A TOML file, or the name of a shipped scenario.
@@ -70,13 +74,24 @@ class Scenario:
         return getattr(self._resolved, name)
 
     def __repr__(self) -> str:
+        if isinstance(self._state, FamilyError):
+            return f"<Scenario {self._path.stem}: with a family of files>"
         return f"<Scenario {self.run.name}: {len(self._resolved.names)} hosts, {self.run.duration:g} s>"
+
+    @property
+    def _resolved(self) -> topologies.Scenario:
+        if isinstance(self._state, FamilyError):
+            raise self._state
+        return self._state
 
     def _override(self, values: Mapping[str, Any]) -> None:
         values = _plain(values)
-        self._resolved = loader.extend(self._path, self._layers, values)
+        self._state: topologies.Scenario | FamilyError
         try:
-            runner.check(self._resolved)
+            self._state = loader.extend(self._path, self._layers, values)
+            runner.check(self._state)
+        except FamilyError as error:  # a sweep's grid and seeds may yet choose the files
+            self._state = error
         except WorkloadError as error:
             raise ScenarioError(str(error).splitlines()) from None
         layer = inheritance.override_layer(values, inheritance.merge_layers(self._layers), "override")

@@ -109,6 +109,8 @@ INFO_CODES: dict[str, str] = {
     "no-bound": "This world does not record radio links, so there is no physical bound.",
     "node-version": "The field nodes ran another version than `roamcast fleet collect`.",
     "not-measured": "`roamcast run --measure` skips a check that the full analysis makes.",
+    "other-code": "`roamcast explain` repeated a study's run with changed code, and got the same results.",
+    "rows-without-value": "A metric over a table's column leaves out the rows in which that column is null.",
     "shutdown-losses": "Tree links were lost because field nodes were switched off one by one.",
 }
 

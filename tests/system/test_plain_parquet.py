@@ -16,7 +16,7 @@ import pytest
 import roamcast
 from roamcast import topologies
 from roamcast.analysis.io.schema import RUN_TABLES, TABLES
-from roamcast.analysis.sql.views import CAPTURE_VIEWS, NAMES
+from roamcast.analysis.sql import CAPTURE_VIEWS, NAMES
 from roamcast.emulation import runner
 from roamcast.experiments.studies import study
 from roamcast.topologies.scenario import study as studies

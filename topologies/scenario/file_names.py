@@ -38,7 +38,11 @@ class FileNames(NamedTuple):
         return [key for key, name in self.written.items() if SEED in placeholders(name)]
 
 
-class MissingFileError(ScenarioError):
+class FamilyError(ScenarioError):
+    """A name with placeholders stands for no file with the values at hand. A study may give others."""
+
+
+class MissingFileError(FamilyError):
     """Some members of a family of files do not exist."""
 
     def __init__(self, path: Path, key: str, folder: Path, pattern: str, names: Sequence[str]) -> None:
@@ -77,7 +81,7 @@ def resolve(tables: Tables, owners: Mapping[str, Path], values: Mapping[str, Any
     """Fill the placeholders in the file names of `tables`, in place, and return the names.
 
     `owners` has the scenario file that gives each name, by dotted key. `values` are those of the placeholders.
-    Raises MissingFileError, or ScenarioError for a placeholder without a value.
+    Raises FamilyError, or ScenarioError for an unsuitable format.
     """
     written = {}
     filled = {}
@@ -104,7 +108,7 @@ def _fill_or_refuse(path: Path, key: str, pattern: str, values: Mapping[str, Any
     except KeyError as error:
         [name] = error.args
         hint = f"list its values in a study, as `{name} = [...]` under [grid], or write one value in its place"
-        raise ScenarioError.at(path, key, f"{{{name}}}, which has no value", hint) from None
+        raise FamilyError([format_problem(path, key, f"{{{name}}}, which has no value", hint)]) from None
     except (TypeError, ValueError) as error:
         hint = "give a format such as {seed:03} or {speed:.1f}"
         raise ScenarioError.at(path, key, f"{show(pattern)}, whose format does not fit ({error})", hint) from None

@@ -62,9 +62,7 @@ def chart_bins(
     """Return a metric against the dimension `over`, from its rows of the view `delivery_bins`. Raises AnalysisError."""
     if bins["low"].isna().all():
         raise AnalysisError(f"{over}: no expected delivery of these runs has a value for it; choose another dimension")
-    runs = repetitions.pool_files(runs, by)
-    lines = by or _line_keys(runs, ())
-    repetitions.refuse_averaging(runs, lines, _AVERAGING_REMEDY)
+    runs, lines = settings_of(runs, by)
     frame = pd.DataFrame([(run.run_id, run.repetition) for run in runs], columns=["run_id", "seed"])
     frame = frame.assign(line=_labels(runs, lines)).drop_duplicates().merge(bins)
     frame[over] = pd.Categorical(frame["bin"], bins.sort_values("low")["bin"].unique(), ordered=True)
@@ -75,6 +73,14 @@ def chart_bins(
         names=key_labels.group_names(runs, lines),
         styles=_styles(runs, lines, styles),
     )
+
+
+def settings_of(runs: Runs, by: Sequence[str]) -> tuple[Runs, Sequence[str]]:
+    """Return the runs with their repetitions, and the keys that tell all their settings apart. Raises AnalysisError."""
+    runs = repetitions.pool_files(runs, by)
+    keys = by or _line_keys(runs, ())
+    repetitions.refuse_averaging(runs, keys, _AVERAGING_REMEDY)
+    return runs, keys
 
 
 def _x_keys(runs: Runs, x: str | None, by: Sequence[str]) -> list[str]:

@@ -19,6 +19,7 @@ from roamcast.analysis.io.warehouse import REPORT_FILE
 from roamcast.analysis.metrics import aggregate
 from roamcast.analysis.report import charts, line_styles, means
 from roamcast.analysis.report.page import format_cell, render_page
+from roamcast.analysis.report.studies import worst_disruptions
 from roamcast.analysis.report.studies.comparison_table import Cell
 from roamcast.analysis.report.text import Summary, format_estimate
 from roamcast.diagnostics import Diagnostic
@@ -28,6 +29,7 @@ LISTED = (
     *("latency_median", "latency_p95", "hops_mean", "bytes_per_delivery"),
 )
 PLOTTED = ("ratio", "ratio_all", "latency_median", "bytes_per_delivery", "outage_median")
+MAX_DISRUPTIONS = 10
 Row = Sequence[str | Cell]
 
 
@@ -89,6 +91,7 @@ def write_page(
     runs = [
         {
             "name": run.path.name if run.path else run.run_id,
+            "id": run.run_id,
             "label": group.label,
             "seed": run.seed,
             "files": ", ".join(run.files.values()),
@@ -106,6 +109,8 @@ def write_page(
         page=page,
         stem=path.resolve().parent.name if path.name == REPORT_FILE else path.stem,
         runs=runs,
+        disruptions=worst_disruptions.find([run for group in groups for run in group.runs], MAX_DISRUPTIONS),
+        labels={run.run_id: group.label for group in groups for run in group.runs},
         metrics=metrics,
         failed=failed,
         warnings=[item for item in diagnostics if item.level == "warning" and not _is_about_failures(item)],

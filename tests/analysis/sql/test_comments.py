@@ -6,7 +6,7 @@ import pytest
 
 from roamcast.analysis import load
 from roamcast.analysis.pipeline.driver import analyse_run
-from roamcast.analysis.sql.views import NAMES
+from roamcast.analysis.sql import NAMES
 from tests.analysis.support import simulated
 
 pytestmark = pytest.mark.expensive

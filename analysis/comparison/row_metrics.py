@@ -1,0 +1,264 @@
+"""Metrics that summarize a column of a table, such as `repairs.seconds:median:cause=radio`.
+
+The rows of one run share its movement, and are not independent. So each run gives one number, which is then treated
+like any other metric.
+"""
+
+from __future__ import annotations
+
+import difflib
+import math
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+from typing import NamedTuple
+
+import numpy as np
+import pyarrow as pa
+import pyarrow.compute as pc
+
+from roamcast.analysis.comparison.groups import Runs, format_value
+from roamcast.analysis.definitions import registry
+from roamcast.analysis.definitions.facts import Counters
+from roamcast.analysis.definitions.registry import Metric
+from roamcast.analysis.errors import AnalysisError, file_errors
+from roamcast.analysis.io.catalog import RunSummary
+from roamcast.analysis.io.earlier_runs import lacking_tables
+from roamcast.analysis.io.schema import TABLES, Column
+from roamcast.diagnostics import Diagnostic
+
+_ROUTE_PHASES = {"reconciliation": ("joined", "reconciled"), "cleanup": ("reconciled", "cleaned")}
+# By table, its consecutive phases, each with the columns of its start and its end. A phase is a column too.
+PHASES = {
+    "disruptions": {"detection": ("broke", "noticed"), "rejoining": ("noticed", "joined"), **_ROUTE_PHASES},
+    "repairs": {"detection": ("lost", "noticed"), "rejoining": ("noticed", "joined"), **_ROUTE_PHASES},
+    "handoffs": {
+        "detection": ("lost", "noticed"),
+        "rejoining": ("noticed", "attached"),
+        "transfer": ("attached", "served"),
+    },
+}
+# By table, the values of the rows that the built-in metrics leave out. A condition on the same column overrides one.
+_EXCLUDED: dict[str, dict[str, object]] = {
+    "disruptions": {"in_window": False, "kind": "startup"},
+    "repairs": {"in_window": False},
+    "handoffs": {"in_window": False},
+    "outcomes": {"local": True, "node_down": True},
+}
+_ROW_NOUNS = {"disruptions": "disruption", "repairs": "repair", "handoffs": "handoff", "outcomes": "pair"}
+_NUMERIC_TYPES = ("int64", "double", "bool")
+_FORMS = {"s": "seconds", "B": "bytes", "m": "length", "m/s": "speed"}  # by unit
+_PERCENTS = {"min": 0.0, "median": 50.0, "max": 100.0}
+_PERCENTILE = re.compile(r"p(\d\d?(?:\.\d+)?)")
+STATISTICS = ("mean", "sum", "count", *_PERCENTS)
+
+
+class RowMetric(NamedTuple):
+    """A parsed key of the form TABLE.COLUMN[:STATISTIC][:COLUMN=VALUE]..."""
+
+    key: str
+    table: str
+    column: Column
+    statistic: str | None  # None stands for the mean
+    conditions: Mapping[str, Sequence[object]]  # the allowed values, by column
+
+    @property
+    def selection(self) -> str:
+        """The conditions in words, such as ", cause radio", or an empty string."""
+        return "".join(
+            f", {name.replace('_', ' ')} {' or '.join(map(format_value, values))}"
+            for name, values in self.conditions.items()
+        )
+
+    @property
+    def quantity(self) -> str:
+        """The name of a row's value, such as "repair duration"."""
+        words = self.column.name.replace("seconds", "duration").replace("meters", "distance").replace("_", " ")
+        return f"{_ROW_NOUNS[self.table]} {words}{self.selection}"
+
+    def definition(self) -> Metric:
+        """Return the metric's name and unit."""
+        form = "share" if self.column.type == "bool" else _FORMS.get(self.column.unit, "number")
+        statistic = self.statistic or "mean"
+        label = f"{statistic.replace('sum', 'total')} {self.quantity}"
+        if statistic == "count" and self.column.name == "id":
+            label = f"{self.table}{self.selection}"
+        elif statistic == "count":
+            label = f"count of {self.quantity}"
+        if statistic == "count" or (statistic == "sum" and form == "share"):
+            form = "count"
+        description = f"the {statistic} over each run's rows of `{self.table}`: {self.column.description}"
+        unknown = registry.of(Counters, lambda _: math.nan)
+        return Metric(self.key, self.table, label, form, registry.NEITHER, unknown, description, "known")
+
+
+class Samples(NamedTuple):
+    """The values of a column in several runs."""
+
+    metric: RowMetric
+    values: list[np.ndarray | None]  # of each run, without nulls; None if it lacks the table, or has only nulls
+    rows: int
+    lacking: int  # rows with a null
+
+
+def is_row_metric(key: str) -> bool:
+    """Return whether a key names a table's column. No other metric has a dot."""
+    return "." in key and registry.find_metric(key) is None
+
+
+def require_metric(key: str) -> Metric:
+    """Return a built-in metric, a plug-in's, or that of a column. Raises AnalysisError."""
+    if is_row_metric(key):
+        return parse(key).definition()
+    if registry.find_metric(key) is None:
+        if columns := [f"{table}.{key}" for table in _EXCLUDED if key in _numeric_columns(table)]:
+            raise AnalysisError(f"{key}: a column, which needs its table; give {' or '.join(columns)}")
+    return registry.require_metric(key)
+
+
+def phase_keys(selection: str) -> dict[str, str]:
+    """Return the metric of each phase, by its name, given TABLE[:STATISTIC][:COLUMN=VALUE]... Raises AnalysisError."""
+    table, colon, options = selection.partition(":")
+    if table not in PHASES:
+        raise AnalysisError(f"{table}: has no phases; give {_choices(table, PHASES)}")
+    return {phase: f"{table}.{phase}{colon}{options}" for phase in PHASES[table]}
+
+
+def parse(key: str) -> RowMetric:
+    """Return the parts of a key. Raises AnalysisError."""
+    name, *options = key.split(":")
+    table, _, column = name.partition(".")
+    if table not in _EXCLUDED:
+        raise AnalysisError(f"{key}: unknown metric; give a column of {_choices(table, _EXCLUDED)}")
+    columns = _numeric_columns(table)
+    if column == "count":  # of the rows, whatever they lack
+        return _with_options(RowMetric(key, table, Column("id", "bool", "", "the rows"), "count", {}), options)
+    if column not in columns:
+        raise AnalysisError(f"{key}: {table} has no numeric column {column}; give {_choices(column, columns)}")
+    return _with_options(RowMetric(key, table, columns[column], None, {}), options)
+
+
+def _with_options(metric: RowMetric, options: Sequence[str]) -> RowMetric:
+    statistic = metric.statistic
+    conditions: dict[str, list[object]] = {}
+    for option in options:
+        name, equals, text = option.partition("=")
+        if equals:
+            conditions.setdefault(name, []).append(_condition_value(metric, name, text))
+        elif statistic is None and (option in STATISTICS or _PERCENTILE.fullmatch(option)):
+            statistic = option
+        else:
+            advice = f"give one of {', '.join(STATISTICS)} or a percentile such as p95, and any COLUMN=VALUE"
+            raise AnalysisError(f'{metric.key}: found "{option}" after a colon; {advice}')
+    return metric._replace(statistic=statistic, conditions=conditions)
+
+
+def _condition_value(metric: RowMetric, name: str, text: str) -> object:
+    types = {column.name: column.type for column in TABLES[metric.table].columns if "list" not in column.type}
+    if name not in types:
+        raise AnalysisError(f"{metric.key}: cannot select {metric.table} by {name}; give {_choices(name, types)}")
+    try:
+        return pa.scalar(text).cast(types[name]).as_py()
+    except pa.ArrowInvalid:
+        expected = "true or false" if types[name] == "bool" else "a number"
+        raise AnalysisError(f'{metric.key}: found "{text}" for {name}; give {expected}') from None
+
+
+def _numeric_columns(table: str) -> dict[str, Column]:
+    columns = [column for column in TABLES[table].columns if column.type in _NUMERIC_TYPES]
+    for phase, (start, end) in PHASES.get(table, {}).items():
+        columns.append(Column(phase, "double", "s", f"the time from `{start}` until `{end}`"))
+    return {column.name: column for column in columns}
+
+
+def _choices(given: str, names: Iterable[str]) -> str:
+    return " or ".join(difflib.get_close_matches(given, names)) or f"one of {', '.join(names)}"
+
+
+def read_values(run: RunSummary, metric: RowMetric) -> np.ndarray | None:
+    """Return the value of each selected row of a run, with NaN for null, or None if it lacks the table.
+
+    Raises AnalysisError.
+    """
+    if run.tables is None or metric.table in lacking_tables(run.marker):
+        return None
+    sources = PHASES.get(metric.table, {}).get(metric.column.name) or (metric.column.name,)
+    names = dict.fromkeys([*sources, *_EXCLUDED[metric.table], *metric.conditions])
+    with file_errors(run.tables.root):
+        if not run.tables.sources(metric.table):
+            return None
+        rows = run.tables.read(metric.table, list(names)).filter(_row_filter(metric))
+    if metric.column.name == "id":
+        return np.ones(len(rows))
+    first, *last = (rows[name].cast(pa.float64()).to_numpy() for name in sources)
+    return np.asarray(last[0] - first if last else first)
+
+
+def _row_filter(metric: RowMetric) -> pc.Expression:
+    selected = pc.scalar(True)
+    for name, value in _EXCLUDED[metric.table].items():
+        if name not in metric.conditions:
+            selected &= pc.field(name) != value
+    for name, values in metric.conditions.items():
+        selected &= pc.field(name).isin(values)
+    return selected
+
+
+def read_samples(runs: Runs, metric: RowMetric) -> Samples:
+    """Return the values of the selected rows of each run. Raises AnalysisError."""
+    values = [read_values(run, metric) for run in runs]
+    present = [own for own in values if own is not None]
+    if not present:
+        remedy = "analyse their run directories again, or repeat `roamcast sweep` with another `out=`"
+        raise AnalysisError(f"{metric.key}: these runs were stored without the table {metric.table}; {remedy}")
+    total = sum(map(len, present))
+    if metric.conditions and not total:
+        raise AnalysisError(f"{metric.key}: no run has such a row; docs/reference/tables.md lists the values")
+    samples = []
+    for own in values:
+        known = None if own is None else own[~np.isnan(own)]
+        is_unknown = own is not None and len(own) > 0 and np.isnan(own).all()  # its sum is not 0
+        samples.append(None if is_unknown and metric.statistic != "count" else known)
+    lacking = sum(int(np.isnan(own).sum()) for own in present)
+    return Samples(metric, samples, total, lacking)
+
+
+def note_lacking(samples: Iterable[Samples]) -> list[Diagnostic]:
+    """Return a note for each selection of rows in which some have no value, which could bias the rest."""
+    counts: defaultdict[tuple[str, int], dict[str, int]] = defaultdict(dict)
+    for metric, _, total, lacking in samples:
+        if lacking:
+            counts[f"{metric.table}{metric.selection}", total][metric.column.name] = lacking
+    notes = []
+    for (rows, total), by_column in counts.items():
+        listed = ", ".join(f"{lacking:,} for {column}" for column, lacking in by_column.items())
+        notes.append(Diagnostic("rows-without-value", rows, f"of {total:,} rows, null ones are left out: {listed}"))
+    return notes
+
+
+def summarize(values: np.ndarray | None, statistic: str | None) -> float:
+    """Return a statistic of one run's values, or NaN."""
+    if values is None:
+        return math.nan
+    if statistic == "count":
+        return float(len(values))
+    if statistic == "sum":
+        return float(values.sum())
+    if not len(values):
+        return math.nan
+    if statistic in (None, "mean"):
+        return float(values.mean())
+    percent = _PERCENTS[statistic] if statistic in _PERCENTS else float(statistic.removeprefix("p"))
+    return float(np.percentile(values, percent))
+
+
+def with_row_metrics(runs: Runs, keys: Iterable[str]) -> tuple[list[RunSummary], list[Diagnostic]]:
+    """Return the runs with the metrics of columns among `keys`, and notes about them. Raises AnalysisError."""
+    metrics = [parse(key) for key in dict.fromkeys(keys) if is_row_metric(key)]
+    columns = [read_samples(runs, metric) for metric in metrics]
+    extended = []
+    for index, run in enumerate(runs):
+        numbers = {one.metric.key: summarize(one.values[index], one.metric.statistic) for one in columns}
+        extended.append(replace(run, metrics={**run.metrics, **numbers}) if numbers else run)
+    return extended, note_lacking(columns)
