@@ -11,6 +11,7 @@ from roamcast.node.schema import config
 from roamcast.topologies.scenario.file_names import NO_CHURN
 
 _VARIANTS = ("preset", "reconcile", "recovery", "carry", "optimize")  # keys of [node], named unless at their default
+_SWITCHES = {"repair": "repair", "handoff": "handoff", "backfill_window": "backfill"}  # named if false or 0
 _TABLE_PAYLOAD = re.compile(r"workload\.(flows|publish)(\[\d+\])?\.payload(\.\w+)?")
 
 
@@ -23,9 +24,20 @@ def _protocol(keys: Mapping[str, Any]) -> Iterator[str]:
     if "middleware.system" in keys:
         yield f"middleware {keys['middleware.system']}"
     elif "node.strategy" in keys:
-        defaults = config.defaults()
-        chosen = [name for name in _VARIANTS if keys.get(f"node.{name}", defaults[name]) != defaults[name]]
-        yield ", ".join(f"{name} {keys[f'node.{name}']}" for name in ("strategy", *chosen))
+        yield ", ".join(_node_choices(keys))
+
+
+def _node_choices(keys: Mapping[str, Any]) -> Iterator[str]:
+    strategy = keys["node.strategy"]
+    yield f"strategy {strategy}" + (" (the tree alone)" if strategy == "subscription" else "")
+    defaults = config.defaults()
+    for name in _VARIANTS:
+        if (choice := keys.get(f"node.{name}", defaults[name])) != defaults[name]:
+            yield f"{name} {choice}"
+    preset = config.preset_defaults({"preset": keys.get("node.preset")})
+    for name, mechanism in _SWITCHES.items():
+        if not keys.get(f"node.{name}", True) and name not in preset:
+            yield f"no {mechanism}"
 
 
 def _payload(keys: Mapping[str, Any]) -> Iterator[str]:

@@ -33,6 +33,7 @@ from roamcast.node.overlay.exchange.interceptor import Interceptor
 from roamcast.node.overlay.optimize.optimizer import Optimizer
 from roamcast.node.overlay.tree import Tree
 from roamcast.node.reconcile import Reconciler, Routing
+from roamcast.node.reconcile.periodic import Periodic
 from roamcast.node.reconcile.strawman import Strawman
 from roamcast.node.recovery import gossip
 from roamcast.node.recovery.backfill import Backfill
@@ -208,7 +209,8 @@ class RoutingCore:
         )
         if "tables" not in self.features or not isinstance(self.tree_routing, SubscriptionForwarding):
             return Strawman(ctx)  # only adds and removes links
-        create = variant or RECONCILERS[self._endpoint.config.reconcile]
+        name = self._endpoint.config.reconcile
+        create = variant or (Periodic if name == "none" else RECONCILERS[name])
         return create(cast("reconcile.Context[Routing]", ctx))
 
     def optimizer_context(self, costs: optimize.Costs) -> optimize.Context:

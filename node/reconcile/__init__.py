@@ -1,7 +1,8 @@
 """Reconciliation protocols, which update the routing tables when the tree loses or gains a link.
 
 Source: cugola-frey-murphy-picco-dynamic-topology, sections III-B and IV. Numbers in brackets are the steps of the
-paper's figures. The protocols are `strawman`, `timed`, `notified`, `informed` and `path`. They share these mechanisms:
+paper's figures. The protocols are `strawman`, `timed`, `notified`, `informed` and `path`; `periodic` stands in for them
+with `reconcile = "none"`. They share these mechanisms:
 
     pending      deferred unsubscriptions of lost links       timed, notified, informed, path
     flush        FLUSH, behind a new link's subscriptions     notified, informed, path

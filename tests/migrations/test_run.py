@@ -140,6 +140,7 @@ def test_the_stored_scenario_runs_again_and_configures_a_node(sample, tmp_path):
     node = tomllib.loads(file.read_text())["node"]
     scenario = topologies.load(file)
     assert not runner.warnings(scenario)
+    assert scenario.node.strategy == node["strategy"]
     assert scenario.node.backfill_window == node.get("replay_window", scenario.node.backfill_window)
     assert topologies.load(shutil.copy(file, tmp_path / "copy.toml")).node == scenario.node
     assert settings.read(file).config.reconcile == "informed"

@@ -141,7 +141,7 @@ def test_bytes_and_airtime_under_crashes_equal_those_of_the_captures(churn_run, 
 @pytest.mark.expensive
 def test_a_churn_run_leads_with_the_protocol_the_churn_and_both_ratios(churn_run):
     summary = Summary.of_run(churn_run)
-    assert summary.setup == ["strategy subscription", "512 B payload", "churn 30 s up, 5 s down"]
+    assert summary.setup == ["strategy subscription (the tree alone)", "512 B payload", "churn 30 s up, 5 s down"]
     labels = [label for _, label, _, _ in summary.brief_rows()]
     assert labels[:4] == ["host churn", "link churn", "wait after a return", "ratio after a return"]
     assert labels[4:6] == ["packet delivery ratio", "ratio, all subscribers"]

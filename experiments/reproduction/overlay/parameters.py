@@ -20,7 +20,7 @@ from roamcast.topologies.scenario.errors import from_validation
 from roamcast.topologies.scenario.schema.base import Section, Share
 
 NODE = Keys()  # with its defaults
-PROTOCOLS = tuple(config.keys()["reconcile"].choices)
+PROTOCOLS = tuple(name for name in config.keys()["reconcile"].choices if name != "none")
 STRATEGIES = ("subscription", "event")  # the others need a root, or a radio
 TREES = {
     "balanced": "as flat as its degree allows",

@@ -461,3 +461,34 @@ def test_fetched_events_are_kept_while_another_broker_is_awaited(then):
     world.sim.brokers[DEVICE].move_in()
     world.run(25.0)
     assert world.got(DEVICE) == kept
+
+
+@pytest.mark.parametrize("strategy", ["subscription", "shortest_path"])
+def test_without_handoffs_a_device_only_subscribes_again(strategy):
+    """It moves 0, 2, 0, 2. A broker to which it returns must not repeat what the other one has delivered."""
+    world = world_with_device(handoff=False, strategy=strategy)
+    expected = published(world, 3)
+    for broker in (2, 0, 2):
+        world.run(1.0)
+        world.hear(DEVICE, [])
+        world.run(2.0)
+        published(world, 5)
+        world.run(12.0)
+        world.hear(DEVICE, [broker])
+        world.run(5.0)
+        assert broker_of(world) == broker
+        expected += published(world, 3)
+    world.run(1.0)
+    assert world.got(DEVICE) == expected
+    assert not world.kinds("handoff", "handed_over")
+    assert last_record(world, "session_closed")["reason"] == "unclaimed"
+    assert len(world.sim.brokers[DEVICE]._sessions) == 1
+
+
+def test_without_handoffs_a_session_is_still_resumed():
+    world = world_with_device(handoff=False)
+    world.hear(DEVICE, [])
+    published(world, 30)
+    world.hear(DEVICE, [0])
+    world.run(5.0)
+    assert world.got(DEVICE) == sorted(world.published)

@@ -1,0 +1,55 @@
+"""reconcile = "none": the tables follow the tree only at a periodic refresh."""
+
+from __future__ import annotations
+
+import random
+
+import pytest
+
+from roamcast.node.filters import parse
+from roamcast.node.reconcile.periodic import Periodic
+from tests.node.support.radio_world import RadioWorld
+from tests.node.support.reconcile import histories
+
+WANTED = parse("x = 1")
+
+
+def knows_the_subscriber(world, node):
+    return bool(world.brokers[node].routing.table.hops_of(WANTED.hash))
+
+
+def chain_with_subscriber(reconcile):
+    world = RadioWorld(3, seed=5, reconcile=reconcile, refresh=30.0, unsubscription_timer=0.5)
+    for node, broker in world.brokers.items():
+        broker.attach("c", lambda event: None)
+    world.brokers[2].subscribe("c", WANTED)
+    world.link(0, 1)
+    world.run(31.0)
+    return world
+
+
+def seconds_until(world, condition):
+    for step in range(80):
+        if condition():
+            return step / 2
+        world.run(0.5)
+    raise AssertionError("the tables never followed the tree")
+
+
+@pytest.mark.parametrize(("reconcile", "least", "most"), [("timed", 0, 4), ("none", 5, 32)])
+def test_new_and_lost_links_wait_for_the_refresh(reconcile, least, most):
+    world = chain_with_subscriber(reconcile)
+    waits = []
+    for _ in range(2):
+        world.link(1, 2)
+        waits.append(seconds_until(world, lambda: knows_the_subscriber(world, 0)))
+        world.unlink(1, 2)
+        waits.append(seconds_until(world, lambda: not knows_the_subscriber(world, 0)))
+    assert all(least <= wait <= most for wait in waits), waits
+
+
+@pytest.mark.parametrize("forwarding", ["identity", "covering", "merging", "simple"])
+def test_random_histories_are_safe_and_end_with_the_right_tables(forwarding):
+    for seed in range(5):
+        history = histories.drawn(random.Random(f"periodic {forwarding} {seed}"))
+        histories.run(history, Periodic, forwarding, events=False, refresh=1.0)
