@@ -72,6 +72,7 @@ EXECUTOR_UNIT = "roamcast-executor.service"
 MANAGER_FILE = CONFIG / "manager.json"
 MANAGER_SOCKET = ROOT / "run/roamcast-manager/control.sock"
 SEQUENCE = CONFIG / "sequence"  # The file with the number of the latest command.
+SEQUENCE_LOCK = CONFIG / ".sequence.lock"
 TRAFFIC = CURRENT_RUN / "management.json"
 SCENARIO_STARTS = CURRENT_RUN / "starts.json"  # The scenario's time 0, by the node's epoch.
 UNITS = ROOT / "etc/systemd/system"
@@ -548,8 +549,12 @@ def latest_sequence() -> int:
 
 def raise_sequence(sequence: int) -> None:
     """Store a sequence number, unless the stored one is at least as high."""
-    if sequence > latest_sequence():
-        _write(SEQUENCE, b"%d" % sequence)
+    CONFIG.mkdir(parents=True, exist_ok=True)
+    # A device that returns may get one command over the mesh, and another by SSH at the same time.
+    with open(os.open(SEQUENCE_LOCK, os.O_WRONLY | os.O_CREAT, 0o600), "wb") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if sequence > latest_sequence():
+            _write(SEQUENCE, b"%d" % sequence)
 
 
 @as_node_user()

@@ -3,6 +3,7 @@
 import hashlib
 import importlib.util
 import json
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -19,6 +20,12 @@ def agent(tmp_path, monkeypatch):
 
 def test_the_sequence_number_rises_even_if_the_laptops_clock_goes_back(agent):
     assert [agent.advance_sequence(now) for now in (100, 50, 200)] == [100, 101, 200]
+
+
+def test_commands_over_ssh_and_over_the_mesh_may_raise_the_sequence_number_at_once(agent):
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(agent.raise_sequence, range(1, 41)))
+    assert agent.latest_sequence() == 40
 
 
 def test_the_same_configuration_is_no_change(agent):
