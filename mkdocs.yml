@@ -118,6 +118,7 @@ nav:
       - reference/formats/index.md
       - reference/formats/simulators.md
       - reference/formats/gps.md
+      - reference/formats/tables.md
       - reference/formats/contacts.md
       - reference/formats/links.md
       - reference/run-directory.md

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import unicodedata
+from collections.abc import Iterator, Sequence
 
 import numpy as np
 
@@ -19,6 +20,17 @@ def check_tail(movement: Movement, key: str, start: float, end: float) -> Iterat
     if movement.tail and end - (stop + movement.end_margin) > _MAX_TAIL_SHARE * (end - start):
         message = f"no leg begins after {stop:.0f} s, and hosts stop one by one until {movement.duration:.0f} s"
         yield Diagnostic("trace-tail", key, message, "use only the time for which the trace was generated")
+
+
+def check_names(names: Sequence[str], key: str) -> Iterator[Diagnostic]:
+    """Warn if the names of two hosts differ only in letter case or in the Unicode form of their accents."""
+    spellings: dict[str, str] = {}
+    for name in names:
+        first = spellings.setdefault(unicodedata.normalize("NFKC", name).casefold(), name)
+        if first != name:
+            message = f"{ascii(first)} and {ascii(name)} count as two hosts"
+            yield Diagnostic("similar-names", key, message, "if they are one, spell its name in one way")
+            return
 
 
 def check_overlap(movement: Movement, key: str) -> Iterator[Diagnostic]:

@@ -28,6 +28,7 @@ from roamcast.analysis.io import schema as columns
 from roamcast.analysis.sql import VIEWS
 from roamcast.cli import arguments, main
 from roamcast.emulation.middleware import mqtt, zenoh
+from roamcast.mobility.io.options import TableOptions
 from roamcast.mobility.models import MODELS
 from roamcast.node import schema
 from roamcast.node.client.base import BaseClient
@@ -57,9 +58,11 @@ SCENARIO_TABLES: dict[str, type[BaseModel]] = {
     "[radio] with log_distance": radio.LogDistanceRadio,
     "[radio] with two_ray_ground": radio.TwoRayGroundRadio,
     "[[radio.links]]": radio.RadioLink,
+    "[radio.links_options]": TableOptions,
     "[radio.obstacles]": obstacles.Obstacles,
     "[[radio.obstacles.kinds]]": obstacles.ObstacleKind,
     "[workload]": workload.Workload,
+    "[workload.log_options]": workload.LogOptions,
     "[[workload.subscribe]]": workload.Subscribe,
     "[[workload.publish]]": workload.Publish,
     "[[workload.flows]]": workload.Flows,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
 from functools import cached_property
@@ -86,6 +86,10 @@ class Source:
         if records:
             self.counts[phrase] += int(records)
 
+    def phrases(self) -> list[str]:
+        """Return what was assumed or skipped, for the summary."""
+        return [f"{phrase} ({count:,})" if count else phrase for phrase, count in self.counts.items()]
+
     def warn(self, code: str, message: str, hint: str = "") -> None:
         """Add a warning with one of `diagnostics.TRACE_CODES`. Only the first of each code is kept."""
         if all(warning.code != code for warning in self.warnings):
@@ -145,6 +149,7 @@ class Format:
     endings: tuple[str, ...]  # lower case, without .gz or .xz
     recognize: Callable[[Head], Match]
     read: Callable[[Source], Movement]
+    is_header: Callable[[Sequence[str]], bool] | None = None  # of a table: whether the option `columns` fits it
     write: Callable[[Movement, Target], Files] | None = None
     capabilities: Capabilities = field(default_factory=Capabilities)
     options: tuple[str, ...] = ()  # besides those of `takes`; gaps are looked for only if "gaps" is among them

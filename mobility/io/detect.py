@@ -14,26 +14,36 @@ from pathlib import Path
 from roamcast.mobility.io import lookalikes
 from roamcast.mobility.io.base import Format, Head, Match
 from roamcast.mobility.io.registry import FORMATS
-from roamcast.mobility.io.textfile import MAX_HOSTS, TraceError, base_name, natural_key
+from roamcast.mobility.io.textfile import MAX_HOSTS, UTF_16_MARKS, UTF_16_PROBLEM, TraceError, base_name, natural_key
 
 _GENERIC_ENDINGS = (".txt", ".dat", ".log", ".xml", ".json")  # endings that say nothing unless the content fits
 _MAX_PROBED = 20  # files of a folder that decide its format
 
 
-def format_of(path: Path | str) -> str:
-    """Return the name of the format of a file or folder. Raises TraceError if it is unknown or ambiguous."""
+def format_of(path: Path | str, columns: str | None = None) -> str:
+    """Return the name of the format of a file or folder. Raises TraceError if it is unknown or ambiguous.
+
+    columns: the reader option, which says what kind of table the file is.
+    """
     path = Path(path)
     if os.path.isdir(path):
-        return _folder_format(path)
+        return _folder_format(path, columns)
     head = Head(path)
     sure = _recognize(head, Match.SURE)
+    if columns and not any(format.takes("columns") for format in sure):
+        headings = [heading.strip() for heading in columns.split(",")]
+        sure = [format for format in FORMATS.values() if format.is_header and format.is_header(headings)] or sure
     possible = sure or _recognize(head, Match.MAYBE)
     claimed = [] if sure else [format for format in FORMATS.values() if _has_ending(format, path)]
     for formats in (sure, by_name(path, possible), by_name(path, claimed)):  # the last one's reader says what is wrong
         if len(formats) == 1:
             return formats[0].name
+    if not sure and head.data.startswith(UTF_16_MARKS):
+        raise TraceError(path, None, UTF_16_PROBLEM)
     guess = None if sure else lookalikes.identify_file(path)
     if possible:
+        if [format.name for format in possible] == ["csv"] and not guess:
+            raise TraceError(path, None, f"found a table without known headings; {lookalikes.TABLE_HINT}")
         found = f"looks like {guess[0]}, but could be something else" if guess else "could be read in several ways"
         raise TraceError(path, None, f"{found}; give format = {format_choices(possible)}")
     if guess:
@@ -106,11 +116,11 @@ def _has_ending(format: Format, path: Path) -> bool:
     )
 
 
-def _folder_format(folder: Path) -> str:
+def _folder_format(folder: Path, columns: str | None) -> str:
     found = set()
     for file in _list_folder(folder)[:_MAX_PROBED]:
         with suppress(TraceError):  # a README, for example
-            found.add(format_of(file))
+            found.add(format_of(file, columns))
     formats = [format for format in FORMATS.values() if format.folder]
     candidates = [format for format in formats if format.name in found]
     if len(candidates) == 1:

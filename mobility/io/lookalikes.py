@@ -13,7 +13,7 @@ from roamcast.mobility.io.values import is_number
 
 _MAX_WIDTH = 4096  # characters of a line that are looked at
 _CONVERT = "convert it to CSV with the columns time, node, x and y, in s and m"
-_TABLE = 'give format = "csv" and name its columns, such as columns = "node,time,x,y"'
+TABLE_HINT = 'give format = "csv" and name its columns, such as columns = "node,time,x,y"'
 _DEGREES = "convert it to CSV with the columns time, node, lat and lon"
 _NUMBER = r"[-+]?\d+(?:\.\d*)?(?:[eE][-+]?\d+)?"
 
@@ -39,7 +39,7 @@ _SIGNATURES: tuple[tuple[str, str, str], ...] = (
         r"(?i)^\W{0,2}(no|id|name|lat|lon|latitude|longitude|time|timestamp|date|node|node_?id|user|device|x|y)\W{0,2}"
         r"[,;\t|][^\n]*[,;\t|]?",
         "CSV with a header",
-        _TABLE,
+        TABLE_HINT,
     ),
     (r'^\s*[\[{]\s*("|\{|\[|$)', "JSON", _CONVERT),
     (r"^\s*<(\?xml|!DOCTYPE|!--|\w)", "other XML", _CONVERT),
@@ -51,7 +51,7 @@ def _identify_rows(rows: Sequence[str], tried: str) -> tuple[str, str] | None:
     if not rows:
         return None
     if all(re.fullmatch(rf"\s*\S+?\s*([,;|]\s*{_NUMBER}\s*){{2,}}", row) for row in rows):
-        return "CSV, a table with separators", _TABLE
+        return "CSV, a table with separators", TABLE_HINT
     words = [row.split() for row in rows]
     if tried == "ns2" and re.match(rf"\s*({_NUMBER}\s+){{2,}}{_NUMBER}\s*$", rows[0]) and len(words[0]) % 3 == 0:
         return identify_table(words) or (
@@ -97,7 +97,7 @@ def identify_table(words: Sequence[Sequence[str]], start_times: Collection[float
     if width == 5 and all(integral) and several:
         return "contacts, such as SocioPatterns' `t i j Ci Cj`", 'give format = "sociopatterns"'
     if width in (4, 5) and several and (integral[0] or integral[1]):
-        return "a table with one place per line, such as `node time x y` or `time node x y`", _TABLE
+        return "a table with one place per line, such as `node time x y` or `time node x y`", TABLE_HINT
     if width == 2:
         return "two numbers per line, such as places without times", 'give format = "mininet-wifi" and step'
     if width == 3 and several and not same_start:
@@ -107,7 +107,7 @@ def identify_table(words: Sequence[Sequence[str]], start_times: Collection[float
             )
         return "one node's track, `t x y` per line", 'give format = "kaist"'
     if len(table) > 2 and not same_start and 1 < width <= 12:
-        return "a table whose lines have equal length and begin with different numbers", _TABLE
+        return "a table whose lines have equal length and begin with different numbers", TABLE_HINT
     return None
 
 

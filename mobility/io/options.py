@@ -7,7 +7,7 @@ from typing import Annotated, Any, Literal, NamedTuple
 
 from pydantic import BaseModel, BeforeValidator, ConfigDict, Field
 
-SECONDS = {"s": 1.0, "ms": 1e-3, "us": 1e-6, "ns": 1e-9, "min": 60.0, "h": 3600.0}
+SECONDS = {"s": 1.0, "ms": 1e-3, "us": 1e-6, "ns": 1e-9, "min": 60.0, "h": 3600.0, "d": 86400.0}
 METERS = {"m": 1.0, "km": 1e3, "cm": 1e-2, "mm": 1e-3, "ft": 0.3048}
 MAX_SPEED = 350.0  # m/s, about the speed of sound
 GAP_STEPS = 10  # median steps
@@ -18,10 +18,37 @@ Degrees = Annotated[
 ]
 
 
-class Options(BaseModel):
-    """The reader options; None selects the default. `Format.takes` says which ones apply to a format."""
+class TableOptions(BaseModel):
+    """How to read a table, where its content does not say; None selects the default."""
 
     model_config = ConfigDict(strict=True, frozen=True, extra="forbid", allow_inf_nan=False, defer_build=True)
+
+    columns: str | None = Field(
+        None, max_length=1000, description='the columns of a table, such as `"node,time,x,y"`; `-` skips one'
+    )
+    time_unit: Literal["s", "ms", "us", "ns", "min", "h", "d"] | None = Field(
+        None, description="unit of times, if the file does not state it"
+    )
+    frame_rate: float | None = Field(
+        None, ge=1e-6, description="1/s: the rate of a table's times, if they count frames"
+    )
+    decimal: Literal[".", ","] | None = Field(
+        None, description="the decimal mark of a table, for numbers such as 1,050"
+    )
+    date_order: Literal["day", "month"] | None = Field(
+        None, description="which comes first in a table's dates, for those such as 01/02/2026"
+    )
+
+    def for_table(self) -> Options:
+        """Return these keys alone, as reader options."""
+        return Options(**{name: getattr(self, name) for name in TABLE_OPTIONS})
+
+
+TABLE_OPTIONS = tuple(TableOptions.model_fields)
+
+
+class Options(TableOptions):
+    """The reader options; None selects the default. `Format.takes` says which ones apply to a format."""
 
     dimensions: int | None = Field(
         None,
@@ -32,12 +59,6 @@ class Options(BaseModel):
     )
     zero_speed: Literal["stop", "jump"] | None = Field(
         None, description="a `setdest` of speed 0 stops the node (ns-2) or moves it at once (CORE); by default it stops"
-    )
-    columns: str | None = Field(
-        None, max_length=1000, description='the columns of a table, such as `"node,time,x,y"`; `-` skips one'
-    )
-    time_unit: Literal["s", "ms", "us", "ns", "min", "h"] | None = Field(
-        None, description="unit of times, if the file does not state it"
     )
     length_unit: Literal["m", "km", "cm", "mm", "ft"] | None = Field(
         None, description="unit of lengths, if the file does not state it"

@@ -32,6 +32,8 @@ XZ_MEMORY = 80 << 20  # bytes for unpacking; `xz -9` needs 65 MiB
 RATIO_EXEMPT_BYTES = 1 << 23  # bytes that may be unpacked whatever the ratio
 MAX_MAGNITUDE = 1e12  # of times (s) and coordinates (m): their sums and squares stay finite
 MAX_HOSTS = 100_000  # of a trace
+UTF_16_MARKS = (b"\xff\xfe", b"\xfe\xff")
+UTF_16_PROBLEM = "not a UTF-8 text file (it begins like UTF-16); save it as UTF-8"  # only tables may be UTF-16
 _TAR = slice(257, 263)  # the magic number of a tar archive
 _BLOCK = 1 << 13  # characters that are read at a time
 # magic numbers of unsupported archives
@@ -126,6 +128,8 @@ def read_lines(path: Path, *, errors: str = "strict") -> Iterator[str]:
 def read_blocks(path: Path, size: int, errors: str = "strict") -> Iterator[list[str]]:
     """Yield the lines of `read_lines` in lists of about `size` characters."""
     with open_bytes(path) as stream:
+        if stream.peek(2).startswith(UTF_16_MARKS):
+            raise TraceError(path, None, UTF_16_PROBLEM)
         text = io.TextIOWrapper(stream, encoding="utf-8-sig", errors=errors, newline=None)
         count = 0
         try:
@@ -166,8 +170,6 @@ def _decompress(path: Path, file: io.BufferedReader) -> _BoundedReader:
     for magic, name in _ARCHIVES.items():
         if head.startswith(magic):
             raise TraceError(path, None, f"packed with {name}; unpack it, or use gzip or xz")
-    if head[:2] in (b"\xff\xfe", b"\xfe\xff"):
-        raise TraceError(path, None, "not a UTF-8 text file (it begins like UTF-16); save it as UTF-8")
     if head[:2] == b"\x1f\x8b":
         return _BoundedReader(path, gzip.GzipFile(fileobj=file), path.stat().st_size)
     if head == b"\xfd7zXZ\0":

@@ -29,9 +29,9 @@ def read(path: Path | str, format: str | None = None, **options: object) -> Move
     Raises TraceError ("file:line: ..."), also for an option that the format does not take.
     """
     path = Path(path)
-    chosen = _get_format(path, format or detect.format_of(path))
-    path = detect.resolve_link(path) if chosen.side_files else path
     validated = _validate_options(path, options)
+    chosen = _get_format(path, format or detect.format_of(path, validated.columns))
+    path = detect.resolve_link(path) if chosen.side_files else path
     for name, hint in unsupported_options(chosen.name, validated):
         raise TraceError(path, None, f"found {name} for a trace in {chosen.name}; {hint}")
     folder = chosen.folder and os.path.isdir(path)
@@ -54,9 +54,9 @@ def read(path: Path | str, format: str | None = None, **options: object) -> Move
         source.warnings.extend(lint.check_overlap(movement, path.name))
     if movement.links is None and not (movement.projected or validated.teleports):
         source.warnings.extend(lint.check_placeholders(movement, path.name))
-    phrases = [f"{phrase} ({count:,})" if count else phrase for phrase, count in source.counts.items()]
+    source.warnings.extend(lint.check_names(movement.names, path.name))
     return movement.replace(
-        warnings=(*movement.warnings, *source.warnings), assumptions=(*movement.assumptions, *phrases)
+        warnings=(*movement.warnings, *source.warnings), assumptions=(*movement.assumptions, *source.phrases())
     )
 
 

@@ -6,7 +6,9 @@ import math
 import re
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
+
+import numpy as np
 
 from roamcast.mobility.io.textfile import MAX_MAGNITUDE, TraceError
 
@@ -15,10 +17,7 @@ _DATE = r"\d{4}-?(\d\d-?\d\d|W\d\d-?\d)"
 _ZONE = r"Z|[-+]\d\d(:?[0-5]\d){0,2}"
 _ISO = re.compile(rf"{_DATE}([^\d.,]\d\d(:?\d\d(:?\d\d([.,]\d+|:(\d\d\d){{1,3}})?)?)? ?({_ZONE})?)?")
 _ZONED_DAY = re.compile(r"\d{4}-?\d\d-?\d\d[-+]\d\d(:?\d\d)?")  # Python takes the zone for the time of day
-_LOCAL_DATE = re.compile(r"(\d{4}|\d\d?)([-/.])(\d\d?)\2(\d{4}|\d\d?),?[T ]+(.+)")
-_CLOCK = re.compile(
-    r"(\d\d?)(:\d\d(?::\d\d(?:[.,]\d+)?)?)\s?([AP]M)? ?(UTC|GMT|Z)?([-+]\d\d(?::?[0-5]\d)?)?", re.IGNORECASE
-)
+_Numbers = TypeVar("_Numbers", float, np.ndarray)
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _DIVISORS = {1e-3: 1e3, 1e-6: 1e6, 1e-9: 1e9}  # dividing is exact where multiplying is not: 3e10 * 1e-9 > 30
 
@@ -37,10 +36,15 @@ def quote(word: str) -> str:
     return '"' + "".join(character if character.isprintable() else "?" for character in word[:40]) + '"'
 
 
+def scaled(value: _Numbers, unit: float) -> _Numbers:
+    """Multiply one number or many by `unit`."""
+    return value / _DIVISORS[unit] if unit in _DIVISORS else value * unit
+
+
 def number(path: Path, line: int, word: str, unit: float = 1.0) -> float:
     """Parse a finite number and multiply it by `unit`. Raises TraceError, also beyond `MAX_MAGNITUDE`."""
     try:
-        value = float(word) / _DIVISORS[unit] if unit in _DIVISORS else float(word) * unit
+        value = scaled(float(word), unit)
     except ValueError:
         value = math.nan
     if -MAX_MAGNITUDE <= value <= MAX_MAGNITUDE and word.isascii() and "_" not in word:
@@ -61,37 +65,15 @@ def unique_members(path: Path, pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     return result
 
 
-def timestamp(path: Path, line: int, word: str, day_first: bool | None = None) -> float:
-    """Return a date and time as s since 1970; without a zone, it is UTC. Raises TraceError.
-
-    Besides ISO 8601, this reads the forms of spreadsheets and loggers, such as "2020/12/18 6:15:50 PM UTC" and
-    "18.12.2020 18:15". A date like 01/02/2020 needs `day_first`.
-    """
+def timestamp(path: Path, line: int, word: str) -> float:
+    """Return a date and time in ISO 8601 as s since 1970; without a zone, it is UTC. Raises TraceError."""
     text = word.strip()
-    if not _ISO.fullmatch(text):
-        text = _to_iso(text, day_first)
+    is_iso = _ISO.fullmatch(text) and not _ZONED_DAY.fullmatch(text)
     try:
-        moment = datetime.fromisoformat("" if _ZONED_DAY.fullmatch(text) else text)
+        moment = datetime.fromisoformat(text if is_iso else "")
     except ValueError:
         raise TraceError(path, line, f"found {quote(word)}; expected a time such as 2020-12-18T06:15:50Z") from None
     return ((moment if moment.tzinfo else moment.replace(tzinfo=UTC)) - _EPOCH).total_seconds()
-
-
-def _to_iso(text: str, day_first: bool | None) -> str:
-    """Rewrite a local date and time in ISO 8601; return "" if it is malformed or ambiguous."""
-    if not (date := _LOCAL_DATE.fullmatch(text)) or not (clock := _CLOCK.fullmatch(date[5])):
-        return ""
-    if len(date[1]) == 4:
-        year, month, day = date.group(1, 3, 4)
-    elif day_first or date[2] == ".":
-        day, month, year = date.group(1, 3, 4)
-    elif day_first is None:
-        return ""
-    else:
-        month, day, year = date.group(1, 3, 4)
-    hour = int(clock[1]) % 12 + 12 * (clock[3].upper() == "PM") if clock[3] else int(clock[1])
-    century = "20" if len(year) == 2 else ""
-    return f"{century}{year}-{month:0>2}-{day:0>2}T{hour:02}{clock[2]}{clock[5] or ''}"
 
 
 def infer_time_unit(value: float) -> str:

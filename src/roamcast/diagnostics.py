@@ -18,6 +18,7 @@ TRACE_CODES: dict[str, str] = {
     "no-timestamps": "A GPS track has no times, so it is replayed at walking speed.",
     "placeholder-position": "Hosts repeatedly visit one point far from all others, such as -9999, -9999.",
     "teleport": "A host moves faster than sound.",
+    "similar-names": "The names of two hosts differ only in letter case or Unicode form.",
     "silent-links": "A log of link quality stops listing links, which keep their last quality.",
     "trace-tail": "The run reaches the part of a generated trace in which hosts stop one by one.",
     "unfinished-legs": "Most `setdest` commands are replaced long before the host arrives.",

@@ -13,12 +13,23 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from pydantic import ValidationError
+
 from roamcast import mobility
 from roamcast.mobility.io.detect import by_name, side_files
+from roamcast.mobility.io.options import TableOptions
 from roamcast.mobility.statistics import run_duration
 from roamcast.node.schema import config, seeds
 from roamcast.node.schema.ieee80211 import default_rates
-from roamcast.topologies.scenario.errors import HOST_LISTS, MAX_REPORTED, format_problem, key_text, one_line, show
+from roamcast.topologies.scenario.errors import (
+    HOST_LISTS,
+    MAX_REPORTED,
+    format_problem,
+    key_text,
+    one_line,
+    options_hint,
+    show,
+)
 from roamcast.topologies.scenario.groups import add_hosts, names_beside_trace, subtables
 from roamcast.topologies.scenario.hosts import HostError, Naming
 from roamcast.topologies.scenario.inputs import link_table
@@ -170,12 +181,15 @@ def _complete_from_links(path: Path, tables: Tables) -> list[str]:
     if tables["mobility"] == {}:
         tables["mobility"]["model"] = "none"
     names_hosts = kind_of(tables["mobility"]) == "none" and not hosts.keys() & {"count", "names"}
+    options = None
+    with suppress(ValidationError):  # the schema reports it
+        options = TableOptions.model_validate(tables["radio"].get("links_options", {}))
     try:
-        links = link_table.read(file)
+        links = link_table.read(file, options)
     except mobility.TraceError as error:
         if names_hosts:
             hosts["count"] = 1  # a placeholder, so that the file is the only error
-        return [f"{path}: radio.links: {error}"]
+        return [f"{path}: radio.links: {error}{options_hint(error.problem, 'radio.links_options')}"]
     if names_hosts:
         _name_hosts(hosts, links, len(links))
     _choose_radio_model(tables, links)
@@ -210,7 +224,8 @@ def _resolve_trace(path: Path, table: Tables) -> str | None:
             "give the path of a trace, relative to the scenario",
         )
     try:
-        table["format"] = mobility.format_of(table["trace"])
+        columns = table.get("columns")
+        table["format"] = mobility.format_of(table["trace"], columns if isinstance(columns, str) else None)
     except mobility.TraceError as error:
         return _trace_problem(path, error)
     return None

@@ -125,7 +125,7 @@ def _inspect(args: Arguments) -> None:
     from roamcast.mobility import format_of
 
     movement = _read(args)
-    format = args.format or format_of(args.source)
+    format = args.format or format_of(args.source, args.columns)
     legs, network = _statistics(args, movement)
     paragraphs = (
         text.facts(movement, format, legs, network, args.range),

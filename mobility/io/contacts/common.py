@@ -1,4 +1,4 @@
-"""The parser that the line-based contact formats share, and their declarations (docs/reference/formats/contacts.md)."""
+"""The parser that the contact formats share, and their declarations (docs/reference/formats/contacts.md)."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ from roamcast.mobility.contacts import CONTACT
 from roamcast.mobility.io.base import Source
 from roamcast.mobility.io.options import SECONDS
 from roamcast.mobility.io.samples import sort_numerically
-from roamcast.mobility.io.tables.columns import UNITS
+from roamcast.mobility.io.tables.table import Table
 from roamcast.mobility.io.textfile import MAX_HOSTS, FormatMismatch, TraceError, natural_key, read_lines
-from roamcast.mobility.io.values import is_number, number, quote
+from roamcast.mobility.io.values import number, quote
 from roamcast.mobility.movement import Movement
 from roamcast.mobility.trajectory import ALWAYS, Trajectory
 
@@ -22,27 +22,6 @@ MAX_RECORDS = 3_000_000
 NAME = r"(?!-?\d*\.\d+$)[\w.:-]{1,64}"  # a fraction is more likely a time in the wrong column
 ID = r"0|[1-9][0-9]{0,8}"
 DECLARATION_PREFIX = "# roamcast "
-_TIME_HEADINGS = {"t", "time", "timestamp", "start", "begin", "end", "stop"}
-# words that a header must not have in the place of each column
-_WRONG_HEADINGS = {
-    "HOST": _TIME_HEADINGS,
-    "START": {"end", "stop"},
-    "END": {"start", "begin", "duration", "dur", "length"},
-}
-
-
-def split_fields(text: str) -> list[str]:
-    """Return the fields of a line, separated by blanks, commas or semicolons."""
-    words = text.split()
-    if words and not words[0][0].isdigit() and not words[-1][-1].isdigit() and sum(map(is_number, words)) < 2:
-        for separator in ";\t,":
-            if is_header(headings := [word.strip() for word in text.split(separator)]):  # they may contain blanks
-                return headings
-    if len(words) < 3 or words[0][-1] in ",;":  # elsewhere, a comma may be a decimal comma
-        separator = ";" if ";" in text else ","
-        if separator in text:
-            return [word.strip() for word in text.split(separator)]
-    return words
 
 
 def format_declarations(movement: Movement) -> str:
@@ -52,6 +31,11 @@ def format_declarations(movement: Movement) -> str:
         presence = [] if trajectory.always_present else ["present", *map(repr, trajectory.presence.ravel().tolist())]
         lines.append(" ".join(["host", name, *presence]))
     return "".join(f"{DECLARATION_PREFIX}{line}\n" for line in lines)
+
+
+def to_microseconds(times: np.ndarray) -> np.ndarray:
+    """Round times (s). NumPy's own rounding is not exact for Unix times."""
+    return np.array([round(time, 6) for time in times.tolist()])
 
 
 def named_contacts(movement: Movement) -> list[tuple[str, str, float, float]]:
@@ -76,19 +60,23 @@ class ContactParser:
         self._contacts = array("d")  # i, j, up, down, i, ...
         self._last = -np.inf
 
-    def rows(self, header: bool = False) -> Iterator[list[str]]:
-        """Yield the fields of each record. With `header`, the first line may name the columns."""
+    def rows(self) -> Iterator[list[str]]:
+        """Yield the words of each line that a simulator has written."""
         for self.line, text in enumerate(map(str.strip, read_lines(self._path)), 1):
             self._check_size(self.line)
-            if text.startswith(DECLARATION_PREFIX):
-                self._declare(text.removeprefix(DECLARATION_PREFIX).split())
-            elif text and text[0] != "#":
-                words = split_fields(text)
-                if header and is_header(words):
-                    self._check_header(words)
-                else:
-                    yield words
-                header = False
+            if text.startswith("#"):
+                self._read_comment(text)
+            elif text:
+                yield text.split()
+
+    def add_table(self, table: Table, ups: np.ndarray, downs: np.ndarray) -> None:
+        """Add a table with the hosts "a" and "b", whose contacts last from `ups` to `downs` (s)."""
+        for self.line, text in table.comments.items():
+            self._read_comment(text)
+        self._last = float(downs.max(initial=self._last))
+        hosts = zip(table.columns["a"].cells, table.columns["b"].cells)
+        for self.line, (a, b), up, down in zip(table.lines, hosts, ups.tolist(), downs.tolist()):
+            self.add(self.host(a.replace(" ", "-")), self.host(b.replace(" ", "-")), up, down)
 
     def error(self, problem: str) -> TraceError:
         return TraceError(self._path, self.line, problem)
@@ -144,23 +132,14 @@ class ContactParser:
         trajectories = [self._declared.get(name, default) for name, default in zip(names, movement.trajectories)]
         return movement.replace(trajectories=trajectories)
 
-    def _check_header(self, headings: list[str]) -> None:
-        """Refuse a header that contradicts the order or the unit of the columns."""
-        for heading, role in zip(headings, self._layout.split()[:4]):
-            words = re.findall("[a-zµ]+", re.sub("(?<=[a-z])(?=[A-Z])", " ", heading).lower())
-            found = f"found the column {quote(heading)}"
-            unit = UNITS.get(words[-1], "") if len(words) > 1 else ""
-            if role != "HOST" and SECONDS.get(unit, self._unit) != self._unit:
-                raise self.error(f'{found}; use time_unit = "{unit}"')
-            if _WRONG_HEADINGS.get(role, set()).intersection(words) and not {"node", "id"}.intersection(words):
-                raise self.error(f"{found} in the place of {role}; give the columns `{self._layout}`")
-
     def _check_size(self, records: int) -> None:
         if records > MAX_RECORDS:
             raise self.error(f"found more than {MAX_RECORDS:,} lines or contacts; split the trace")
 
-    def _declare(self, words: list[str]) -> None:
-        match words:
+    def _read_comment(self, text: str) -> None:
+        if not text.startswith(DECLARATION_PREFIX):
+            return
+        match text.removeprefix(DECLARATION_PREFIX).split():
             case ["duration", word] if self.duration is None:
                 self.duration = number(self._path, self.line, word)
                 if self.duration < 0:
@@ -173,8 +152,3 @@ class ContactParser:
                 self._declared[name] = Trajectory(np.zeros(1), np.zeros((1, 2)), np.array(times if rest else ALWAYS))
             case _:
                 raise self.error("found a repeated or unknown declaration; give `duration SECONDS` or `host NAME` once")
-
-
-def is_header(words: list[str]) -> bool:
-    """Return whether fields are the names of columns."""
-    return len(words) >= 3 and all(re.match(r'"?[A-Za-z]', word) for word in words)

@@ -3,46 +3,92 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
+from dataclasses import replace
+
+import numpy as np
 
 from roamcast.mobility.io.base import Capabilities, Files, Format, Head, Match, Source, Target
 from roamcast.mobility.io.contacts.common import (
     DECLARATION_PREFIX,
     ID,
+    MAX_RECORDS,
     NAME,
     ContactParser,
     format_declarations,
-    is_header,
     named_contacts,
-    split_fields,
+    to_microseconds,
 )
+from roamcast.mobility.io.options import TABLE_OPTIONS
+from roamcast.mobility.io.tables.headings import DATE_HEADINGS, HOST_HEADINGS, name_in, roles_by_heading
+from roamcast.mobility.io.tables.table import SKIPPED, Kind, is_value, read_table, require, value_rows
+from roamcast.mobility.io.tables.times import TimeReader
+from roamcast.mobility.io.textfile import FormatMismatch
 from roamcast.mobility.io.values import is_number
 from roamcast.mobility.movement import Movement
 
 _TIME = r"-?\d+(?:\.\d*)?(?:[eE][-+]?\d+)?"
 _SPAN = re.compile(f"({_TIME})-({_TIME})")  # Java writes small times as 1.5E-4
 _ENOUGH_ROWS = 20  # to recognize a Haggle file that begins with first contacts only
+_PAIRS = "a b, i j, u v, src dst, source target, source destination, from to, sender receiver, tx rx"
+_PAIRS += "".join(f", {host}1 {host}2, {host}a {host}b" for host in "node host device user person id peer".split())
+_ROLES = roles_by_heading(
+    {
+        "a": " ".join(pair.split()[0] for pair in _PAIRS.split(",")),
+        "b": " ".join(pair.split()[1] for pair in _PAIRS.split(",")),
+        "start": "start starttime tstart begin up since",
+        "end": "end endtime tend stop stoptime down until",
+        "duration": "duration contactduration dur length",
+        "date": DATE_HEADINGS,
+    }
+)
+
+
+def _select(index: dict[str, int], headings: Sequence[str]) -> dict[str, int]:
+    """Return the columns in use. Hosts need no known headings if they come first."""
+    end = "end" if "end" in index else "duration"
+    if not index.keys() >= {"start", end}:
+        return {}
+    if not index.keys() >= {"a", "b"}:
+        if min(index["start"], index[end]) != 2 or "date" in index or name_in(headings[0], HOST_HEADINGS.split()):
+            return {}
+        index |= {"a": 0, "b": 1}
+    return {role: index[role] for role in ("a", "b", "start", end, "date") if role in index}
+
+
+def _infer_headings(cells: Sequence[str]) -> list[str]:
+    if cells and (len(cells) < 4 or not is_value(cells[2])):
+        return []
+    return ["a", "b", "start", "end"] + [SKIPPED] * (len(cells) - 4)
+
+
+_KIND = Kind(
+    roles=_ROLES,
+    select=_select,
+    missing="for two hosts, a start and an end",
+    hint='name them in order, such as columns = "a,b,start,end" or "start,duration,a,b"',
+    infer=_infer_headings,
+    max_rows=MAX_RECORDS,
+    mismatch=FormatMismatch,
+)
 
 
 def _read(source: Source, haggle: bool) -> Movement:
     parser = ContactParser(source, "HOST HOST START END" + " COUNT GAP" * haggle)
-    pairs = set()
-    width = 0
-    step = source.options.step
-    for words in parser.rows(header=True):
-        width = width or len(words)
-        if words[0] == "a" and words[1:2] in (["contact"], ["range"]):
-            raise parser.error("looks like ION's contact plan; convert it to lines of `HOST HOST START END`")
-        if len(words) != width or width < 4 or not is_number(words[2]):
-            raise parser.layout_error()
-        up = parser.time(words[2])
-        down = parser.time(words[3])
-        if step:  # rounded, so that sightings 0.1 s apart touch
-            up, down = round(up, 6), round(down + step if up == down else down, 6)
-        parser.add(parser.host(words[0]), parser.host(words[1]), up, down)
-        pairs.add((words[0], words[1]))
-    if width > (6 if haggle else 4):
-        source.assume("extra columns ignored")
-    external = _external_devices(pairs) if haggle else set()
+    table = read_table(source.path, source, replace(_KIND, has_unused_columns=haggle))
+    columns = table.columns
+    pairs = list(zip(columns["a"].cells, columns["b"].cells))
+    if pairs[:1] in ([("a", "contact")], [("a", "range")]):
+        raise table.error("looks like ION's contact plan; convert it to lines of `HOST HOST START END`")
+    times = TimeReader(lambda: [table])
+    starts = times.moments(table, "start", pairs)
+    end = "end" if "end" in columns else "duration"
+    ups = require(columns["start"], starts.seconds)
+    downs = require(columns[end], times.ends(table, end, starts))
+    if step := source.options.step:  # rounded, so that sightings 0.1 s apart touch
+        ups, downs = to_microseconds(ups), to_microseconds(np.where(ups == downs, downs + step, downs))
+    parser.add_table(table, ups, downs)
+    external = _external_devices(set(pairs)) if haggle else set()
     source.count("external devices dropped", len(external))
     return parser.movement(exclude=external)
 
@@ -70,8 +116,7 @@ def _read_linkdump(source: Source) -> Movement:
 
 def _intervals(head: Head, widths: tuple[int, ...]) -> list[list[str]]:
     """Return the first records, if they all could be `a b start end` with one of these numbers of fields."""
-    rows = [split_fields(line) for line in head.lines]
-    rows = rows[1:] if rows and is_header(rows[0]) else rows
+    rows = value_rows(head)
     fits = all(
         len(row) in widths
         and all(re.fullmatch(NAME, name) for name in row[:2])
@@ -83,15 +128,16 @@ def _intervals(head: Head, widths: tuple[int, ...]) -> list[list[str]]:
 
 
 def _recognize_plain(head: Head) -> Match:
+    if _KIND.has_header(head):
+        return Match.SURE
     if not _intervals(head, (4, 5)):
         return Match.NO
-    titled = re.fullmatch(r"(?i)(start|begin|up) (end|stop|down)", " ".join(split_fields(head.lines[0])[2:4]))
-    return Match.SURE if titled or head.text.startswith(DECLARATION_PREFIX) else Match.MAYBE
+    return Match.SURE if head.text.startswith(DECLARATION_PREFIX) else Match.MAYBE
 
 
 def _recognize_haggle(head: Head) -> Match:
     """Match if every count and gap follows from the pair's previous contact, and chance is unlikely."""
-    rows = _intervals(head, (6, 7))
+    rows = [] if _KIND.has_header(head) else _intervals(head, (6, 7))
     before: dict[tuple[str, str], tuple[float, float]] = {}
     for a, b, *numbers in rows:
         start, end, count, gap = map(float, numbers[:4])
@@ -128,7 +174,8 @@ PLAIN = Format(
     read=lambda source: _read(source, haggle=False),
     write=_write_plain,
     capabilities=Capabilities(motion="contacts", names=NAME, absences="any"),
-    options=("step", "time_unit"),
+    is_header=_KIND.is_header,
+    options=("step", *TABLE_OPTIONS),
 )
 HAGGLE = Format(
     name="haggle",

@@ -2,19 +2,42 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from roamcast.mobility.io.base import Capabilities, Format, Head, Match, Source
-from roamcast.mobility.io.contacts.common import ContactParser, is_header, split_fields
+from roamcast.mobility.io.contacts.common import MAX_RECORDS, ContactParser, to_microseconds
+from roamcast.mobility.io.options import TABLE_OPTIONS
+from roamcast.mobility.io.tables.headings import TIME_HEADINGS, roles_by_heading
+from roamcast.mobility.io.tables.table import SKIPPED, Kind, is_value, read_table, require, value_rows
+from roamcast.mobility.io.tables.times import TimeReader
+from roamcast.mobility.io.textfile import FormatMismatch
 from roamcast.mobility.io.values import is_number
 from roamcast.mobility.movement import Movement
 
 SLOT = 20  # s
 
 
+def _infer_headings(cells: Sequence[str]) -> list[str]:
+    if len(cells) < 3 or not is_value(cells[0]):
+        return []
+    return ["t", "i", "j"] + [SKIPPED] * (len(cells) - 3)
+
+
+_KIND = Kind(
+    roles=roles_by_heading({"time": TIME_HEADINGS, "a": "i", "b": "j"}),
+    select=lambda index, headings: index if len(index) == 3 else {},
+    missing="for a time and two hosts",
+    hint='name them in order, such as columns = "t,i,j"',
+    infer=_infer_headings,
+    max_rows=MAX_RECORDS,
+    mismatch=FormatMismatch,
+    has_unused_columns=True,
+)
+
+
 def _recognize(head: Head) -> Match:
     """Match for certain only with the two columns of groups, because three whole numbers could be anything."""
-    rows = [split_fields(line) for line in head.lines]
-    if rows and is_header(rows[0]):
-        rows = rows[1:]
+    rows = value_rows(head)
     if not rows or not all(map(_is_contact, rows)):
         return Match.NO
     widths = {len(row) for row in rows}
@@ -43,16 +66,12 @@ def _has_groups(row: list[str]) -> bool:
 def _read(source: Source) -> Movement:
     parser = ContactParser(source, "TIME HOST HOST")
     slot = source.options.step or SLOT
-    width = 0
     if not source.options.step:
         source.assume(f"slots of {SLOT} s")
-    for words in parser.rows(header=True):
-        width = width or len(words)
-        if len(words) != width or width < 3 or not is_number(words[0]):
-            raise parser.layout_error()
-        end = parser.time(words[0])
-        # rounded, so that consecutive slots of 0.1 s touch
-        parser.add(parser.host(words[1]), parser.host(words[2]), round(end - slot, 6), round(end, 6))
+    table = read_table(source.path, source, _KIND)
+    times = TimeReader(lambda: [table]).moments(table, "time", [None] * len(table.lines))
+    ends = require(table.columns["time"], times.seconds)
+    parser.add_table(table, to_microseconds(ends - slot), to_microseconds(ends))  # so that slots of 0.1 s touch
     return parser.movement()
 
 
@@ -63,5 +82,5 @@ SOCIOPATTERNS = Format(
     recognize=_recognize,
     read=_read,
     capabilities=Capabilities(motion="contacts"),
-    options=("step", "time_unit"),
+    options=("step", *TABLE_OPTIONS),
 )

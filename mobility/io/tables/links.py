@@ -6,21 +6,22 @@ import csv
 import io
 import json
 import math
-import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import pairwise
 from pathlib import Path
 from typing import NamedTuple
 
-from roamcast.mobility.io.base import Capabilities, Format, Head, Match, Source
+import numpy as np
+
+from roamcast.mobility.io.base import Capabilities, Format, Match, Source
 from roamcast.mobility.io.link_rows import LinkRows, host_name
-from roamcast.mobility.io.options import SECONDS
-from roamcast.mobility.io.tables import delimited
-from roamcast.mobility.io.tables.columns import HEADINGS, parse_heading, roles_by_heading
-from roamcast.mobility.io.tables.times import MISSING, TimeParser, decimal, with_date
-from roamcast.mobility.io.textfile import TraceError, read_lines, write_files
-from roamcast.mobility.io.values import infer_time_unit, is_number, quote
+from roamcast.mobility.io.options import TABLE_OPTIONS
+from roamcast.mobility.io.tables.headings import DATE_HEADINGS, TIME_HEADINGS, roles_by_heading, unit_in
+from roamcast.mobility.io.tables.table import Kind, Table, in_base_unit, read_table, require
+from roamcast.mobility.io.tables.times import TimeReader
+from roamcast.mobility.io.textfile import TraceError, write_files
+from roamcast.mobility.io.values import quote
 from roamcast.mobility.link_table import LinkTable
 from roamcast.mobility.movement import Movement
 
@@ -28,8 +29,8 @@ LINKS = "links.csv"  # the link table in a run directory
 ASSUMED_POWER = 16.0  # dBm with which measured signals are taken to be sent; the default of radio.tx_power
 _ROLES = roles_by_heading(
     {
-        "time": f"{HEADINGS['time']} at",
-        "date": HEADINGS["date"],
+        "time": f"{TIME_HEADINGS} at start starttime begin since",
+        "date": DATE_HEADINGS,
         "sender": "sender src source from tx transmitter srcid sourceid senderid srcnode fromnode txnode",
         "receiver": "receiver dst dest destination to rx target dstid destinationid receiverid dstnode tonode rxnode",
         "ratio": "deliveryratio pdr prr packetdeliveryratio packetreceptionratio deliveryrate delivery ratio "
@@ -41,7 +42,6 @@ _ROLES = roles_by_heading(
     }
 )
 _VALUES = ("ratio", "loss", "path_loss", "signal")  # of several in one row, the earliest here counts
-_UNIT = re.compile(r"(?i)(%|percent|pct|dbm|db)[)\]]?\s*$")
 _COLUMNS_HINT = 'expected a header such as "time,src,dst,pdr", with loss, path_loss or rssi in place of pdr'
 _END_HINT = (
     "give the file as mobility.trace with max_gap, the seconds after which a silent link is gone, "
@@ -51,37 +51,21 @@ _END_HINT = (
 SILENCE_FACTOR = 5
 
 
-def _parse_heading(cell: str) -> tuple[str | None, str | None]:
-    """Return the known name and the unit, which may also be "%" or "dB"."""
-    if not (suffix := _UNIT.search(cell)):
-        return parse_heading(cell, _ROLES)
-    name = parse_heading(cell[: suffix.start()].rstrip(" \t_(["), _ROLES)[0]
-    unit = "dB" if suffix[1].lower().startswith("db") else "%"
-    return "pathloss" if (name, unit) == ("loss", "dB") else name, unit
-
-
-def _assign_roles(headings: Sequence[str]) -> dict[str, int]:
-    names = [_parse_heading(cell.strip(' "'))[0] for cell in headings]
-    index = {role: names.index(name) for name, role in reversed(_ROLES.items()) if name in names}
+def _select(index: dict[str, int], headings: Sequence[str]) -> dict[str, int]:
     if "time" not in index and "date" in index:
         index["time"] = index.pop("date")
-    return index
+    if "loss" in index and unit_in(headings[index["loss"]]) == "dB":
+        index["path_loss"] = index.pop("loss")
+    return index if index.keys() >= {"sender", "receiver"} and index.keys() & _VALUES else {}
 
 
-def _is_header(cells: Sequence[str]) -> bool:
-    roles = _assign_roles(cells).keys()
-    return roles >= {"sender", "receiver"} and not roles.isdisjoint(_VALUES)
+_KIND = Kind(roles=_ROLES, select=_select, missing="for sender, receiver and link quality", hint=_COLUMNS_HINT)
 
 
-def _recognize(head: Head) -> Match:
-    is_table = not head.tags and delimited.find_header(head.lines, _is_header) is not None
-    return Match.SURE if is_table else Match.NO
-
-
-def _k7_channels(path: Path) -> list[str] | None:
+def _k7_channels(table: Table) -> list[str] | None:
     """Return the channels in the JSON header of a k7 file, or None for any other file."""
     with suppress(ValueError, RecursionError):
-        match json.loads(next(iter(read_lines(path, errors="backslashreplace")), "")):
+        match json.loads(next(iter(table.titles), "")):
             case {"channels": list(channels)}:
                 return list(map(str, channels))
     return None
@@ -101,45 +85,17 @@ class _Reader:
 
     def __init__(self, source: Source) -> None:
         self._source = source
-        self._path = path = source.path
-        self._rows = delimited.read_rows(path, source, _is_header)
-        line, self._first = next(self._rows, (0, ()))
-        self._headings = headings = source.options.columns.split(",") if source.options.columns else self._first
-        if not _is_header(headings):
-            raise TraceError(path, line, f"found no columns for sender, receiver and link quality; {_COLUMNS_HINT}")
-        self._index = _assign_roles(headings)
-        self._units = {role: _parse_heading(headings[column])[1] for role, column in self._index.items()}
-        self._time_unit = source.options.time_unit or self._units.get("time")
-        if self._time_unit and self._time_unit not in SECONDS:
-            raise TraceError(path, line, f"found time in {quote(self._time_unit)}; expected {' or '.join(SECONDS)}")
-        self._records = list(self._parse_rows(line))
-        is_log = len({record.get("time") for _, record in self._records}) > 1
-        if is_log and self._index.keys() & _VALUES == {"signal"} and not source.options.max_gap:
+        self._path = source.path
+        self._table = table = read_table(source.path, source, _KIND)
+        is_log = "time" in table.columns and len(set(table.columns["time"].cells)) > 1
+        if is_log and table.columns.keys() & _VALUES == {"signal"} and not source.options.max_gap:
             found = "found signals over time, as in a log of received frames, in which no row ends a link"
-            raise TraceError(path, line, f"{found}; {_END_HINT}")
-        self._times = TimeParser(source, lambda: (record["time"] for _, record in self._records))
-
-    def _parse_rows(self, first_line: int) -> Iterator[tuple[int, dict[str, str]]]:
-        """Yield the line and the cells by role of each row."""
-        values = [column for role, column in self._index.items() if role in _VALUES]
-        has_header = not any(is_number(cell) for column, cell in enumerate(self._first) if column in values)
-        rows = list(self._rows)
-        if not has_header:
-            rows.insert(0, (first_line, self._first))
-        for line, cells in rows:
-            if not any(cells) or (has_header and cells == self._first):
-                continue
-            if len(cells) <= max(self._index.values()) or any(cells[len(self._headings) :]):
-                raise TraceError(self._path, line, f"found {len(cells)} columns; expected {len(self._headings)}")
-            record = {role: cells[column].strip() for role, column in self._index.items()}
-            if "date" in record:
-                record["time"] = with_date(record["date"], record["time"])
-            yield line, record
+            raise table.error(f"{found}; {_END_HINT}")
 
     def read(self) -> Movement:
         measurements = sorted(self._measurements())
         channels = {one.channel for one in measurements if one.channel}
-        if (surveyed := _k7_channels(self._path)) is not None:
+        if (surveyed := _k7_channels(self._table)) is not None:
             channels.update(surveyed)
             self._apply_first_round(measurements)
         elif len({(one.link, one.channel) for one in measurements}) == len({one.link for one in measurements}):
@@ -152,6 +108,8 @@ class _Reader:
             values.update(dict.fromkeys([channel] if channel else channels or [""], value))
             mean = math.fsum(values.values()) / len(values)
             links.add(line, time, *link, *((mean, math.nan) if is_ratio else (math.nan, mean)))
+        moments = {(one.time, one.link, one.channel, one.is_ratio) for one in measurements}
+        self._source.count("rows replaced by a later one for the same link and time", len(measurements) - len(moments))
         if not len(links):
             raise TraceError(self._path, None, "found no link; expected rows with two hosts and a link quality")
         if len(channels) > 1:
@@ -163,14 +121,27 @@ class _Reader:
         return links.movement()
 
     def _measurements(self) -> Iterator[_Measurement]:
-        for time, line, record in self._timed_records():
-            role = next((role for role in _VALUES if record.get(role, "") not in MISSING), None)
-            if role is None or not record["sender"] or not record["receiver"]:  # k7 has such rows for averages
+        table = self._table
+        columns = table.columns
+        names = {cell: host_name(cell) for cell in {*columns["sender"].cells, *columns["receiver"].cells}}
+        links = [(names[a], names[b]) for a, b in zip(columns["sender"].cells, columns["receiver"].cells)]
+        channels = columns["channel"].cells if "channel" in columns else [""] * len(links)
+        times = np.zeros(len(links))
+        if "time" in columns:
+            times = require(columns["time"], TimeReader(lambda: [table]).moments(table, "time", links).seconds)
+        values = np.full(len(links), math.nan)
+        are_ratios = np.zeros(len(links), dtype=bool)
+        for role in filter(columns.__contains__, _VALUES):
+            is_open = np.isnan(values)
+            values[is_open] = self._values(role, is_open)[is_open]
+            are_ratios[is_open] = role in ("ratio", "loss")
+        for one in map(
+            _Measurement, times.tolist(), table.lines, links, channels, are_ratios.tolist(), values.tolist()
+        ):
+            if all(one.link) and not math.isnan(one.value):
+                yield one
+            else:  # k7 has such rows for averages
                 self._source.count("rows without a link or a value skipped")
-                continue
-            link = host_name(record["sender"]), host_name(record["receiver"])
-            value = self._value(line, role, record[role])
-            yield _Measurement(time, line, link, record.get("channel", ""), role in ("ratio", "loss"), value)
 
     def _apply_first_round(self, measurements: list[_Measurement]) -> None:
         """Move the rows before the first repeated one to the start, as the 6TiSCH simulator does with k7 files.
@@ -213,38 +184,26 @@ class _Reader:
             message = f"links whose rows stop early keep their last quality ({len(silent):,}, {example})"
             self._source.warn("silent-links", message, _END_HINT)
 
-    def _timed_records(self) -> Iterator[tuple[float, int, dict[str, str]]]:
-        numbers = (float(text) for _, record in self._records if is_number(text := record.get("time", "0")))
-        unit = self._time_unit or infer_time_unit(max(numbers, default=0.0))
-        if unit != "s":
-            self._source.assume(f"times in {unit}")
-        for line, record in self._records:
-            link = f"{record['sender']} {record['receiver']}"
-            yield self._times.parse(self._path, line, record.get("time", "0"), SECONDS[unit], link), line, record
-
-    def _value(self, line: int, role: str, text: str) -> float:
-        """Return a cell as a delivery ratio, or as a path loss in dB."""
-        value = decimal(self._path, line, text.removesuffix("%"), 1.0)
+    def _values(self, role: str, is_used: np.ndarray) -> np.ndarray:
+        """Return a column as delivery ratios, or as path losses in dB. Only the rows in use are checked."""
+        column = self._table.columns[role]
+        values = in_base_unit(column, self._table.numbers(column.without("%")), 1.0)
         if role == "path_loss":
-            return value
+            return values
         if role == "signal":
-            self._source.assume(f"signals taken as sent with {ASSUMED_POWER:g} dBm")
-            if value > ASSUMED_POWER:
-                raise TraceError(self._path, line, f"found a signal of {text[:40]}; expected dBm, such as -70")
-            return ASSUMED_POWER - value
-        in_percent = self._units[role] == "%" or text.endswith("%")
-        share = value / 100 if in_percent else value
-        if not 0 <= share <= 1:
-            heading = self._headings[self._index[role]].strip()
-            limits = (
-                "0 to 100 %" if in_percent else f"0 to 1, or percentages under the heading {quote(heading + ' (%)')}"
-            )
-            raise TraceError(
-                self._path,
-                line,
-                f"found a {'delivery' if role == 'ratio' else role} ratio of {text[:40]}; expected {limits}",
-            )
-        return share if role == "ratio" else 1 - share
+            if not np.isnan(values[is_used]).all():
+                self._source.assume(f"signals taken as sent with {ASSUMED_POWER:g} dBm")
+            for row in np.flatnonzero(is_used & (values > ASSUMED_POWER)):
+                raise column.error_in(row, "expected a signal in dBm, such as -70")
+            return ASSUMED_POWER - values
+        in_percent = np.array([column.unit == "%" or cell.endswith("%") for cell in column.cells], dtype=bool)
+        shares = np.where(in_percent, values / 100, values)
+        for row in np.flatnonzero(is_used & ((shares < 0) | (shares > 1))):
+            found = f"found a {'delivery' if role == 'ratio' else role} ratio of {column.cells[row][:40]}"
+            in_heading = f"0 to 1, or percentages under the heading {quote(f'{column.heading} (%)')}"
+            limits = "0 to 100 %" if in_percent[row] else in_heading
+            raise TraceError(self._path, column.lines[row], f"{found}; expected {limits}")
+        return shares if role == "ratio" else 1 - shares
 
 
 def write(table: LinkTable, names: Sequence[str] | Mapping[int, str], path: Path) -> None:
@@ -263,8 +222,9 @@ FORMAT = Format(
     name="links",
     title="a table of link quality (CSV or k7)",
     endings=(".k7", ".links.csv"),
-    recognize=_recognize,
+    recognize=lambda head: Match.SURE if _KIND.has_header(head) else Match.NO,
+    is_header=_KIND.is_header,
     read=lambda source: _Reader(source).read(),
     capabilities=Capabilities(motion="contacts"),
-    options=("columns", "time_unit", "max_gap"),
+    options=(*TABLE_OPTIONS, "max_gap"),
 )

@@ -5,26 +5,22 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from roamcast.mobility.io.base import Source
 from roamcast.mobility.io.samples import MAX_SAMPLES
-from roamcast.mobility.io.tables.columns import Rows
+from roamcast.mobility.io.tables.delimited import Rows
 from roamcast.mobility.io.textfile import (
     MAX_BYTES,
     MAX_GZIP_RATIO,
     RATIO_EXEMPT_BYTES,
     FormatMismatch,
     TraceError,
-    open_bytes,
 )
 
 
-def read_rows(path: Path, source: Source) -> Rows:
+def read_rows(path: Path, data: bytes) -> Rows:
     """Yield the column names as row 0, and then the cells of each row. Raises TraceError."""
     import pyarrow as pa  # slow to import
     import pyarrow.parquet as pq
 
-    with open_bytes(path) as stream:
-        data = stream.read()
     if b"\0PAR1PAR1" in data:  # pyarrow would read the rows of the first file by the footer of the last
         raise TraceError(path, None, "found several Parquet files joined into one; give a folder that holds them")
     try:

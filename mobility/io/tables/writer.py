@@ -9,7 +9,7 @@ import numpy as np
 
 from roamcast.mobility.io.base import Files, Target
 from roamcast.mobility.io.sampling import extent, segments
-from roamcast.mobility.io.tables.columns import WRITTEN_HEADINGS
+from roamcast.mobility.io.tables.positions import WRITTEN_HEADINGS
 from roamcast.mobility.movement import Movement
 from roamcast.mobility.trajectory import present_at
 

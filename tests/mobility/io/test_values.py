@@ -15,9 +15,6 @@ from roamcast.mobility.io.values import iso, timestamp
         "2020-12-18 13:00 +01",
         "2020-W51-5T17:30+0530",
         "2020-12-18_12",
-        "2020/12/18 12:00:00 PM UTC",
-        "18.12.2020 12:00",
-        "18.12.20, 7:00:00 GMT-05:00",
     ],
 )
 def test_spellings_of_a_timestamp(tmp_path, word):
@@ -26,9 +23,9 @@ def test_spellings_of_a_timestamp(tmp_path, word):
 
 @pytest.mark.parametrize(
     ("clock", "seconds"),
-    [("01:00:01.25+01:00", 1.25), ("00:00:01:037Z", 1.037), ("00:00:01:000037Z", 1.000037), ("12:00:05 AM", 5)],
+    [("01:00:01.25+01:00", 1.25), ("00:00:01:037Z", 1.037), ("00:00:01:000037Z", 1.000037)],
 )
-def test_fractions_and_midnight(tmp_path, clock, seconds):
+def test_fractions(tmp_path, clock, seconds):
     assert timestamp(tmp_path, 1, f"1970-01-01 {clock}") == seconds
 
 

@@ -10,7 +10,8 @@ from typing import NamedTuple
 
 from roamcast.mobility import Options, TraceError
 from roamcast.mobility.io.tables import availability
-from roamcast.mobility.io.tables.availability import MIN_UNIX_TIME, Availability, Period
+from roamcast.mobility.io.tables.availability import Availability, Period
+from roamcast.mobility.io.tables.times import MIN_UNIX_TIME
 from roamcast.topologies.scenario.errors import show
 from roamcast.topologies.scenario.hosts import HostError, Naming
 from roamcast.topologies.scenario.schema.churn import Churn
@@ -56,7 +57,7 @@ def read(churn: Churn, naming: Naming, hosts: Sequence[int]) -> Replay:
         stamp = path.stat().st_mtime_ns
     except (OSError, ValueError):  # the reader reports it
         stamp = 0
-    trace = _read_cached(path, Options(columns=churn.columns, time_unit=churn.time_unit), stamp)
+    trace = _read_cached(path, churn.for_table(), stamp)
     start = churn.start + (trace.first if trace.is_dated and churn.start < MIN_UNIX_TIME else 0.0)
     if churn.assign == "order":
         return Replay(trace, dict(zip(hosts, trace.sessions.values())), start, churn.time_scale)

@@ -9,39 +9,40 @@ from pathlib import Path
 
 from roamcast import mobility
 from roamcast.mobility import LinkTable, Movement, TraceError
-from roamcast.mobility.io.tables.availability import MIN_UNIX_TIME
+from roamcast.mobility.io.options import TableOptions
+from roamcast.mobility.io.tables.times import MIN_UNIX_TIME
 from roamcast.topologies.scenario.hosts import HostError, Naming
 from roamcast.topologies.scenario.schema.radio import RadioLink
 
 _OTHER_FORMATS = ("eel", "graph")  # any other file is read as CSV
 
 
-def read(file: str) -> Movement:
+def read(file: str, options: TableOptions | None = None) -> Movement:
     """Return the hosts and the link table of a file, cached until it changes. Raises TraceError."""
     stamp = None
     with suppress(OSError, ValueError):  # the reader reports it
         status = Path(file).stat()
         stamp = status.st_mtime_ns, status.st_size
-    return _read_cached(file, stamp)
+    return _read_cached(file, options or TableOptions(), stamp)
 
 
 @lru_cache(maxsize=4)
-def _read_cached(file: str, stamp: object) -> Movement:
+def _read_cached(file: str, options: TableOptions, stamp: object) -> Movement:
     detected = None
     with suppress(TraceError):
         detected = mobility.format_of(file)
-    movement = mobility.read(file, detected if detected in _OTHER_FORMATS else "links")
+    movement = mobility.read(file, detected if detected in _OTHER_FORMATS else "links", **dict(options))
     if movement.link_table is None:
         raise TraceError(file, None, "found no link quality; give this file as mobility.trace")
     return movement
 
 
-def of_file(file: str, naming: Naming, trace_zero: float) -> LinkTable:
+def of_file(file: str, naming: Naming, trace_zero: float, options: TableOptions | None = None) -> LinkTable:
     """Return a file's table with the scenario's host ids. Raises TraceError, also for an unknown host.
 
     `trace_zero` is the trace's `time_offset` (s). If both files have dates, the table counts from that time as well.
     """
-    movement = read(file)
+    movement = read(file, options)
     table = movement.link_table
     assert table is not None
     ids = {}

@@ -1,4 +1,4 @@
-"""A log of publications, CSV: `time`, `host` and a column for each attribute; replayed by workload.log.
+"""A log of publications, which workload.log replays: a table with `time`, `host` and a column for each attribute.
 
     time,host,kind,value,door:text
     12.5,ann,temp,21.5,
@@ -14,29 +14,37 @@ The ONE's message files are recognized by their content.
 
 from __future__ import annotations
 
-import csv
 import math
-import re
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
 from typing import NamedTuple
 
 from pydantic import Field, ValidationError
 
+from roamcast.mobility import TraceError
+from roamcast.mobility.io.base import Source
+from roamcast.mobility.io.tables import delimited, headings
+from roamcast.mobility.io.tables.column import Column, is_numeric
+from roamcast.mobility.io.tables.table import SKIPPED, Kind, Table, read_table, require
+from roamcast.mobility.io.tables.times import MIN_UNIX_TIME, TimeReader, Times, takes_dates
+from roamcast.mobility.io.textfile import open_bytes
 from roamcast.node.schema.strict_parsing import loses_precision
 from roamcast.topologies.scenario.errors import InputError, show
 from roamcast.topologies.scenario.hosts import Naming
 from roamcast.topologies.scenario.inputs import ns2_traffic, one_messages
 from roamcast.topologies.scenario.schema.base import NotNegative, Section
-from roamcast.topologies.scenario.schema.workload import DESTINATION, MAX_PAYLOAD
+from roamcast.topologies.scenario.schema.workload import DESTINATION, MAX_PAYLOAD, LogOptions
 
-MAX_BYTES = 256 << 20
 MAX_ROWS = 2_000_000
 TYPES = ("text", "number", "truth")
-_NUMBER = re.compile(r"[+-]?(\d+(\.\d*)?|\.\d+)([eE][+-]?\d+)?", re.ASCII)
+_TRUTH = {"true": True, "false": False}
+_MAX_DIGITS = 400  # longer numbers are infinite, and int() refuses some
+_EXAMPLE = "time,host,kind,value"
 
-Attributes = Mapping[str, str | int | float | bool]
+Value = str | int | float | bool
+Attributes = Mapping[str, Value]
 
 
 class Publication(NamedTuple):
@@ -52,8 +60,16 @@ class Publication(NamedTuple):
     destination: int | None = None  # the host that subscribes to this message without a table
 
 
+class Log(NamedTuple):
+    """The content of a log."""
+
+    rows: Sequence[Publication]  # sorted by time, and then by line
+    start: float = 0.0  # s: the log's own time at which the run begins
+    notes: Sequence[str] = ()  # what was read, assumed and skipped
+
+
 class _JsonRow(Section):
-    time: NotNegative
+    time: NotNegative | str
     host: str | int
     event: dict[str, bool | int | float | str]
     payload: int = Field(0, ge=0, le=MAX_PAYLOAD)
@@ -62,39 +78,73 @@ class _JsonRow(Section):
     clear: bool = False
 
 
-def read(path: Path, naming: Naming) -> Sequence[Publication]:
-    """Return the rows of a log, sorted by time and then by line. Raises InputError."""
-    try:
+def read(
+    path: Path,
+    naming: Naming,
+    options: LogOptions | None = None,
+    trace_start: float = 0.0,
+    filter_words: frozenset[str] = frozenset(),
+) -> Log:
+    """Read a log. Raises InputError.
+
+    trace_start: the time (s) of the movement's trace at which the run begins. A log with dates follows a trace's dates.
+    filter_words: the words in the scenario's filters. An attribute takes their letter case.
+    """
+    stamp = None
+    with suppress(OSError, ValueError):  # the reader reports it
         status = path.stat()
-    except (OSError, ValueError) as error:
-        raise InputError(
-            f"{show(path.name)}, which cannot be read: {getattr(error, 'strerror', None) or error}",
-            "give the path of a CSV file, relative to the scenario",
-        ) from None
-    if not path.is_file() or status.st_size > MAX_BYTES:
-        raise InputError(
-            f"{show(path.name)}, {'too large' if path.is_file() else 'which is not a file'}",
-            f"give a CSV file of at most {MAX_BYTES >> 20} MiB",
-        )
-    names = None if naming.names is None else tuple(naming.names)
-    return _read(path, names, naming.count, naming.numbers, (status.st_mtime_ns, status.st_size))
+        stamp = status.st_mtime_ns, status.st_size
+    hosts = None if naming.names is None else tuple(naming.names), naming.count, naming.numbers
+    try:
+        return _read(path, hosts, options or LogOptions(), trace_start, filter_words, stamp)
+    except TraceError as error:
+        raise InputError.of_file(error, "workload.log_options") from None
 
 
 def format_of(path: Path) -> str:
     """Return "csv", "jsonl" or, for a message file of The ONE, "events"."""
-    if path.suffix == ".jsonl":
+    if path.suffix.lower() == ".jsonl":
         return "jsonl"
     return "events" if one_messages.is_message_file(path) else "csv"
 
 
 @lru_cache(maxsize=4)
 def _read(
-    path: Path, names: tuple[str, ...] | None, count: int, numbers: str | None, stamp: object
-) -> Sequence[Publication]:
+    path: Path,
+    hosts: tuple[tuple[str, ...] | None, int, str | None],
+    options: LogOptions,
+    trace_start: float,
+    filter_words: frozenset[str],
+    stamp: object,
+) -> Log:
+    naming = Naming(*hosts)
     if ns2_traffic.is_traffic_file(path):
         raise InputError(f"{show(path.name)}, an ns-2 traffic file", "give it as workload.flows")
-    parse = {"jsonl": _read_json_lines, "events": _read_messages, "csv": _read_csv}[format_of(path)]
-    return tuple(sorted(parse(path, Naming(names, count, numbers)), key=lambda row: row.time))
+    source = Source(path, (path,), options.for_table())
+    format = format_of(path)
+    if format == "events":
+        rows = _read_messages(path, naming)
+        start = options.start or 0.0
+    else:
+        times, rows = (
+            _read_json_lines(source, naming) if format == "jsonl" else _read_table(source, naming, filter_words)
+        )
+        start = _start(times, options.start, trace_start)
+    if start:
+        shifted = [row._replace(time=round(row.time - start, 6)) for row in rows if row.time >= start]
+        source.count("rows before the run skipped", len(rows) - len(shifted))
+        rows = shifted
+    return Log(tuple(sorted(rows, key=lambda row: row.time)), start, source.phrases())
+
+
+def _start(times: Times, option: float | None, trace_start: float) -> float:
+    """Return the log's own time (s) at which the run begins."""
+    if not times.is_dated or (option or 0.0) >= MIN_UNIX_TIME:
+        return option or 0.0
+    first = float(times.seconds.min())
+    if option is None and min(first, trace_start) >= MIN_UNIX_TIME:
+        return trace_start
+    return first + (option or 0.0)
 
 
 def _read_messages(path: Path, naming: Naming) -> list[Publication]:
@@ -104,146 +154,147 @@ def _read_messages(path: Path, naming: Naming) -> list[Publication]:
     ]
 
 
-def _read_json_lines(path: Path, naming: Naming) -> list[Publication]:
-    try:
-        lines = path.read_bytes().splitlines()
-    except OSError as error:
-        raise InputError(f"{show(path.name)}, which cannot be read: {error.strerror}", "give another file") from None
-    return [_parse_json_row(number, line, naming) for number, line in enumerate(lines, 1) if line.strip()]
+def _read_json_lines(source: Source, naming: Naming) -> tuple[Times, list[Publication]]:
+    with open_bytes(source.path) as stream:
+        texts = delimited.lines_of(source.path, stream.read())
+    rows = {line: _parse_json_row(line, text) for line, text in enumerate(texts, 1) if text.strip()}
+    lines = list(rows)
+    column = Column(source.path, "time", None, [str(row.time) for row in rows.values()], lines)
+    hosts = [naming.host_in_line(str(row.host), line) for line, row in rows.items()]
+    times = _read_times(Table(source.path, source, {"time": column}, lines), hosts)
+    publications = []
+    for row, time, host in zip(rows.values(), times.seconds.tolist(), hosts):
+        publications.append(Publication(**dict(row) | {"time": time, "host": host}))
+    return times, publications
 
 
-def _parse_json_row(line: int, text: bytes, naming: Naming) -> Publication:
+def _parse_json_row(line: int, text: str) -> _JsonRow:
     try:
-        row = _JsonRow.model_validate_json(text)
+        return _JsonRow.model_validate_json(text)
     except ValidationError as error:
         first = error.errors()[0]
         problem = ": ".join([*map(str, first["loc"][:2]), first["msg"]])
         example = '{"time": 12.5, "host": 0, "event": {"kind": "temp"}, "payload": 100}'
         raise InputError(f"an error in line {line} ({problem})", f"expected a line such as {example}") from None
-    return Publication(**dict(row) | {"host": naming.host_in_line(str(row.host), line)})
 
 
-def _read_csv(path: Path, naming: Naming) -> list[Publication]:
-    try:
-        with path.open(encoding="utf-8-sig", newline="") as file:
-            rows = csv.reader(file, strict=True)
-            columns = _parse_header(next(rows, []))
-            table: list[tuple[int, list[str]]] = []
-            for row in rows:
-                if not row:
-                    continue
-                if len(row) != len(columns):
-                    raise InputError(
-                        f"{len(row)} cells in line {rows.line_num}", f"expected {len(columns)}, as in the first line"
-                    )
-                if len(table) == MAX_ROWS:
-                    raise InputError(f"more than {MAX_ROWS:,} rows", "give fewer")
-                table.append((rows.line_num, row))
-    except OSError as error:
-        raise InputError(f"{show(path.name)}, which cannot be read: {error.strerror}", "give a CSV file") from None
-    except (UnicodeDecodeError, csv.Error) as error:
-        raise InputError(f"{show(path.name)}, which is not CSV in UTF-8 ({error})", "give a CSV file") from None
-    types = [
-        kind or _infer_type(name, [(line, row[k]) for line, row in table]) for k, (name, kind) in enumerate(columns)
-    ]
-    return _parse_rows([name for name, _ in columns], types, table, naming)
+def _select(index: dict[str, int], cells: Sequence[str]) -> dict[str, int]:
+    """Return the time, the host, and each other column with a heading, whose role is its number."""
+    if "time" not in index and "date" in index:
+        index["time"] = index.pop("date")
+    if not index.keys() >= {"time", "host"}:
+        return {}
+    others = [column for column, cell in enumerate(cells) if column not in index.values() and cell not in ("", SKIPPED)]
+    return index | {str(column): column for column in others}
 
 
-def _parse_rows(
-    names: Sequence[str], types: Sequence[str], table: Sequence[tuple[int, list[str]]], naming: Naming
-) -> list[Publication]:
-    """Return the rows in the order of the file. Raises InputError."""
-    hosts: dict[str, int] = {}
+_KIND = Kind(
+    roles=headings.roles_by_heading(
+        {
+            "time": f"time timenumber {headings.TIME_HEADINGS}",
+            "date": headings.DATE_HEADINGS,
+            "host": f"host hosttext publisher {headings.HOST_HEADINGS}",
+        }
+    ),
+    select=_select,
+    missing="named time and host",
+    hint=f"expected a header such as {_EXAMPLE}",
+    max_rows=MAX_ROWS,
+)
+
+
+def _read_table(source: Source, naming: Naming, filter_words: frozenset[str]) -> tuple[Times, list[Publication]]:
+    table = read_table(source.path, source, _KIND)
+    columns = table.columns
+    if "date" in columns and not takes_dates(columns["time"], columns["date"]):
+        columns["date attribute"] = columns.pop("date")
+    attributes = _read_attributes(table, filter_words)
+    ids: dict[str, int] = {}
+    for line, name in zip(table.lines, columns["host"].cells):
+        if name not in ids:
+            ids[name] = naming.host_in_line(name, line)
+    hosts = [ids[name] for name in columns["host"].cells]
+    times = _read_times(table, hosts)
     publications = []
-    for line, row in table:
-        event: dict[str, str | int | float | bool] = {}
-        time = host = None
-        for name, kind, cell in zip(names, types, row):
-            if name == "time":
-                time = _parse_time(line, cell)
-            elif name == "host":
-                host = hosts[cell] if cell in hosts else hosts.setdefault(cell, naming.host_in_line(cell, line))
-            elif cell:
-                event[name] = (
-                    cell
-                    if kind == "text"
-                    else _parse_bool(line, name, cell)
-                    if kind == "truth"
-                    else _parse_number(line, name, cell)
-                )
+    for line, time, host, *values in zip(table.lines, times.seconds.tolist(), hosts, *attributes.values()):
+        event = {name: value for name, value in zip(attributes, values) if value is not None}
         if not event:
             raise InputError(f"no attribute in line {line}", "an event needs at least one")
-        assert time is not None
-        assert host is not None  # the header has both columns
         publications.append(Publication(time, host, event))
-    return publications
+    return times, publications
 
 
-def _parse_header(header: list[str]) -> list[tuple[str, str | None]]:
-    """Return the name and the declared type, if any, of each column."""
-    columns: list[tuple[str, str | None]] = []
-    for heading in (cell.strip() for cell in header):
-        name, colon, kind = (part.strip() for part in heading.rpartition(":"))
-        if not colon:
-            name = heading
-            kind = ""
-        if colon and kind not in TYPES:
-            raise InputError(
-                f"the column {show(heading)}",
-                f"expected one of {', '.join(f':{kind}' for kind in TYPES)} after the name, or nothing",
-            )
-        if colon and (name, kind) not in (("time", "number"), ("host", "text")) and name in ("time", "host"):
-            raise InputError(f"the column {show(heading)}", f"call it {name}; its type cannot be chosen")
-        if name.startswith('"'):  # CSV takes quotes after a blank literally
-            raise InputError(f"the column {show(heading)}, with quotes in its name", "remove the space before them")
-        if not name:
-            raise InputError("a column without a name", "name every column in the first line")
-        if name in (known for known, _ in columns):
+def _read_times(table: Table, hosts: Sequence[int]) -> Times:
+    times = TimeReader(lambda: [table]).moments(table, "time", hosts)
+    column = table.columns["time"]
+    if (require(column, times.seconds) < 0).any():
+        raise column.error_in(int(times.seconds.argmin()), "expected a time of 0 or more")
+    return times
+
+
+def _read_attributes(table: Table, filter_words: frozenset[str]) -> dict[str, Sequence[Value | None]]:
+    """Return the values of each attribute in all rows, with None where a cell is empty."""
+    columns = [column for role, column in table.columns.items() if role not in ("time", "date", "host")]
+    if not columns:
+        raise InputError("no attribute column", f"expected a header such as {_EXAMPLE}")
+    declared = [_parse_heading(column.heading) for column in columns]
+    unmatched_words = sorted(filter_words - {name for name, _ in declared})
+    spellings = {word.casefold(): word for word in unmatched_words}
+    attributes = {}
+    descriptions = []
+    for column, (name, kind) in zip(columns, declared):
+        if name not in filter_words:
+            name = spellings.pop(name.casefold(), name)
+        if name in attributes:
             raise InputError(f"the column {show(name)} twice", "give each column once")
-        columns.append((name, "text" if name in ("time", "host") else kind or None))
-    for needed in ("time", "host"):
-        if needed not in (name for name, _ in columns):
-            raise InputError(f"no column {show(needed)}", "expected a first line such as time,host,kind,value")
-    if len(columns) < 3:
-        raise InputError("no attribute column", "expected a first line such as time,host,kind,value")
-    return columns
+        kind = kind or _infer_type(name, column)
+        attributes[name] = _parse_column(table, column, name, kind)
+        descriptions.append(f"{show(name)} ({kind})")
+    table.source.assume(f"attributes {', '.join(descriptions)}")
+    return attributes
 
 
-def _infer_type(name: str, cells: list[tuple[int, str]]) -> str:
-    """Return the type of a column from its (line, text) cells."""
-    given = [(line, cell) for line, cell in cells if cell]
-    numbers = [bool(_NUMBER.fullmatch(cell)) for _, cell in given]
-    if all(numbers):
-        return "number" if given else "text"
-    if any(numbers):
-        line, cell = given[numbers.index(False)]
-        raise InputError(
-            f"{show(cell)} in line {line} of the column {show(name)}, which has numbers elsewhere",
-            f"call the column {name}:text, or correct that cell",
-        )
-    return "truth" if all(cell in ("true", "false") for _, cell in given) else "text"
+def _parse_heading(heading: str) -> tuple[str, str | None]:
+    """Return the name of an attribute and its declared type, if any."""
+    name, colon, kind = (part.strip() for part in heading.rpartition(":"))
+    if not colon:
+        return heading, None
+    if kind.lower() not in TYPES or not name:
+        types = ", ".join(f":{kind}" for kind in TYPES)
+        raise InputError(f"the column {show(heading)}", f"expected one of {types} after the name, or nothing")
+    return name, kind.lower()
 
 
-def _parse_time(line: int, cell: str) -> float:
-    if not _NUMBER.fullmatch(cell.strip()) or not 0.0 <= (time := float(cell)) < math.inf:
-        raise InputError(f"time {show(cell)} in line {line}", "expected seconds since the run began, 0 or more")
-    return time
+def _infer_type(name: str, column: Column) -> str:
+    if not column.given:
+        return "text"
+    if all(cell.lower() in _TRUTH for cell in column.given):
+        return "truth"
+    if column.marks or all(map(is_numeric, column.given)):
+        return "number"
+    if any(map(is_numeric, column.given)):
+        cell = next(cell for cell in column.given if not is_numeric(cell))
+        raise column.error(cell, f"the column has numbers elsewhere, so call it {name}:text, or correct that cell")
+    return "text"
 
 
-def _parse_number(line: int, name: str, cell: str) -> int | float:
-    if not _NUMBER.fullmatch(cell):
-        raise InputError(f"{show(cell)} in line {line} of the column {show(name)}", "expected a number")
-    if cell.lstrip("+-").isdecimal() and len(cell) < 400:  # longer ones are infinite, and int() refuses some
-        return int(cell)
-    if loses_precision(cell) or not math.isfinite(float(cell)):
-        raise InputError(
-            f"{show(cell)} in line {line} of the column {show(name)}, with more digits than a number can hold",
-            f"call the column {name}:text, or shorten it",
-        )
-    return float(cell)
+def _parse_column(table: Table, column: Column, name: str, kind: str) -> Sequence[Value | None]:
+    if kind == "text":
+        return [cell or None for cell in column.cells]
+    table.source.count("cells such as NA read as empty", sum(map(bool, column.cells)) - len(column.given))
+    if kind == "number":
+        return [_parse_number(column, row, name, text) for row, text in enumerate(table.plain_numbers(column))]
+    for cell in column.given:
+        if cell.lower() not in _TRUTH:
+            raise column.error(cell, "expected true or false")
+    return [_TRUTH.get(cell.lower()) for cell in column.cells]
 
 
-def _parse_bool(line: int, name: str, cell: str) -> bool:
-    if cell not in ("true", "false"):
-        raise InputError(f"{show(cell)} in line {line} of the column {show(name)}", "expected true or false")
-    return cell == "true"
+def _parse_number(column: Column, row: int, name: str, text: str) -> int | float | None:
+    if text == "nan":
+        return None
+    if text.lstrip("+-").isdecimal() and len(text) < _MAX_DIGITS:
+        return int(text)
+    if loses_precision(text) or not math.isfinite(float(text)):
+        raise column.error_in(row, f"it has more digits than a number can hold, so call the column {name}:text")
+    return float(text)

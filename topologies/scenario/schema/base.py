@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+from datetime import date
 from typing import Annotated, Any
 
 from pydantic import BaseModel, BeforeValidator, ConfigDict, Field
+
+from roamcast.mobility.io.tables import dates
 
 
 class Section(BaseModel):
@@ -21,9 +25,18 @@ def _tuple(value: Any) -> Any:
     return tuple(value) if isinstance(value, list) else value  # TOML has lists, frozen tables have tuples
 
 
+def _unix_time(value: object) -> object:
+    """Convert a date, from TOML or as text, to s since 1970. Without a zone, it is UTC."""
+    if isinstance(value, date | str) and not dates.NUMERIC_DATE.match(str(value)):
+        with suppress(ValueError):
+            return dates.unix_time(str(value), day_first=False)
+    return value
+
+
 AsTuple = BeforeValidator(_tuple)
 Positive = Annotated[float, Field(gt=0)]
 NotNegative = Annotated[float, Field(ge=0)]
+Moment = Annotated[NotNegative, BeforeValidator(_unix_time)]  # s, or a date
 Share = Annotated[float, Field(ge=0, le=1)]
 Host = Annotated[int, Field(ge=0)]  # an id; names are replaced by ids before the schema sees them
 Hosts = Annotated[tuple[Host, ...], AsTuple, Field(min_length=1)]

@@ -2,31 +2,17 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
-from datetime import date
-from pathlib import Path
-from typing import Annotated, Literal
+from typing import Literal
 
-from pydantic import BeforeValidator, Field
+from pydantic import Field
 
-from roamcast.mobility import TraceError
-from roamcast.mobility.io.values import timestamp
-from roamcast.topologies.scenario.schema.base import Hosts, NotNegative, Positive, Section, Share
+from roamcast.mobility.io.options import TableOptions
+from roamcast.topologies.scenario.schema.base import Hosts, Moment, Positive, Section, Share
 
 SESSIONS = "sessions.csv"  # the copy of churn.trace in a run directory
 
 
-def _unix_time(value: object) -> object:
-    """Convert a date, from TOML or as text, to s since 1970. Without a zone, it is UTC."""
-    if isinstance(value, date | str):
-        with suppress(TraceError):
-            return timestamp(Path(), 0, str(value))
-    return value
-
-
-class Churn(Section):
-    """[churn]: each host alternates between uptime and downtime, drawn at random or read from a trace."""
-
+class _ChurnKeys(Section):
     uptime: float | None = Field(
         None,
         gt=0,
@@ -47,13 +33,7 @@ class Churn(Section):
         min_length=1,
         description='a table of sessions, outages or up/down rows, relative to the scenario, or `"none"` for no churn',
     )
-    columns: str | None = Field(
-        None, max_length=1000, description='the trace\'s columns, such as `"time,node,state"`; `-` skips one'
-    )
-    time_unit: Literal["s", "ms", "us", "ns", "min", "h"] | None = Field(
-        None, description="unit of the trace's times, if the file does not state it"
-    )
-    start: Annotated[NotNegative, BeforeValidator(_unix_time)] = Field(
+    start: Moment = Field(
         0.0,
         description="s: the time in the trace at which the run begins; with dates, a date or the time since the first",
     )
@@ -65,3 +45,7 @@ class Churn(Section):
     hosts: Hosts | None = Field(
         None, description="the affected hosts, by id or name; by default all that are not the `host` of a fault"
     )
+
+
+class Churn(TableOptions, _ChurnKeys):
+    """[churn]: each host alternates between uptime and downtime, drawn at random or read from a trace."""

@@ -7,6 +7,7 @@ from typing import Annotated, Any, Literal, Self
 
 from pydantic import Discriminator, Field, Tag, model_validator
 
+from roamcast.mobility.io.options import TableOptions
 from roamcast.node.schema.ieee80211 import STANDARDS, Phy
 from roamcast.topologies.scenario.schema.base import AsTuple, Host, NotNegative, Section, Share
 from roamcast.topologies.scenario.schema.fading import LogNormalFading, NakagamiFading
@@ -58,6 +59,9 @@ class AnyRadio(Section):
     carrier_sense: bool = Field(True, description="one transmission at a time around a sender; overlaps collide")
     delay: float = Field(0.0, ge=0, le=10, description="s: between a frame's end and its delivery to the node")
     links: Links = Field((), description="links with their own quality: a [file](formats/links.md), or [[radio.links]]")
+    links_options: TableOptions | None = Field(
+        None, description="how to read the file of links: the table [radio.links_options]"
+    )
     # The defaults of ns-3's WifiRadioEnergyModel, from Halperin et al., "Demystifying 802.11n power consumption", 2010.
     tx_consumption: NotNegative = Field(1.14, description="W: power that a radio draws while it transmits")
     rx_consumption: NotNegative = Field(0.94, description="W: power that a radio draws while it receives")

@@ -11,8 +11,9 @@ from typing import Annotated, Any, Literal
 
 from pydantic import AfterValidator, BeforeValidator, Field
 
+from roamcast.mobility.io.options import TableOptions
 from roamcast.node.schema.max_wait import LONGEST_WAIT
-from roamcast.topologies.scenario.schema.base import AsTuple, Host, Hosts, NotNegative, Positive, Section, Share
+from roamcast.topologies.scenario.schema.base import AsTuple, Host, Hosts, Moment, NotNegative, Positive, Section, Share
 from roamcast.topologies.scenario.schema.distributions import Amount, Distribution, Value, mean
 
 MAX_FILTERS = 1024  # a node's limit per client
@@ -200,6 +201,16 @@ def _one_or_several(tables: Any) -> Any:
 FlowTables = Annotated[tuple[Flows, ...], AsTuple, BeforeValidator(_one_or_several)]
 
 
+class LogOptions(TableOptions):
+    """[workload.log_options]: how to read workload.log, where its content does not say."""
+
+    start: Moment | None = Field(
+        None,
+        description="s: the time in the log at which the run begins; with dates, a date or the time since the first; "
+        "by default 0, but with dates the start of a trace that has dates, or else the first row",
+    )
+
+
 class Workload(Section):
     """[workload]: the generator's settings and the other sources of events."""
 
@@ -242,6 +253,7 @@ class Workload(Section):
         min_length=1,
         description="publications to replay (CSV, .jsonl or The ONE's messages), relative to the scenario",
     )
+    log_options: LogOptions | None = Field(None, description="how to read the log: the table [workload.log_options]")
     roam: Annotated[tuple[Host, ...], AsTuple] = Field(
         (), description="roaming clients without a broker, by id or name"
     )

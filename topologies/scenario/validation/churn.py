@@ -6,7 +6,7 @@ import math
 from collections.abc import Iterator
 
 from roamcast.mobility import TraceError
-from roamcast.topologies.scenario.errors import Finding, show
+from roamcast.topologies.scenario.errors import Finding, InputError
 from roamcast.topologies.scenario.inputs import churn_trace
 from roamcast.topologies.scenario.scenario import Scenario
 from roamcast.topologies.scenario.schema.churn import Churn
@@ -39,13 +39,8 @@ def _check_trace(scenario: Scenario, churn: Churn) -> Iterator[Finding]:
     try:
         replay = churn_trace.read(churn, scenario.naming, scenario.churning_hosts)
     except TraceError as error:
-        found, _, hint = error.problem.partition("; ")
-        name = error.path.name
-        if found.startswith("found "):
-            found = f"{found.removeprefix('found ')} in {f'line {error.line} of ' if error.line else ''}{name}"
-        else:
-            found = f"{show(name)}: {found}"
-        yield "churn.trace", found, hint
+        reworded = InputError.of_file(error, "churn")
+        yield "churn.trace", reworded.found, reworded.hint
         return
     if not replay.sessions:
         yield "churn.trace", "no session of a host under [churn]", "add rows for these hosts, or change churn.hosts"

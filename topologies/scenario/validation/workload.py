@@ -276,11 +276,14 @@ def _format_count(number: float) -> str:
 def _check_log(scenario: Scenario) -> Iterator[Finding]:
     """Check that workload.log can be read and fits the run."""
     try:
-        rows = scenario.logged_publications()
+        rows, start, _ = scenario.publication_log()
     except InputError as error:
         yield "workload.log", error.found, error.hint
         return
-    if not rows:
+    if start and not (rows and rows[0].time < scenario.run.duration):
+        hint = "check its dates and time zone against the trace's, or set workload.log_options.start"
+        yield "workload.log", "no publication within the run", hint
+    elif not rows:
         yield "workload.log", "no row below the first line", "give a log with publications, or leave it out"
     elif rows[0].time >= scenario.run.duration:
         yield (

@@ -27,9 +27,10 @@ def test_a_header_that_agrees_is_accepted(tmp_path):
         ("start (\u00b5s)", "us", 4e-6),
     ],
 )
-def test_a_unit_in_a_heading_must_match_the_option(tmp_path, heading, unit, seconds):
+def test_a_unit_in_a_heading_counts_and_must_match_the_option(tmp_path, heading, unit, seconds):
     text = f"a,b,{heading},end\n1,2,0,4\n"
-    assert f'use time_unit = "{unit}"' in refusal(tmp_path, text, "x.contacts")
+    assert f'found the unit "{unit}"' in refusal(tmp_path, text, "x.contacts", time_unit="s")
+    assert read(tmp_path, text, "x.contacts").duration == seconds
     assert read(tmp_path, text, "x.contacts", time_unit=unit).duration == seconds
 
 
@@ -41,10 +42,10 @@ def test_headings_without_a_unit_mean_seconds(tmp_path, times):
 @pytest.mark.parametrize(
     ("name", "text", "problem"),
     [
-        ("x.contacts", "a b end_time start_time\n1 2 3 4\n", "in the place of START"),
-        ("x.contacts", "id a,id b,start time,contact duration\n1,2,0,40\n", "in the place of END"),
-        ("x.contacts", "id node1 node2 start end\n1 2 3 4 5\n", "in the place of END"),
-        ("x.tij", "i,j,t\n1,2,20\n", "in the place of HOST"),
+        ("x.contacts", "a b end_time start_time\n1 2 3 4\n", "from 4 s to 3 s"),
+        ("x.contacts", "one,other,first,duration\n1,2,0,40\n", "found no columns for two hosts"),
+        ("x.contacts", "start,last,one,other\n1,2,3,4\n", "found no columns for two hosts"),
+        ("x.tij", "one,other,t\n1,2,20\n", "found no columns for a time"),
         ("x.contacts", "# roamcast duration -5\n1 2 0 5\n", "duration of -5"),
         ("x.contacts", "a contact +0 +60 1 2 1000\n", "ION's contact plan"),
         ("x.conn", "1 CONN 1 2 up\n3 C M1 1 2 100 5 CONN 1 2 down\n", ":2: "),
@@ -52,6 +53,23 @@ def test_headings_without_a_unit_mean_seconds(tmp_path, times):
 )
 def test_malformed_files_are_refused(tmp_path, name, text, problem):
     assert problem in refusal(tmp_path, text, name)
+
+
+@pytest.mark.parametrize(
+    ("name", "text"),
+    [
+        ("x.csv", '"a","b","start","end"\n"1","2",20,40\n'),
+        ("x.csv", "id a,id b,start time,contact duration\n1,2,20,20\n"),
+        ("x.csv", "id node1 node2 start end\n9 1 2 20 40\n"),
+        ("x.csv", "start,end,a,b\n20,40,1,2\n"),
+        ("x.csv", "Meetings\n\nA;B;Start;End;Room\n1;2;20,0;40,0;hall\n"),
+        ("x.csv", "a,b,startMs,endMs\n1,2,20000,40000\n"),
+        ("x.contacts", "1 2 20 40,0\n"),
+        ("x.tij", "i,j,t\n1,2,40\n"),
+    ],
+)
+def test_columns_are_found_by_their_headings(tmp_path, name, text):
+    assert read(tmp_path, text, name, time_zero="file").links.tolist() == [(0, 1, 20, 40)]
 
 
 @pytest.mark.parametrize("first", [0, 1_700_000_000.37])

@@ -82,7 +82,7 @@ def test_variants_are_recognized_read_and_summarized(tmp_path, text, options, sp
         ("dtnsim2", "@1 a <-> b up\n@2 a -> b down\n", "another kind of line"),
         ("contacts", "3 7 1 2\n3 7 50 4\n", "from 50 s to 4 s"),
         ("contacts", "3 7 1 2\n1.5 2.5 3 7\n", 'host "1.5"'),
-        ("contacts", "3 7 1 2\n3 7 1 2,5\n", '"2,5"'),
+        ("contacts", "3 7 1 2\n3 7 1 2s\n", '"2s"'),
         ("contacts", "# roamcast host a\n# roamcast host a\n", "repeated"),
         ("contacts", "\n# roamcast host a present 5 1\n", "decreasing"),
         ("linkdump", "0 1 1.0-2.0\n0 2 1.0-\n", "another kind of line"),
@@ -137,19 +137,6 @@ def test_haggle_drops_devices_that_never_scan(tmp_path):
 
 def test_haggle_is_recognized_by_first_contacts_alone(tmp_path):
     assert len(read(tmp_path, "".join(f"1 {k} {k} 99 1 0\n" for k in range(2, 60))).links) == 58
-
-
-@pytest.mark.parametrize(
-    ("header", "problem"),
-    [
-        ("a,b,start,duration", "place of END"),
-        ("start,end,a,b", "place of HOST"),
-        ("a,b,startMs,endMs", 'time_unit = "ms"'),
-    ],
-)
-def test_a_header_that_contradicts_the_columns_is_refused(tmp_path, header, problem):
-    with pytest.raises(TraceError, match=f"x.dat:1: .*{problem}"):
-        read(tmp_path, f"{header}\n1,2,3,4\n", "contacts")
 
 
 def test_hosts_that_wait_for_their_first_waypoint_are_in_contact(tmp_path):

@@ -109,6 +109,31 @@ def test_each_guess_is_noted_for_the_summary(tmp_path, text, notes):
     assert availability.read(tmp_path / "log", Options()).notes == notes
 
 
+@pytest.mark.parametrize(
+    "rows, ann, ben",
+    [
+        ("node,up,down ann,07:00:00,20:00:00 ben,07:00:00,12:00:00", [(7, 20)], [(7, 12)]),
+        ("node,up,down ann,22:00:00,06:00:00 ben,07:00:00,", [(22, 30)], [(7, inf)]),
+        ("node,down,up ann,23:30:00,00:30:00 ben,7:00:00,8:00:00", [(-inf, 23.5), (24.5, inf)], [(-inf, 7), (8, inf)]),
+        ("node,up,duration ann,1970-01-01T08:00,14:00:00 ben,1970-01-01T09:00,00:30:00", [(8, 22)], [(9, 9.5)]),
+        ("node,up,duration ann,0:00:00,26:00:00 ben,1:00:00,0:30:00", [(0, 26)], [(1, 1.5)]),
+        ("node,up,duration ann,0,90min ben,3600,PT2H", [(0, 1.5)], [(1, 3)]),
+        ("date,node,up,down 1970-01-02,ann,23:00,01:00 1970-01-01,ben,7:00,13:00", [(47, 49)], [(7, 13)]),
+        ("node,up(h),down ann,1,2 ben,3,4", [(1, 2)], [(3, 4)]),
+    ],
+)
+def test_times_of_day_and_durations_keep_their_meaning(tmp_path, rows, ann, ben):
+    (tmp_path / "log").write_text(rows.replace(" ", "\n"))
+    trace = availability.read(tmp_path / "log", Options())
+    hours = {host: [(start / 3600, end / 3600) for start, end, _ in own] for host, own in trace.sessions.items()}
+    assert hours == {"ann": ann, "ben": ben}
+
+
+def test_a_spreadsheets_serial_dates_are_dates(read):
+    rows = "time,host,state\n45352.3333333333,ann,up\n45352.3750000000,ann,down\n45353.2916666667,ann,up"
+    assert read(rows) == {"ann": [(0, 3600), (23 * 3600, inf)]}
+
+
 def test_options_name_the_columns_and_the_unit(read):
     assert read("a,b,c,d\nann,x,1,2\nann,x,3,", columns="node,-,down,up", time_unit="min") == {
         "ann": [(-inf, 60), (120, 180)]
@@ -124,7 +149,9 @@ def test_parquet_and_gzip_are_recognized_by_content(read):
     "text, message",
     [
         ("0 1 up\n5 1 sleepy", ':2: found the state "sleepy"; use up or down'),
-        ("0 1 up\nsoon 1 down", ':2: found "soon"; expected a number'),
+        ("0 1 up\nsoon 1 down", ':2: found "soon" in the column "time"; expected a number'),
+        ("node,down,up\nann,10,5,20,5", ":2: found 5 columns; expected 3"),
+        ("node,up,down\nann,07:00,20:00", ':2: .* "h" for hours and minutes, or "min" for minutes and seconds'),
         ("0 1 up\n5 1", ":2: found 2 columns; expected 3"),
         ("0 1 1\n5 1 0", ':1: found no columns for a host and its times; .*columns = "time,node,state"'),
         ("host,down,up\nann,,", ':2: found ""'),

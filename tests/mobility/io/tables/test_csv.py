@@ -83,7 +83,7 @@ def test_dialects(tmp_path, rows, options):
         ("0,0,1,2 0,1,2,3", {}, ":1: found no columns named .* columns = "),
         (HEAD + "5,a,0", {}, ":2: found 3 columns"),
         (HEAD + "5,a,0,", {}, ':2: found ""'),
-        (HEAD + "5,a,0,95", {"length_unit": "km"}, ':1: found x in "m"; expected km'),
+        (HEAD + "5,a,0,95", {"length_unit": "km"}, ':1: found the unit "m" in the heading "x_m"; expected km'),
         ("t,x,y 5,0,95", {"coordinates": "degrees"}, ":2: found latitude 95"),
         ("t,lat,lon 0,0,0", {"coordinates": "meters"}, "both degrees and meters"),
         ("t,x,y 0,0,0 1,1 2,2,2", {}, ":3: found 2 columns"),
@@ -133,6 +133,46 @@ def test_degrees_take_precedence_and_unused_columns_are_listed(tmp_path):
     assert (movement.origin, movement.assumptions) == ((50, 7), ('unused columns "x", "y"',))
 
 
+@pytest.mark.parametrize(
+    ("text", "options"),
+    [
+        ("node,time,WKT\n7,0,POINT (11.575 48.137)\n7,9,POINT (11.5758 48.1376)", {}),
+        ('node,time,geom\n7,0,"SRID=4326;POINT(11.575 48.137)"\n7,9,SRID=4326;POINT Z (11.5758 48.1376 5)', {}),
+        ("7;2026-05-01 08:00:00.25+02;POINT(48.137 11.575)\n7;2026-05-01 08:00:09.25+02;POINT(48.1376 11.5758)", {}),
+        ("7|0|POINT(48.137 11.575)\n7|9|POINT(48.1376 11.5758)", {"columns": "node,time,latlon"}),
+        ("7,2026-05-01 08:00:00,11.575,48.137\n7,2026-05-01 08:00:09,11.5758,48.1376", {"columns": "id,t,lon,lat"}),
+        ("node,time,lat,lon\n7,0,48.137° N,11.575° E\n7,9,48.1376° N,11.5758° E", {}),
+    ],
+)
+def test_degrees_are_read_from_one_column_or_two(tmp_path, text, options):
+    movement = read(tmp_path, text, **options)
+    assert (movement.names, movement.duration) == (["7"], 9)
+    assert degrees(movement)[-1] == pytest.approx([48.1376, 11.5758], abs=1e-9)
+
+
+def test_points_are_meters_unless_they_look_like_degrees(tmp_path):
+    def track(first, last):
+        return f"node,time,geometry\na,0,POINT({first})\na,9,POINT({last})"
+
+    assert read(tmp_path, track("10 20", "30.5 20")).positions(9).tolist() == [[30.5, 20]]
+    assert read(tmp_path, track("10 20", "300.125 20")).positions(9).tolist() == [[300.125, 20]]
+    assert 'coordinates = "degrees"' in refusal(tmp_path, track("10 20", "30.125 20"))
+    assert read(tmp_path, track("10 20", "30.125 20"), coordinates="meters").positions(9).tolist() == [[30.125, 20]]
+    assert ':3: found "POINT(1)"' in refusal(tmp_path, track("10 20", "1"))
+
+
+def test_frame_numbers_need_their_rate(tmp_path):
+    text = "frame,node,x,y\n0,a,1,1\n250,a,13.5,1"
+    assert "frame_rate = 25" in refusal(tmp_path, text)
+    assert read(tmp_path, text, frame_rate=25).duration == 10
+
+
+@pytest.mark.parametrize("names", [("Ann", "ann"), ("Zo\u00eb", "Zoe\u0308")])
+def test_two_spellings_of_a_name_get_a_warning(tmp_path, names):
+    text = "node,time,x,y\n" + "".join(f"{name},{time},1,2\n" for name in names for time in (0, 9))
+    assert codes(read(tmp_path, text)) == ["similar-names"]
+
+
 def test_the_summary_is_short_and_printable(tmp_path):
     header = "t,x,y" + "".join(f",\x1b[2J{k}{'y' * 999}" for k in range(50))
     summary = read(tmp_path, header + "\n0,5,5" + ",1" * 50).summary()
@@ -144,7 +184,7 @@ def test_a_heading_of_several_words_states_its_unit(tmp_path):
     table = "Elapsed time (ms),Pos X [km],Pos Y [km]\n0,1,2\n5000,1.1,2\n"
     movement = read(tmp_path, table, format="csv", columns="time,x,y")
     assert (movement.duration, movement.positions(0).tolist()) == (5, [[1000, 2000]])
-    with pytest.raises(TraceError, match='found time in "ms"; expected s'):
+    with pytest.raises(TraceError, match='found the unit "ms" in the heading .*; expected s'):
         read(tmp_path, table, format="csv", columns="time,x,y", time_unit="s")
 
 

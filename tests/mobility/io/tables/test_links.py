@@ -192,6 +192,15 @@ def test_malformed_rows_are_refused(tmp_path, text, message):
     assert message in refusal(tmp_path, f"time,src,dst,pdr\n{text}\n")
 
 
+def test_a_column_named_start_has_the_times_and_other_columns_are_listed(tmp_path):
+    movement = read(tmp_path, "start,src,dst,pdr,note\n0,a,b,0.9,x\n50,a,b,0.1,\n50,a,b,0.2,")
+    assert rows(movement) == [(0, "a", "b", 0.9), (50, "a", "b", 0.2)]
+    assert movement.assumptions == (
+        'unused columns "note"',
+        "rows replaced by a later one for the same link and time (1)",
+    )
+
+
 def test_a_written_table_reads_back_exactly(tmp_path):
     table = mobility.LinkTable([(0, 0, 1, 1 / 3, math.nan), (0.1 + 0.2, 1, 0, math.nan, 77.7)])
     links.write(table, ["a", "b"], tmp_path / "links.csv")

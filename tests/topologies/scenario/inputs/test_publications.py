@@ -14,6 +14,7 @@ from roamcast.topologies import ScenarioError
 from roamcast.topologies.scenario.errors import InputError
 from roamcast.topologies.scenario.hosts import Naming
 from roamcast.topologies.scenario.inputs import publications
+from roamcast.topologies.scenario.summary import log_summary
 
 HOSTS = "[hosts]\ncount = 4\n[mobility]\narea = [100, 100]\n"
 LOG = "time,host,kind,value,door:text,wet\n2.5,0,temp,21.5,,true\n1,b,temp,3,,\n2.5,0,door,,07,false\n99,1,late,1,x,\n"
@@ -58,23 +59,26 @@ def test_a_log_is_replayed_exactly_and_from_the_run_directory_again(tmp_path):
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("", 'no column "time"'),
+        ("", "no row in log.csv"),
         ("time,host\n1,0\n", "no attribute column"),
-        ("time,host,a,a\n", 'the column "a" twice'),
+        ("time,host,a,a\n", 'a second column "a"'),
+        ("time,host,a,a:text\n", 'the column "a" twice'),
+        ("when,who,a\n1,0,1\n", "no columns named time and host"),
+        ("time,host," + ",".join(f"{k:x}" for k in range(9000)), "9,002 columns in line 1"),
         ("time,host,a:word\n", 'the column "a:word"; expected one of :text, :number, :truth'),
-        ("time,host,a\n1,0\n", "2 cells in line 2; expected 3"),
-        ("time,host,a\n-1,0,1\n", 'time "-1" in line 2'),
+        ("time,host,a\n1,0\n", "2 columns in line 2 of log.csv; expected 3"),
+        ("time,host,a\n-1,0,1\n", '"-1" in the column "time" in line 2'),
         ("time,host,a\n1,9,1\n", 'host "9" in line 2; expected an id from 0 to 1'),
         ("time,host,a\n1,carl,1\n", 'host "carl", which is not a host in line 2'),
         (
             "time,host,a\n1,0,1\n2,0,x\n",
-            '"x" in line 3 of the column "a", which has numbers elsewhere; call the column a:text',
+            '"x" in the column "a" in line 3 of log.csv; the column has numbers elsewhere, so call it a:text',
         ),
         ("time,host,a\n1,0,\n", "no attribute in line 2"),
-        ("time,host,a:truth\n1,0,yes\n", '"yes" in line 2 of the column "a"; expected true or false'),
+        ("time,host,a:truth\n1,0,yes\n", '"yes" in the column "a:truth" in line 2 of log.csv; expected true or false'),
         ("time,host,a\n", "no row below the first line"),
         ("time,host,a\n30,0,1\n", "a first publication at 30 s in a run of 20 s"),
-        ('time,host,a\n1,0,"x', "which is not CSV in UTF-8"),
+        ('time,host,a\n1,0,"x', "unmatched quotes in line 2"),
         ("time,host,a\n1,0,9007199254740993.5\n", "more digits than a number can hold"),
     ],
 )
@@ -87,10 +91,79 @@ def test_a_log_that_cannot_be_replayed_gives_a_one_line_error(tmp_path, text, me
     assert "\n" not in problem
 
 
+@pytest.mark.parametrize(
+    "text",
+    [
+        "time,host,open,value\n12,a,TRUE,21.5\n13,b,FALSE,31.5",
+        "host, time, open, value\na, 12, true, 21.5\nb, 13, false, 31.5",
+        'time,host,open,value\n12,a,true,"21,5"\n13,b,false,"31,5"',
+        "Readings;;;\n;;;\nTime;Host;OPEN;Value\n12;a;true;21,5\n13;b;false;31,5\n;;;",
+        ",timestamp,device,open,value\n0,00:00:12,a,True,21.5\n1,00:00:13,b,False,31.5",
+        "time (ms)\thost\topen\tvalue\n12000\ta\ttrue\t21.5\n13000\tb\tfalse\t31.5",
+    ],
+)
+def test_a_log_is_read_as_spreadsheets_save_it(tmp_path, text):
+    scenario = logged(tmp_path, text, "subscribe = [{ filter = 'open = true and value > 20' }]")
+    assert [row[:3] for row in scenario.logged_publications()] == [
+        (12, 0, {"open": True, "value": 21.5}),
+        (13, 1, {"open": False, "value": 31.5}),
+    ]
+
+
+@pytest.mark.parametrize(
+    "times",
+    [
+        ("2026-05-01T10:00:00Z", "2026-05-01T12:00:12+02:00"),
+        ("1777629600", "1777629612"),
+        ("1777629600000", "1777629612000"),
+        ("23:59:55", "00:00:07"),
+        ("0 s", "12 s"),
+    ],
+)
+@pytest.mark.parametrize("name", ["log.csv", "log.jsonl"])
+def test_a_log_with_dates_begins_at_its_first_row(tmp_path, times, name):
+    rows = [f"{time},0,{value}" for value, time in enumerate(times)]
+    objects = [json.dumps({"time": time, "host": 0, "event": {"a": value}}) for value, time in enumerate(times)]
+    lines = objects if name == "log.jsonl" else ["time,host,a", *rows]
+    (tmp_path / name).write_text("\n".join(lines), encoding="utf-8-sig")
+    assert [row.time for row in publications.read(tmp_path / name, Naming(None, 1)).rows] == [0, 12]
+
+
+def test_the_dates_of_a_log_follow_those_of_the_trace_also_in_a_repeated_run(tmp_path):
+    walk = [f"{host},2026-05-01T10:0{minute}:00Z,{minute},0" for host in "ab" for minute in (0, 1)]
+    (tmp_path / "walk.csv").write_text("\n".join(["node,time,x,y", *walk]))
+    rows = [f"2026-05-01T10:00:{second}Z,a,1" for second in ("03", "12", "15")]
+    (tmp_path / "log.csv").write_text("\n".join(["time,host,value", *rows]))
+    (tmp_path / "x.toml").write_text(
+        'run.duration = 20\nmobility = { trace = "walk.csv", start = 10 }\nworkload.log = "log.csv"'
+    )
+    scenario = topologies.load(tmp_path / "x.toml")
+    again = topologies.load(runner.run(scenario, tmp_path / "run") / "scenario.toml")
+    assert [row.time for row in scenario.logged_publications()] == [2, 5]
+    assert again.logged_publications() == scenario.logged_publications()
+    assert list(log_summary(scenario)) == [
+        "workload.log: 2 events from 2 to 5 s; the log's own times are 2026-05-01 10:00:12 to 2026-05-01 10:00:15 UTC; "
+        'attributes "value" (number); rows before the run skipped (1)'
+    ]
+
+
+def test_an_ambiguous_column_names_the_key_that_decides(tmp_path):
+    text = "time;host;a\n1;0;950\n2;0;1.050"
+    with pytest.raises(ScenarioError, match=r'decimal = "," for 1050 \(in \[workload.log_options\]\)'):
+        logged(tmp_path, text)
+    scenario = logged(tmp_path, text, 'log_options.decimal = ","')
+    assert [row.event for row in scenario.logged_publications()] == [{"a": 950}, {"a": 1050}]
+
+
+def test_an_address_is_text(tmp_path):
+    [row] = logged(tmp_path, "time,host,ip\n1,0,192.168.100.200").logged_publications()
+    assert row.event == {"ip": "192.168.100.200"}
+
+
 def test_a_log_with_events_that_nodes_would_reject_is_refused(tmp_path):
     with pytest.raises(WorkloadError, match=r"workload\.log: .*\(at 1 s\)"):
         logged(tmp_path, f"time,host,{'a' * 300}\n1,0,1\n")
-    with pytest.raises(ScenarioError, match=r'workload.log: found "none.csv", which cannot be read'):
+    with pytest.raises(ScenarioError, match=r'workload.log: found "none.csv": no such file'):
         (tmp_path / "y.toml").write_text(f"[run]\nduration = 20\n{HOSTS}[workload]\nlog = 'none.csv'\n")
         topologies.load(tmp_path / "y.toml")
 
@@ -98,7 +171,7 @@ def test_a_log_with_events_that_nodes_would_reject_is_refused(tmp_path):
 @pytest.mark.parametrize("header", ["time,host,w :text", "time :number, host : text ,w: text"])
 def test_spaces_around_the_colon_of_a_heading_are_ignored(tmp_path, header):
     (path := tmp_path / "log.csv").write_text(f"{header}\n12,0,7\n")
-    assert [row.event for row in publications.read(path, Naming(None, 1))] == [{"w": "7"}]
+    assert [row.event for row in publications.read(path, Naming(None, 1)).rows] == [{"w": "7"}]
 
 
 @pytest.mark.parametrize(

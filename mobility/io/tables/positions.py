@@ -1,0 +1,266 @@
+"""Turns tables with one position per row into a movement."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Sequence
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+
+import numpy as np
+
+from roamcast.mobility import extent
+from roamcast.mobility.io.base import Head, Match, Source
+from roamcast.mobility.io.options import METERS
+from roamcast.mobility.io.samples import NO_FIX, Samples
+from roamcast.mobility.io.tables import delimited, headings
+from roamcast.mobility.io.tables.column import MISSING, Column, is_numeric
+from roamcast.mobility.io.tables.table import Kind, Table, in_base_unit, read_table
+from roamcast.mobility.io.tables.times import TimeReader
+from roamcast.mobility.io.textfile import TraceError
+from roamcast.mobility.io.values import quote
+from roamcast.mobility.movement import Movement
+
+WRITTEN_HEADINGS = ("time_s", "node")  # the first columns of our own tables
+_ROLES = headings.roles_by_heading(
+    {
+        "time": headings.TIME_HEADINGS,
+        "date": headings.DATE_HEADINGS,
+        "node": headings.HOST_HEADINGS,
+        "x": "x easting utmeast",
+        "y": "y northing utmnorth",
+        "z": "z altitude alt elevation ele height",
+        "lat": "latitude lat",
+        "lon": "longitude lon lng long",
+        "point": "wkt geometry geom thegeom stastext point position location coordinates",
+        "latlon": "latlon",
+        "fix": "fix valid",
+    }
+)
+_COLUMNS_HINT = 'name them in order, such as columns = "node,time,x,y" or "time,-,lat,lon" (- skips one)'
+_UNTIMED = "untimed points skipped"
+_HEMISPHERES = {"lon": "EW", "lat": "NS"}  # positive, negative
+_ROME_TAXIS = re.compile(r"\d+;\d{4}-\d\d-\d\d [\d:.]+[-+]\d\d;POINT\(")  # CRAWDAD roma/taxi
+_Position = tuple[float, float, float | None]
+
+
+def _select(index: dict[str, int], cells: Sequence[str], in_meters: bool = False) -> dict[str, int]:
+    """Keep one way of giving the position. Degrees take precedence."""
+    choices = [("x", "y"), ("lon", "lat")] if in_meters else [("lon", "lat"), ("x", "y")]
+    position = next((roles for roles in (*choices, ("latlon",), ("point",)) if index.keys() >= set(roles)), None)
+    if "time" not in index and "date" in index:
+        index["time"] = index.pop("date")
+    if position is None or not index.keys() & {"time", "node"}:
+        return {}
+    selected = {role: index[role] for role in (*position, "time", "date", "node", "z", "fix") if role in index}
+    for role in _HEMISPHERES.keys() & selected.keys():
+        following = index[role] + 1
+        if following < len(cells) and re.fullmatch(headings.HEMISPHERE, cells[following]):
+            selected[f"{role}_sign"] = following
+    return selected
+
+
+KIND = Kind(
+    roles=_ROLES,
+    select=_select,
+    missing="named time or node, with x and y or lat and lon",
+    hint=_COLUMNS_HINT,
+    infer=lambda cells: ["node", "time", "latlon"] if len(cells) == 3 and _ROME_TAXIS.match(";".join(cells)) else [],
+    may_break_off=True,
+)
+
+
+def recognize(head: Head) -> Match:
+    """Return SURE for a table with a known header, and MAYBE for other rows of equal length with numbers."""
+    lines = delimited.head_lines(head)
+    if not lines or lines[0].lstrip()[0] in "{[$":
+        return Match.NO
+    has_points = any("POINT" in line.upper() for line in lines)
+
+    def is_header(cells: Sequence[str]) -> bool:
+        index = KIND.assign(cells)
+        return bool(index) and (has_points or "point" not in index)
+
+    if delimited.find_header(lines, is_header) or _ROME_TAXIS.match(lines[0]):
+        return Match.SURE
+    rows = delimited.head_rows(head)
+    is_table = len(set(map(len, rows))) == 1 and len(rows[0]) >= 3
+    return Match.MAYBE if is_table and sum(map(is_numeric, rows[-1])) >= 2 else Match.NO
+
+
+def read(source: Source) -> Movement:
+    """Read all files of a source. A file without a host column is one host. Raises TraceError."""
+    reader = _Reader(source)
+    degrees = set[bool]()
+    for path in source.files:
+        degrees.add(reader.read_file(path))
+        if len(degrees) > 1:
+            raise TraceError(path, 1, "found degrees and meters in one folder; use the same in all files")
+    reader.place_untimed_hosts()
+    if not len(reader.samples) and NO_FIX in source.counts:
+        raise TraceError(source.path, None, 'found no row with a fix; if the positions are valid, use no_fix = "use"')
+    movement = reader.samples.movement(degrees=degrees.pop(), recorded=True)
+    is_handwritten = not movement.projected and extent.is_handwritten(movement.trajectories)
+    return movement.replace(open_ended=is_handwritten)
+
+
+class _Reader:
+    def __init__(self, source: Source) -> None:
+        self._source = source
+        self._kind = replace(KIND, select=partial(_select, in_meters=source.options.coordinates == "meters"))
+        silent = Source(source.path, source.files, source.options)  # for a second reading, which is not counted
+        self._times = TimeReader(lambda: (read_table(path, silent, self._kind) for path in source.files))
+        self.samples = Samples(source)
+        self._timed_hosts = set[str]()
+        self._untimed: dict[str, tuple[Path, int, _Position]] = {}  # the first position of each host that has no time
+
+    def read_file(self, path: Path) -> bool:
+        """Add a file's positions, and return whether they are in degrees."""
+        source = self._source
+        table = read_table(path, source, self._kind)
+        hosts = self._hosts(table)
+        times = np.full(len(hosts), math.nan)
+        if "time" in table.columns:
+            times = self._times.moments(table, "time", hosts).seconds
+        points, degrees = _points(table)
+        is_unplaced = np.isnan(points[:, :2]).all(axis=1)
+        is_absent = np.zeros(len(hosts), dtype=bool)
+        if not degrees or tuple(table.header[:2]) == WRITTEN_HEADINGS:
+            first_axis = next(column for role, column in table.columns.items() if role in ("x", "lon", "point"))
+            is_absent = is_unplaced & np.array([not cell for cell in first_axis.cells], dtype=bool)
+        if "fix" in table.columns and not source.options.no_fix:
+            is_unplaced |= np.array([cell.lower() in ("none", "no fix") for cell in table.columns["fix"].cells], bool)
+        rows = zip(table.lines, hosts, times.tolist(), *points.T.tolist(), is_absent.tolist(), is_unplaced.tolist())
+        for line, host, time, x, y, z, absent, unplaced in rows:
+            height = None if math.isnan(z) else z
+            if math.isnan(time):
+                self._add_untimed(table, line, host, None if unplaced else (x, y, height))
+                continue
+            self._timed_hosts.add(host)
+            if absent:
+                source.count("empty positions read as absences")
+                self.samples.leave(line, host, time)
+            elif unplaced:
+                source.count(NO_FIX)
+            else:
+                self.samples.add(line, host, time, x, y, height)
+        return degrees
+
+    def place_untimed_hosts(self) -> None:
+        """Let each host whose only position has no time stand there throughout the trace."""
+        times = sorted(set(self.samples.time_span()))
+        for host, (path, line, position) in self._untimed.items():
+            if host in self._timed_hosts:
+                self._source.count(_UNTIMED)
+                continue
+            self._source.count("hosts without times stand still")
+            self.samples.begin(path)
+            for time in times:
+                self.samples.add(line, host, time, *position)
+
+    def _hosts(self, table: Table) -> list[str]:
+        """Return the host of each row."""
+        file_name = self.samples.begin(table.path)
+        if not self._source.options.columns and _labels_points(table):
+            table.skip("node")
+        if "node" in table.columns:
+            return table.columns["node"].cells
+        self.samples.declare(1, file_name, once=True)
+        return [file_name] * len(table.lines)
+
+    def _add_untimed(self, table: Table, line: int, host: str, position: _Position | None) -> None:
+        if "time" not in table.columns and host in self._untimed:
+            found = f"found a second position of host {quote(host)}, but no column of times"
+            raise TraceError(table.path, line, f"{found}; give each host one row, or add times, or {_COLUMNS_HINT}")
+        if "node" not in table.columns or not host or host in self._untimed or position is None:
+            self._source.count(_UNTIMED)
+            return
+        self.samples.declare(line, host)
+        self._untimed[host] = table.path, line, position
+
+
+def _labels_points(table: Table) -> bool:
+    """Return whether a column "id" or "name" labels the points of one track instead of hosts."""
+    columns = table.columns
+    if not columns.keys() >= {"node", "time"} or not headings.name_in(columns["node"].heading, ("id", "name")):
+        return False
+    labels = list(filter(None, columns["node"].cells))
+    times = set(columns["time"].cells)
+    return len(set(labels)) == len(labels) and len(times) > max(2, len(table.lines) / 2)
+
+
+def _points(table: Table) -> tuple[np.ndarray, bool]:
+    """Return x, y and the height of each row (k, 3), NaN where they are missing, and whether x and y are degrees."""
+    columns = table.columns
+    options = table.source.options
+    points = np.full((len(table.lines), 3), math.nan)
+    if columns.keys() & {"point", "latlon"}:
+        degrees = _read_wkt(table, points)
+    else:
+        axes = ("lon", "lat") if "lat" in columns else ("x", "y")
+        degrees = "lat" in columns or options.coordinates == "degrees"
+        if degrees and options.coordinates == "meters":
+            raise table.error(f"found both degrees and meters for the columns; {_COLUMNS_HINT}")
+        for axis, role in enumerate(axes):
+            points[:, axis] = _degrees(table, role, ("lon", "lat")[axis]) if degrees else _meters(table, columns[role])
+        is_missing = np.isnan(points[:, :2])
+        for row in np.flatnonzero(is_missing[:, 0] != is_missing[:, 1]):
+            raise columns[axes[is_missing[row].argmax()]].error_in(row, "expected a number")
+    if "z" in columns:
+        points[:, 2] = _meters(table, columns["z"].without("mM"))  # MTK loggers write "98.4 m"
+    return points, degrees
+
+
+def _meters(table: Table, column: Column) -> np.ndarray:
+    unit = table.unit(column, METERS, table.source.options.length_unit) or "m"
+    return in_base_unit(column, table.numbers(column), METERS[unit])
+
+
+def _degrees(table: Table, role: str, axis: str) -> np.ndarray:
+    """Return longitudes or latitudes. Their hemisphere may be a suffix, or stand in the next column."""
+    column = table.columns[role]
+    unit = table.unit(column, headings.DEGREES, None) or "deg"
+    values = in_base_unit(column, table.numbers(column.without(f"{_HEMISPHERES[axis]}°")), headings.DEGREES[unit])
+    signs = table.columns.get(f"{role}_sign", column).cells
+    is_negative = np.array([cell.endswith(_HEMISPHERES[axis][1]) for cell in signs], dtype=bool)
+    return np.where(is_negative, -np.abs(values), values)
+
+
+def _read_wkt(table: Table, points: np.ndarray) -> bool:
+    """Fill in `points` from a column of well-known text, and return whether they are degrees."""
+    import shapely  # slow to import
+
+    column = table.columns.get("point") or table.columns["latlon"]
+    texts = [None if cell in MISSING else cell.rpartition(";")[2] for cell in column.cells]  # PostGIS adds SRID=4326;
+    shapes = shapely.from_wkt(np.array(texts, dtype=object), on_invalid="ignore")
+    is_point = shapely.get_type_id(shapes) == shapely.GeometryType.POINT
+    for row in np.flatnonzero(~is_point):
+        if texts[row] is not None:
+            raise column.error_in(row, "expected a point such as POINT(11.575 48.137)")
+    coordinates, rows = shapely.get_coordinates(shapes, include_z=True, return_index=True)
+    points[rows] = coordinates
+    if "latlon" in table.columns:
+        table.source.assume("points read with the latitude first")
+        points[:, :2] = points[:, 1::-1]
+        return True
+    if _are_degrees(table, column, coordinates[:, :2]):
+        table.source.assume("points read as longitude and latitude")
+        return True
+    points *= METERS[table.unit(column, METERS, table.source.options.length_unit) or "m"]
+    return False
+
+
+def _are_degrees(table: Table, column: Column, points: np.ndarray) -> bool:
+    """Return whether points without a unit are degrees: those differ by little, and have many decimals."""
+    if choice := table.source.options.coordinates:
+        return choice == "degrees"
+    if column.unit in METERS or not len(points) or (np.abs(points) > (180, 90)).any():
+        return False
+    is_precise = (points != points.round(2)).any()
+    is_small = (np.ptp(points, axis=0) < 1).all()
+    if is_precise != is_small:
+        readings = 'coordinates = "degrees" for longitude and latitude, or "meters"'
+        raise column.error(column.given[0], f"the points can be read in two ways, so use {readings}")
+    return bool(is_precise)

@@ -1,0 +1,167 @@
+"""The one reader of tables: dialects, decimal marks, units, and what it reports as skipped."""
+
+from __future__ import annotations
+
+import csv
+import io
+from datetime import datetime, timedelta
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from roamcast.mobility import Options, TraceError
+from roamcast.mobility.io.base import Source
+from roamcast.mobility.io.tables import positions
+from roamcast.mobility.io.tables.table import read_table
+from roamcast.mobility.io.tables.times import TimeReader
+from tests.support.examples import examples
+from tests.support.inputs.traces import read, refusal, times_by_host
+
+START = datetime(2026, 5, 13, 23, 59)
+TIMES = [
+    lambda moment: moment.isoformat(),
+    lambda moment: f"{moment + timedelta(hours=2):%Y-%m-%d %H:%M:%S}+02:00",
+    lambda moment: f"{moment:%d.%m.%Y %H:%M:%S}",
+    lambda moment: f"{moment:%d/%m/%y %H:%M:%S}",
+    lambda moment: f"{moment:%m/%d/%Y %I:%M:%S %p}",
+    lambda moment: f"{moment:%b %d, %Y %H:%M:%S}",
+    lambda moment: f"{moment:%Y%m%d%H%M%S}",
+    lambda moment: f"{(moment - datetime(1970, 1, 1)).total_seconds():.0f}000",
+]
+NUMBERS = [
+    lambda value: f"{value:.2f}",
+    lambda value: f"{value:,.2f}",
+    lambda value: f"{value:.2f}".replace(".", ","),
+    lambda value: f"{value:,.2f}".translate(str.maketrans(",.", ".,")),
+    lambda value: f"{value:,.2f}".translate(str.maketrans(",.", "\u00a0,")),
+    lambda value: f"{value:.9E}",
+]
+ROWS = st.lists(
+    st.tuples(st.sampled_from(["ann", "Zoë", "a, b", 'the "c"']), st.integers(0, 9999), st.integers(-999999, 999999)),
+    min_size=1,
+    max_size=6,
+)
+
+
+@settings(max_examples=examples(600))
+@given(
+    rows=ROWS,
+    time=st.sampled_from(TIMES),
+    number=st.sampled_from(NUMBERS),
+    order=st.permutations(range(4)),
+    case=st.sampled_from([str.lower, str.upper, str.title]),
+    separator=st.sampled_from(",;\t| "),
+    quoting=st.sampled_from([csv.QUOTE_MINIMAL, csv.QUOTE_ALL]),
+    newline=st.sampled_from(["\n", "\r\n", "\r"]),
+    encoding=st.sampled_from(["utf-8", "utf-8-sig", "utf-16", "cp1252"]),
+    titles=st.sampled_from([[], [["Walk; day 1, park"]], [["Export", "2026-05-14", "", ""], [""] * 4]]),
+    empty_row=st.sampled_from([[], [[]], [[""] * 4]]),
+)
+def test_every_dialect_gives_the_same_rows(
+    tmp_path_factory, rows, time, number, order, case, separator, quoting, newline, encoding, titles, empty_row
+):
+    cells = [list(map(case, ["node", "time", "x", "y"]))]
+    cells += [[host, time(START + timedelta(seconds=at)), number(x / 100), number(0)] for host, at, x in rows]
+    text = io.StringIO()
+    writer = csv.writer(text, delimiter=separator, quoting=quoting, lineterminator=newline)
+    writer.writerows(titles)
+    for row in cells:
+        writer.writerows([[row[column] for column in order], *empty_row])
+    path = tmp_path_factory.getbasetemp() / "dialect.csv"
+    path.write_bytes(text.getvalue().encode(encoding))
+
+    table = read_table(path, Source(path, (path,), Options()), positions.KIND)
+    hosts = table.columns["node"].cells
+    seconds = TimeReader(lambda: [table]).moments(table, "time", hosts).seconds
+    zero = (START - datetime(1970, 1, 1)).total_seconds()
+    found = zip(hosts, seconds - zero, table.numbers(table.columns["x"]))
+    assert list(found) == [(host, at, x / 100) for host, at, x in rows]
+
+
+def xs(tmp_path, separator, cells, y="0", **options):
+    lines = [["t", "x", "y"], *([str(1000 * k), f'"{cell}"', f'"{y}"'] for k, cell in enumerate(cells))]
+    movement = read(tmp_path, "\n".join(map(separator.join, lines)), **options)
+    return movement.trajectories[0].points[:, 0].tolist()
+
+
+@pytest.mark.parametrize(
+    ("separator", "cells", "y", "values"),
+    [
+        (",", ["950", "1,050", "1,150"], "0", [950, 1050, 1150]),
+        (",", ["950", "1,125"], "0.5", [950, 1125]),
+        (",", ["950", "1,125"], "0,5", [950, 1.125]),
+        (",", ["950", "1.125"], "0", [950, 1.125]),
+        (",", ["2,5", "1,125"], "0", [2.5, 1.125]),
+        (";", ["1,050", "1,125"], "0", [1.05, 1.125]),
+        (";", ["1.050", "1.125"], "0", [1.05, 1.125]),
+        (";", ["950", "1.050"], "0,5", [950, 1050]),
+        (";", ["−950", "1'050.5"], "0", [-950, 1050.5]),
+    ],
+)
+def test_a_column_has_one_decimal_mark(tmp_path, separator, cells, y, values):
+    assert xs(tmp_path, separator, cells, y) == values
+
+
+@pytest.mark.parametrize(
+    ("separator", "cells"), [(",", ["1,125", "2"]), ("\t", ["1,125", "2,250"]), (";", ["1,125", "2"])]
+)
+def test_a_column_with_two_readings_names_both_and_the_key(tmp_path, separator, cells):
+    with pytest.raises(TraceError, match=':2: .* decimal = "." for 1125, or decimal = "," for 1.125'):
+        xs(tmp_path, separator, cells)
+    assert [xs(tmp_path, separator, cells, decimal=mark)[0] for mark in ".,"] == [1125, 1.125]
+
+
+def test_a_cell_with_the_other_mark_is_refused(tmp_path):
+    assert ':3: found "2,5" in the column "x"' in refusal(tmp_path, "t;x;y\n0;1.5;0\n1;2,5;0\n2;3.5;0")
+
+
+@pytest.mark.parametrize(
+    ("time", "x", "duration", "last"),
+    [
+        ("time (in minutes)", "x (in km)", 3000, 2000),
+        ("Time in Minutes", "x/km", 3000, 2000),
+        ("t [hours since start]", "x (m east)", 180_000, 2),
+        ("time (UTC+2)", "x (cm)", 50, 0.02),
+    ],
+)
+def test_a_heading_states_its_unit_in_words(tmp_path, time, x, duration, last):
+    movement = read(tmp_path, f"{time},{x},y\n0,1,0\n50,2,0")
+    assert (movement.duration, movement.positions(duration)[0, 0]) == (duration, last)
+
+
+@pytest.mark.parametrize("header", ["time (1/100 s),x,y", "time (weeks),x,y", "time,x (in),y", "time,x (1000 m),y"])
+def test_an_unknown_unit_is_refused(tmp_path, header):
+    assert ":1: found the unit" in refusal(tmp_path, f"{header}\n0,1,0\n50,2,0")
+
+
+def test_a_unit_and_a_name_survive_windows_1252(tmp_path):
+    movement = read(tmp_path, "node,time (µs),x,y\nJürgen,0,10,20\nJürgen,5000000,15,20".encode("cp1252"))
+    assert times_by_host(movement) == {"Jürgen": [0, 5]}
+
+
+def test_a_number_sign_begins_a_name_or_a_skipped_row(tmp_path):
+    assert read(tmp_path, "node,time,x,y\nbase,0,0,0\n#1,0,10,20\n#2,0,30,20\n# x").names == ["base", "#1", "#2"]
+    movement = read(tmp_path, "node,time,x,y\n0,0,0,0\n#1,0,10,20\n2,0,30,20")
+    assert (movement.names, movement.assumptions) == (["0", "2"], ("rows that begin with # skipped (1)",))
+
+
+def test_the_summary_lists_what_was_skipped(tmp_path):
+    text = 'A walk\n\n,t,x,y,note\n0,0,0,0,\n,t,x,y,note\n1,9,1,1,"two\nlines"\n'
+    assert read(tmp_path, text).assumptions == (
+        "lines above the header skipped (1)",
+        'unused columns number 1, "note"',
+        "repeated headers skipped (1)",
+    )
+
+
+def test_an_error_names_the_line_after_a_cell_of_several_lines(tmp_path):
+    assert ':5: found "a"' in refusal(tmp_path, 't,x,y,note\n0,0,0,"two\nlines"\n\n1,a,1,\n')
+
+
+def test_numpys_commented_header_is_a_header(tmp_path):
+    assert read(tmp_path, "# x y time\n1 2 0\n3 4 9\n", "x.csv").duration == 9
+
+
+def test_a_title_may_stand_above_headings_that_the_option_replaces(tmp_path):
+    assert read(tmp_path, "A walk\nwhen,east,north\n0,1,2\n9,3,4\n", columns="time,x,y").duration == 9

@@ -1,0 +1,93 @@
+"""Dates, times of day and durations in tables."""
+
+from __future__ import annotations
+
+import pytest
+
+from roamcast import mobility
+from roamcast.mobility.io.tables import dates
+from roamcast.mobility.io.values import iso
+from tests.support.inputs.traces import read, refusal, times_by_host
+
+
+def track(times, heading="time"):
+    return "\n".join([f"{heading};x;y", *(f"{time};0;0" for time in times)])
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "2020-12-08T17:30:05.25+05:30",
+        "2020/12/08 12:00:05.25 PM UTC",
+        "08.12.2020 12:00:05,25",
+        "8.12.20, 7:00:05.25 GMT-05:00",
+        "12/8/2020 12:00:05:250",
+        "Tue Dec  8 12:00:05.25 UTC 2020",
+    ],
+)
+def test_spellings_of_a_date(tmp_path, text):
+    assert iso(tmp_path, dates.unix_time(text, day_first=False)) == "2020-12-08T12:00:05.250000Z"
+
+
+def test_twelve_in_the_morning_is_midnight():
+    assert dates.unix_time("1970-01-01 12:00:05 AM", day_first=True) == 5
+
+
+@pytest.mark.parametrize("text", ["May 3 10:00:00", "2026-05-03 10:00 CST", "13/05/2026 10:00", "2026-05-03 10:75:00"])
+def test_a_date_that_needs_a_guess_is_refused(text):
+    with pytest.raises(ValueError):  # noqa: PT011
+        dates.unix_time(text, day_first=False)
+
+
+@pytest.mark.parametrize(
+    ("times", "duration"),
+    [
+        (["20260503105950", "20260503110010"], 20),
+        (["20260503105950250", "20260503110010000"], 19.75),
+        (["202605031059", "202605031100"], 60),
+        (["46145,4166666667", "46145,4168981481"], 20),
+        (["46145.5", "46745.5"], 600),
+        (["0 days 00:00:00", "0 days 00:00:20"], 20),
+        (["23:00:00", "25:00:00"], 7200),
+        (["11:59 AM", "12:01 PM"], 120),
+    ],
+)
+def test_each_kind_of_time_is_recognized(tmp_path, times, duration):
+    movement = read(tmp_path, track(times), time_zero="first")
+    assert movement.duration == duration
+
+
+@pytest.mark.parametrize(
+    ("times", "key", "durations"),
+    [
+        (["01/02/2026 10:00", "01/03/2026 10:00"], "date_order", {"day": 28 * 86400, "month": 86400}),
+        (["46145.5", "46145.75"], "time_unit", {"s": 0.25, "d": 6 * 3600}),
+        (["10:30", "11:30"], "time_unit", {"h": 3600, "min": 60}),
+    ],
+)
+def test_times_with_two_readings_name_both_and_the_key(tmp_path, times, key, durations):
+    message = refusal(tmp_path, track(times))
+    for choice, duration in durations.items():
+        assert f"{key} = " in message
+        assert f'"{choice}"' in message
+        assert read(tmp_path, track(times), time_zero="first", **{key: choice}).duration == duration
+
+
+def test_a_heading_may_state_the_order_of_its_dates(tmp_path):
+    assert read(tmp_path, track(["01/02/2026 10:00", "01/03/2026 10:00"], "time (mm/dd/yyyy)")).duration == 86400
+
+
+def test_the_files_of_a_folder_share_the_order_of_their_dates(tmp_path):
+    (tmp_path / "a.csv").write_text(track(["05/12/2026 23:59:00"]))
+    (tmp_path / "b.csv").write_text(track(["05/13/2026 00:01:00"]))
+    assert times_by_host(mobility.read(tmp_path)) == {"a": [0], "b": [120]}
+
+
+def test_a_host_that_first_appears_after_midnight_is_on_the_next_day(tmp_path):
+    text = "node,time,x,y\na,23:59:50,0,0\nb,00:00:05,0,0\na,00:00:10,0,0"
+    assert times_by_host(read(tmp_path, text)) == {"a": [0, 20], "b": [15]}
+
+
+def test_the_blocks_of_two_hosts_are_on_the_same_day(tmp_path):
+    text = "node,time,x,y\na,07:00:00,0,0\na,20:00:00,0,0\nb,07:00:10,0,0"
+    assert times_by_host(read(tmp_path, text)) == {"a": [0, 13 * 3600], "b": [10]}
