@@ -23,10 +23,10 @@ def check_tail(movement: Movement, key: str, start: float, end: float) -> Iterat
 
 
 def check_names(names: Sequence[str], key: str) -> Iterator[Diagnostic]:
-    """Warn if the names of two hosts differ only in letter case or in the Unicode form of their accents."""
+    """Warn if the names of two hosts differ only in letter case, Unicode form or a stray punctuation mark."""
     spellings: dict[str, str] = {}
     for name in names:
-        first = spellings.setdefault(unicodedata.normalize("NFKC", name).casefold(), name)
+        first = spellings.setdefault(unicodedata.normalize("NFKC", name).casefold().strip(" .,;"), name)
         if first != name:
             message = f"{ascii(first)} and {ascii(name)} count as two hosts"
             yield Diagnostic("similar-names", key, message, "if they are one, spell its name in one way")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from array import array
 from bisect import bisect_right
+from collections.abc import Sequence
 from pathlib import Path
 
 import numpy as np
@@ -71,6 +72,14 @@ class Samples:
         if len(self._rows) >= 7 * MAX_SAMPLES:
             raise TraceError(self._files[-1], line, f"found more than {MAX_SAMPLES} positions; split the trace")
         self._rows.fromlist([line, index, _2D if z is None else _3D, time, x, y, z or 0.0])
+
+    def extend(self, lines: np.ndarray, hosts: Sequence[str], times: np.ndarray, points: np.ndarray) -> None:
+        """Add positions (k, 3) of declared hosts. A height may be NaN, and an x of NaN marks an absence."""
+        if len(self) + len(lines) > MAX_SAMPLES:
+            raise TraceError(self._files[-1], None, f"found more than {MAX_SAMPLES} positions; split the trace")
+        indexes = np.fromiter(map(self._hosts.__getitem__, hosts), float, len(hosts))
+        kinds = np.select(list(np.isnan(points[:, [0, 2]]).T), (_ABSENT, _2D), _3D)
+        self._rows.frombytes(np.column_stack((lines, indexes, kinds, times, np.nan_to_num(points))).tobytes())
 
     def leave(self, line: int, host: str, time: float) -> None:
         """Mark the host absent from `time` until its next position. Pass `after(t)` if it is still present at t."""

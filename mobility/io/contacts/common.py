@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from array import array
 from collections.abc import Collection, Iterator
+from operator import itemgetter
 
 import numpy as np
 
@@ -74,9 +75,17 @@ class ContactParser:
         for self.line, text in table.comments.items():
             self._read_comment(text)
         self._last = float(downs.max(initial=self._last))
-        hosts = zip(table.columns["a"].cells, table.columns["b"].cells)
-        for self.line, (a, b), up, down in zip(table.lines, hosts, ups.tolist(), downs.tolist()):
-            self.add(self.host(a.replace(" ", "-")), self.host(b.replace(" ", "-")), up, down)
+        names = table.columns["a"].cells + table.columns["b"].cells
+        first_lines = dict(zip(reversed(names), reversed([*table.lines] * 2)))
+        ids = {}
+        for name, self.line in sorted(first_lines.items(), key=itemgetter(1)):
+            ids[name] = self.host(name.replace(" ", "-"))
+        a, b = np.fromiter(map(ids.__getitem__, names), float, len(names)).reshape(2, -1)
+        for row in np.flatnonzero(downs < ups):
+            self.line = table.lines[row]
+            raise self._order_error(ups[row], downs[row])
+        self.source.count("self-contacts skipped", (a == b).sum())
+        self._contacts.frombytes(np.column_stack((a, b, ups, downs))[a != b].tobytes())
 
     def error(self, problem: str) -> TraceError:
         return TraceError(self._path, self.line, problem)
@@ -104,7 +113,7 @@ class ContactParser:
     def add(self, a: int, b: int, up: float, down: float) -> None:
         """Add a contact from `up` to `down` (s)."""
         if down < up:
-            raise self.error(f"found a contact from {up:.15g} s to {down:.15g} s; expected its start, then its end")
+            raise self._order_error(up, down)
         if a == b:
             self.source.count("self-contacts skipped")
         else:
@@ -131,6 +140,9 @@ class ContactParser:
         self.source.count("contacts of zero length", (movement.links.up == movement.links.down).sum())
         trajectories = [self._declared.get(name, default) for name, default in zip(names, movement.trajectories)]
         return movement.replace(trajectories=trajectories)
+
+    def _order_error(self, up: float, down: float) -> TraceError:
+        return self.error(f"found a contact from {up:.15g} s to {down:.15g} s; expected its start, then its end")
 
     def _check_size(self, records: int) -> None:
         if records > MAX_RECORDS:

@@ -77,8 +77,8 @@ def _read(source: Source, haggle: bool) -> Movement:
     parser = ContactParser(source, "HOST HOST START END" + " COUNT GAP" * haggle)
     table = read_table(source.path, source, replace(_KIND, has_unused_columns=haggle))
     columns = table.columns
-    pairs = list(zip(columns["a"].cells, columns["b"].cells))
-    if pairs[:1] in ([("a", "contact")], [("a", "range")]):
+    pairs = list(map(" ".join, zip(columns["a"].cells, columns["b"].cells)))
+    if pairs[:1] in (["a contact"], ["a range"]):
         raise table.error("looks like ION's contact plan; convert it to lines of `HOST HOST START END`")
     times = TimeReader(lambda: [table])
     starts = times.moments(table, "start", pairs)
@@ -88,7 +88,7 @@ def _read(source: Source, haggle: bool) -> Movement:
     if step := source.options.step:  # rounded, so that sightings 0.1 s apart touch
         ups, downs = to_microseconds(ups), to_microseconds(np.where(ups == downs, downs + step, downs))
     parser.add_table(table, ups, downs)
-    external = _external_devices(set(pairs)) if haggle else set()
+    external = _external_devices(set(zip(columns["a"].cells, columns["b"].cells))) if haggle else set()
     source.count("external devices dropped", len(external))
     return parser.movement(exclude=external)
 

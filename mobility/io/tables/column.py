@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
@@ -23,6 +23,12 @@ def _number(mark: str, thousands: str) -> re.Pattern[str]:
 
 _NUMBERS = {".": _number(".", ","), ",": _number(",", ".")}  # by decimal mark
 _TO_PLAIN = {".": str.maketrans("−", "-", f",{_BLANKS}"), ",": str.maketrans("−,", "-.", f".{_BLANKS}")}
+_SHAPE = str.maketrans("23456789", "11111111")
+
+
+def _translate(cells: list[str], table: Mapping[int, int | None]) -> list[str]:
+    """Translate all cells at once, which is several times faster than one by one."""
+    return "\0".join(cells).translate(table).split("\0") if cells else []
 
 
 def is_numeric(cell: str) -> bool:
@@ -56,12 +62,15 @@ class Column:
     @cached_property
     def given(self) -> list[str]:
         """The cells that are not missing."""
+        if MISSING.isdisjoint(self.cells):
+            return self.cells
         return [cell for cell in self.cells if cell not in MISSING]
 
     @cached_property
     def marks(self) -> list[str]:
         """The decimal marks with which all given cells are numbers."""
-        return [mark for mark, number in _NUMBERS.items() if all(map(number.fullmatch, self.given))]
+        shapes = set(_translate(self.given, _SHAPE))  # few, and therefore quick to match
+        return [mark for mark, number in _NUMBERS.items() if all(map(number.fullmatch, shapes))]
 
     def plain(self, mark: str) -> list[str]:
         """Return the numbers as Python writes them, and "nan" for missing ones. Raises TraceError."""
@@ -69,8 +78,10 @@ class Column:
             cell = next(cell for cell in self.given if not _NUMBERS[mark].fullmatch(cell))
             notation = f" with the decimal mark {quote(mark)}, as in the other cells" if is_numeric(cell) else ""
             raise self.error(cell, f"expected a number{notation}")
-        cells = ["nan" if cell in MISSING else cell for cell in self.cells]
-        return "\n".join(cells).translate(_TO_PLAIN[mark]).splitlines()
+        cells = self.cells
+        if len(self.given) < len(cells):
+            cells = ["nan" if cell in MISSING else cell for cell in cells]
+        return _translate(cells, _TO_PLAIN[mark])
 
     def decimal_mark(self, others: Sequence[Column], separator: str) -> str:
         """Return the decimal mark that the cells show, or else the table's `others`. Raises TraceError.
@@ -81,15 +92,16 @@ class Column:
             return max(_NUMBERS, key=lambda mark: sum(map(bool, map(_NUMBERS[mark].fullmatch, self.given))))
         if len(self.marks) == 1:
             return self.marks[0]
-        marked = [cell for cell in self.given if "." in cell or "," in cell]
-        if not marked:
+        text = "".join(self.given)
+        if "." not in text and "," not in text:
             return "."
         shown = {other.marks[0] for other in others if len(other.marks) == 1}
         if len(shown) == 1:
             return shown.pop()
         # Programs write the same number of decimals in all cells, or else no zeros at the end.
-        is_uniform = len(marked) == len(self.given)
-        if not any("," in cell for cell in marked):
+        is_uniform = text.count(".") + text.count(",") == len(self.given)
+        marked = [cell for cell in self.given if "." in cell or "," in cell]
+        if "," not in text:
             if is_uniform or separator != ";":
                 return "."
         elif separator == ";" and is_uniform:

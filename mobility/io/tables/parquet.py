@@ -45,6 +45,6 @@ def _to_text(column: Any) -> list[str]:
     if pa.types.is_duration(column.type):
         return ["" if cell is None else str(cell.total_seconds()) for cell in column.to_pylist()]
     try:
-        return [cell or "" for cell in column.cast("string").to_pylist()]
+        return [(cell or "").replace("\0", "") for cell in column.cast("string").to_pylist()]
     except (pa.ArrowInvalid, pa.ArrowNotImplementedError):  # a list or a geometry, in a column that is seldom needed
         return list(map(str, column.to_pylist()))

@@ -7,6 +7,7 @@ import re
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
+from itertools import compress
 from pathlib import Path
 
 import numpy as np
@@ -43,7 +44,6 @@ _COLUMNS_HINT = 'name them in order, such as columns = "node,time,x,y" or "time,
 _UNTIMED = "untimed points skipped"
 _HEMISPHERES = {"lon": "EW", "lat": "NS"}  # positive, negative
 _ROME_TAXIS = re.compile(r"\d+;\d{4}-\d\d-\d\d [\d:.]+[-+]\d\d;POINT\(")  # CRAWDAD roma/taxi
-_Position = tuple[float, float, float | None]
 
 
 def _select(index: dict[str, int], cells: Sequence[str], in_meters: bool = False) -> dict[str, int]:
@@ -114,7 +114,7 @@ class _Reader:
         self._times = TimeReader(lambda: (read_table(path, silent, self._kind) for path in source.files))
         self.samples = Samples(source)
         self._timed_hosts = set[str]()
-        self._untimed: dict[str, tuple[Path, int, _Position]] = {}  # the first position of each host that has no time
+        self._untimed: dict[str, tuple[Path, int, np.ndarray]] = {}  # the first position of each host that has no time
 
     def read_file(self, path: Path) -> bool:
         """Add a file's positions, and return whether they are in degrees."""
@@ -125,40 +125,35 @@ class _Reader:
         if "time" in table.columns:
             times = self._times.moments(table, "time", hosts).seconds
         points, degrees = _points(table)
-        is_unplaced = np.isnan(points[:, :2]).all(axis=1)
-        is_absent = np.zeros(len(hosts), dtype=bool)
-        if not degrees or tuple(table.header[:2]) == WRITTEN_HEADINGS:
-            first_axis = next(column for role, column in table.columns.items() if role in ("x", "lon", "point"))
-            is_absent = is_unplaced & np.array([not cell for cell in first_axis.cells], dtype=bool)
-        if "fix" in table.columns and not source.options.no_fix:
-            is_unplaced |= np.array([cell.lower() in ("none", "no fix") for cell in table.columns["fix"].cells], bool)
-        rows = zip(table.lines, hosts, times.tolist(), *points.T.tolist(), is_absent.tolist(), is_unplaced.tolist())
-        for line, host, time, x, y, z, absent, unplaced in rows:
-            height = None if math.isnan(z) else z
-            if math.isnan(time):
-                self._add_untimed(table, line, host, None if unplaced else (x, y, height))
-                continue
-            self._timed_hosts.add(host)
-            if absent:
-                source.count("empty positions read as absences")
-                self.samples.leave(line, host, time)
-            elif unplaced:
-                source.count(NO_FIX)
-            else:
-                self.samples.add(line, host, time, x, y, height)
+        is_timed = ~np.isnan(times)
+        is_placed = ~np.isnan(points[:, 0]) & ~_lacks_fix(table)
+        is_absent = is_timed & _marks_absence(table, degrees)
+        is_used = (is_timed & is_placed) | is_absent
+        source.count("empty positions read as absences", is_absent.sum())
+        source.count(NO_FIX, (is_timed & ~is_used).sum())
+        lines = np.asarray(table.lines)
+        is_named = np.fromiter(map(bool, hosts), bool, len(hosts))
+        # Hosts are numbered in the order of their first rows.
+        first_lines = dict(zip(reversed(hosts), reversed(table.lines)))
+        for host in dict.fromkeys(compress(hosts, (is_used | (is_placed & is_named)).tolist())):
+            self.samples.declare(first_lines[host], host)
+        self._timed_hosts.update(compress(hosts, is_timed.tolist()))
+        self.samples.extend(lines[is_used], list(compress(hosts, is_used.tolist())), times[is_used], points[is_used])
+        for row in np.flatnonzero(~is_timed):
+            self._add_untimed(table, table.lines[row], hosts[row], points[row] if is_placed[row] else None)
         return degrees
 
     def place_untimed_hosts(self) -> None:
         """Let each host whose only position has no time stand there throughout the trace."""
-        times = sorted(set(self.samples.time_span()))
+        times = np.unique(self.samples.time_span())
         for host, (path, line, position) in self._untimed.items():
             if host in self._timed_hosts:
                 self._source.count(_UNTIMED)
                 continue
             self._source.count("hosts without times stand still")
             self.samples.begin(path)
-            for time in times:
-                self.samples.add(line, host, time, *position)
+            count = len(times)
+            self.samples.extend(np.full(count, line), [host] * count, times, np.tile(position, (count, 1)))
 
     def _hosts(self, table: Table) -> list[str]:
         """Return the host of each row."""
@@ -170,14 +165,13 @@ class _Reader:
         self.samples.declare(1, file_name, once=True)
         return [file_name] * len(table.lines)
 
-    def _add_untimed(self, table: Table, line: int, host: str, position: _Position | None) -> None:
+    def _add_untimed(self, table: Table, line: int, host: str, position: np.ndarray | None) -> None:
         if "time" not in table.columns and host in self._untimed:
             found = f"found a second position of host {quote(host)}, but no column of times"
             raise TraceError(table.path, line, f"{found}; give each host one row, or add times, or {_COLUMNS_HINT}")
         if "node" not in table.columns or not host or host in self._untimed or position is None:
             self._source.count(_UNTIMED)
             return
-        self.samples.declare(line, host)
         self._untimed[host] = table.path, line, position
 
 
@@ -189,6 +183,22 @@ def _labels_points(table: Table) -> bool:
     labels = list(filter(None, columns["node"].cells))
     times = set(columns["time"].cells)
     return len(set(labels)) == len(labels) and len(times) > max(2, len(table.lines) / 2)
+
+
+def _lacks_fix(table: Table) -> np.ndarray:
+    """Return whether the receiver has marked each row as having no fix."""
+    if "fix" not in table.columns or table.source.options.no_fix:
+        return np.zeros(len(table.lines), dtype=bool)
+    return np.array([cell.lower() in ("none", "no fix") for cell in table.columns["fix"].cells], dtype=bool)
+
+
+def _marks_absence(table: Table, degrees: bool) -> np.ndarray:
+    """Return whether each row has an empty position that means an absence. In a GPS log, it means no fix."""
+    column = next(column for role, column in table.columns.items() if role in ("x", "lon", "point", "latlon"))
+    is_gps_log = degrees and tuple(table.header[:2]) != WRITTEN_HEADINGS
+    if is_gps_log or len(column.given) == len(column.cells):
+        return np.zeros(len(table.lines), dtype=bool)
+    return np.array([not cell for cell in column.cells], dtype=bool)
 
 
 def _points(table: Table) -> tuple[np.ndarray, bool]:

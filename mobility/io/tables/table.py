@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 from array import array
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import chain, islice
 from operator import itemgetter
@@ -29,6 +29,7 @@ SKIPPED = "-"  # as a heading
 FREE_TEXT = "*"  # as the last heading, it takes any number of cells
 _MAX_LISTED = 4  # unused columns in the summary
 _VALUE = re.compile(r"^[-+.]?\d|\d:\d\d|^POINT\b")
+_TOTALS = re.compile(r'(?i)\W*(grand total|totals?|sum|summe|gesamt|average)\b:?"?[,;\t|]')
 _DAY = re.compile(r"\d{1,4}([-/.])\d\d?\1\d{1,4}")
 _CLOCK = re.compile(r"\d\d?:\d\d")
 
@@ -135,13 +136,12 @@ def read_table(path: Path, source: Source, kind: Kind) -> Table:
     with open_bytes(path) as stream:
         data = stream.read()
     if data.startswith(b"PAR1"):
-        rows = parquet.read_rows(path, data)
+        rows: Rows = (row for row in parquet.read_rows(path, data) if any(row[1]))
     elif re.match(rb"(\xef\xbb\xbf)?\s*\[\s*\{", data):
         rows = _json_rows(path)
     else:
         rows = _text_rows(table, delimited.lines_of(path, data), kind)
     del data
-    rows = ((line, cells) for line, cells in rows if any(cells))
     head = list(islice(rows, HEAD_LINES))
     headings = _find_headings(table, head, kind)
     index = _assign_roles(table, headings, kind)
@@ -159,7 +159,7 @@ def _json_rows(path: Path) -> Rows:
         raise TraceError(path, None, "found a list with other values than objects; give one object per row")
     keys = list(dict.fromkeys(key for item in objects for key in item))
     yield 0, keys
-    yield from enumerate(([str(item.get(key, "")) for key in keys] for item in objects), 1)
+    yield from enumerate(([str(item.get(key, "")).replace("\0", "") for key in keys] for item in objects), 1)
 
 
 def _text_rows(table: Table, lines: list[str], kind: Kind) -> Rows:
@@ -180,6 +180,7 @@ def _text_rows(table: Table, lines: list[str], kind: Kind) -> Rows:
         table.separator = delimited.choose_separator(list(head.values()))
         _uncomment_header(lines, min(head, default=0), table.separator, kind)
     _take_comments(table, lines)
+    _drop_totals(table, lines)
     lines[:start] = [""] * start
     rows = delimited.split(table.path, lines, table.separator)
     if table.separator == " " and any(_DAY.search(line) for line in head.values()):
@@ -209,6 +210,14 @@ def _take_comments(table: Table, lines: list[str]) -> None:
         lines[index] = ""
 
 
+def _drop_totals(table: Table, lines: list[str]) -> None:
+    """Skip a spreadsheet's last row if it has the totals."""
+    last = next((index for index in reversed(range(len(lines))) if lines[index].strip(table.separator)), 0)
+    if _TOTALS.match(lines[last]) and not any(map(_TOTALS.match, lines[:last])):
+        table.source.assume("row of totals skipped")
+        lines[last] = ""
+
+
 def _join_dates(rows: Rows) -> Rows:
     """Join each date with the time of day after it, unless the header has a heading for each."""
     width = None
@@ -219,7 +228,7 @@ def _join_dates(rows: Rows) -> Rows:
                 joined[-1] += f" {cell}"
             else:
                 joined.append(cell)
-        if width is None and cells:
+        if width is None:
             width = len(joined)
         yield line, joined
 
@@ -297,38 +306,42 @@ def _report_unused(
 
 
 def _fill(table: Table, rows: Rows, headings: Sequence[str], index: Mapping[str, int], kind: Kind) -> None:
-    """Set the table's columns."""
+    """Set the table's columns from the rows below the header."""
     roles = {column: role for role, column in index.items()}
     table.roles = [roles.get(column, "") for column in range(len(headings))]
-    pick = itemgetter(*index.values())
     table.lines = lines = array("q")
+    pick = itemgetter(*index.values())
     picked: list[str] = []  # row after row
-    for line, cells in _checked(table, rows, headings, max(index.values()) + 1, kind):
+    width = len(headings)
+    first_heading = table.header[0] if table.header else None
+    for line, cells in rows:
+        is_unusual = len(cells) != width or cells[0] == first_heading
+        if is_unusual and not _accept(table, line, cells, rows, headings, kind):
+            continue
         lines.append(line)
         picked.extend(pick(cells))
     for position, (role, column) in enumerate(index.items()):
         heading = table.header[column] if table.header else headings[column]
         unit = unit_in(headings[column]) or unit_in(heading)
-        cells = list(map(str.strip, picked[position :: len(index)]))
-        table.columns[role] = Column(table.path, heading, unit, cells, lines)
+        stripped = list(map(str.strip, picked[position :: len(index)]))
+        table.columns[role] = Column(table.path, heading, unit, stripped, lines)
 
 
-def _checked(
-    table: Table, rows: Rows, headings: Sequence[str], needed: int, kind: Kind
-) -> Iterable[tuple[int, Sequence[str]]]:
-    """Yield the rows that fit the headings. Typed rows may lack unused cells at their end."""
-    width = len(headings)
-    shortest = width if kind.may_break_off else needed
-    first_heading = table.header[0] if table.header else None
-    for line, cells in rows:
-        if cells[0] == first_heading and delimited.trimmed(cells) == table.header:  # as after a logger's restart
-            table.source.count("repeated headers skipped")
-        elif len(cells) == width or (len(cells) >= shortest and (headings[-1] == FREE_TEXT or not any(cells[width:]))):
-            yield line, cells
-        else:
-            problem = f"found {len(cells)} columns; expected {width - (headings[-1] == FREE_TEXT)}"
-            if len(cells) > width:
-                raise kind.mismatch(table.path, line, f"{problem}, so put quotes around a cell with the separator")
-            if not kind.may_break_off or not table.lines or next(rows, None):
-                raise kind.mismatch(table.path, line, problem)
-            table.source.accept_truncation(Truncated(table.path, line, problem))
+def _accept(table: Table, line: int, cells: Sequence[str], rest: Rows, headings: Sequence[str], kind: Kind) -> bool:
+    """Return whether to use a row that resembles the header, or has another number of cells."""
+    if delimited.trimmed(cells) == table.header:  # as after a logger's restart
+        table.source.count("repeated headers skipped")
+        return False
+    has_free_text = headings[-1] == FREE_TEXT
+    width = len(headings) - has_free_text
+    problem = f"found {len(cells)} column{'s' * (len(cells) > 1)}; expected {width}"
+    if len(cells) >= width:
+        if any(cells[width:]) and not has_free_text:
+            raise kind.mismatch(table.path, line, f"{problem}, so put quotes around a cell with the separator")
+        return True
+    if not kind.may_break_off and not any(table.roles[len(cells) :]):  # typed rows may lack unused cells
+        return True
+    if not kind.may_break_off or not table.lines or next(rest, None):
+        raise kind.mismatch(table.path, line, problem)
+    table.source.accept_truncation(Truncated(table.path, line, problem))
+    return False

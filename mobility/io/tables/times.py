@@ -65,7 +65,8 @@ class TimeReader:
     def ends(self, table: Table, role: str, starts: Times) -> np.ndarray:
         """Return the ends (s) of periods, from a column of times or, for the role "duration", of their lengths."""
         column = table.columns[role]
-        is_time_of_day = role != "duration" and starts.is_dated and any(map(CLOCK.match, column.given[:1]))
+        has_dates = starts.is_dated or "date" in table.columns
+        is_time_of_day = role != "duration" and has_dates and any(map(CLOCK.match, column.given[:1]))
         times = self._read(table, column, "h" if is_time_of_day else table.source.options.time_unit or starts.unit)
         if role == "duration":
             return np.asarray(starts.seconds + times.seconds)

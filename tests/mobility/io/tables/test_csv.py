@@ -167,10 +167,20 @@ def test_frame_numbers_need_their_rate(tmp_path):
     assert read(tmp_path, text, frame_rate=25).duration == 10
 
 
-@pytest.mark.parametrize("names", [("Ann", "ann"), ("Zo\u00eb", "Zoe\u0308")])
+@pytest.mark.parametrize("names", [("Ann", "ann"), ("ann", "\uff41nn"), ("ann", "ann.")])
 def test_two_spellings_of_a_name_get_a_warning(tmp_path, names):
     text = "node,time,x,y\n" + "".join(f"{name},{time},1,2\n" for name in names for time in (0, 9))
     assert codes(read(tmp_path, text)) == ["similar-names"]
+
+
+def test_an_accent_that_is_stored_apart_makes_no_other_host(tmp_path):
+    assert read(tmp_path, "node,time,x,y\nZo\u00eb,0,1,2\nZoe\u0308,9,1,2").names == ["Zo\u00eb"]
+
+
+def test_a_row_of_totals_is_no_host(tmp_path):
+    movement = read(tmp_path, "node,time,x,y\na,0,1,2\na,9,1,2\nTotal,9,2,4\n")
+    assert (movement.names, movement.assumptions) == (["a"], ("row of totals skipped",))
+    assert read(tmp_path, "node,time,x,y\nsum,0,1,2\nsum,9,1,2\n").duration == 9
 
 
 def test_the_summary_is_short_and_printable(tmp_path):
