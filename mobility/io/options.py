@@ -29,9 +29,7 @@ class TableOptions(BaseModel):
     time_unit: Literal["s", "ms", "us", "ns", "min", "h", "d"] | None = Field(
         None, description="unit of times, if the file does not state it"
     )
-    frame_rate: float | None = Field(
-        None, ge=1e-6, description="1/s: the rate of a table's times, if they count frames"
-    )
+    frame_rate: float | None = Field(None, ge=1e-6, description="Hz: the rate of a table's times, if they count frames")
     decimal: Literal[".", ","] | None = Field(
         None, description="the decimal mark of a table, for numbers such as 1,050"
     )

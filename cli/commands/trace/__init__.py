@@ -125,7 +125,7 @@ def _inspect(args: Arguments) -> None:
     from roamcast.mobility import format_of
 
     movement = _read(args)
-    format = args.format or format_of(args.source, args.columns)
+    format = args.format or format_of(args.source, vars(args).get("columns"))
     legs, network = _statistics(args, movement)
     paragraphs = (
         text.facts(movement, format, legs, network, args.range),

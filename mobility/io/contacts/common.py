@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from array import array
 from collections.abc import Collection, Iterator
-from operator import itemgetter
 
 import numpy as np
 
@@ -78,7 +77,8 @@ class ContactParser:
         names = table.columns["a"].cells + table.columns["b"].cells
         first_lines = dict(zip(reversed(names), reversed([*table.lines] * 2)))
         ids = {}
-        for name, self.line in sorted(first_lines.items(), key=itemgetter(1)):
+        for name in dict.fromkeys(names):
+            self.line = first_lines[name]
             ids[name] = self.host(name.replace(" ", "-"))
         a, b = np.fromiter(map(ids.__getitem__, names), float, len(names)).reshape(2, -1)
         for row in np.flatnonzero(downs < ups):

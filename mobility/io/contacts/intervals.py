@@ -77,18 +77,18 @@ def _read(source: Source, haggle: bool) -> Movement:
     parser = ContactParser(source, "HOST HOST START END" + " COUNT GAP" * haggle)
     table = read_table(source.path, source, replace(_KIND, has_unused_columns=haggle))
     columns = table.columns
-    pairs = list(map(" ".join, zip(columns["a"].cells, columns["b"].cells)))
-    if pairs[:1] in (["a contact"], ["a range"]):
+    a, b = columns["a"].cells, columns["b"].cells
+    if a[:1] + b[:1] in (["a", "contact"], ["a", "range"]):
         raise table.error("looks like ION's contact plan; convert it to lines of `HOST HOST START END`")
     times = TimeReader(lambda: [table])
-    starts = times.moments(table, "start", pairs)
+    starts = times.moments(table, "start", zip(a, b))
     end = "end" if "end" in columns else "duration"
     ups = require(columns["start"], starts.seconds)
     downs = require(columns[end], times.ends(table, end, starts))
     if step := source.options.step:  # rounded, so that sightings 0.1 s apart touch
         ups, downs = to_microseconds(ups), to_microseconds(np.where(ups == downs, downs + step, downs))
     parser.add_table(table, ups, downs)
-    external = _external_devices(set(zip(columns["a"].cells, columns["b"].cells))) if haggle else set()
+    external = _external_devices(set(zip(a, b))) if haggle else set()
     source.count("external devices dropped", len(external))
     return parser.movement(exclude=external)
 

@@ -52,12 +52,12 @@ class TimeReader:
         self._tables = tables
         self._day_first: bool | None = None
 
-    def moments(self, table: Table, role: str, series: Sequence[Hashable]) -> Times:
+    def moments(self, table: Table, role: str, series: Iterable[Hashable]) -> Times:
         """Return a column's times. Times of day pass midnight within each of the rows' `series`, such as a host."""
         column = _with_dates(table, role)
         times = self._read(table, column, table.source.options.time_unit, is_first=True)
         if times.is_clock:
-            unwrapped = _pass_midnight(times.seconds, series)
+            unwrapped = _pass_midnight(times.seconds, list(series))
             table.source.count("times of day taken to be after midnight", np.sum(unwrapped > times.seconds))
             return times._replace(seconds=unwrapped)
         return times

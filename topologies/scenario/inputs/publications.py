@@ -193,7 +193,7 @@ _KIND = Kind(
         {
             "time": f"time timenumber {headings.TIME_HEADINGS}",
             "date": headings.DATE_HEADINGS,
-            "host": f"host hosttext publisher {headings.HOST_HEADINGS}",
+            "host": f"host hosttext hostnumber publisher {headings.HOST_HEADINGS}",
         }
     ),
     select=_select,

@@ -27,13 +27,9 @@ def load(text):
     return topologies.load(write("x.toml", text))
 
 
-@pytest.mark.parametrize(
-    "text, said", [('log = "x.csv"', "host:number"), ("publish = [{burst = 0.5, event = {a = 1}}]", "burst")]
-)
-def test_a_typed_host_column_and_an_empty_burst_are_refused(text, said):
-    write("x.csv", "time,host:number,a\n20,1,5\n")
-    with pytest.raises(ScenarioError, match=said):
-        load(f"{STILL}workload.{text}")
+def test_an_empty_burst_is_refused():
+    with pytest.raises(ScenarioError, match="burst"):
+        load(STILL + "workload.publish = [{burst = 0.5, event = {a = 1}}]")
 
 
 @pytest.mark.parametrize("draw", ["uniform = [-1e308, 1e308]", "choice = [1, 2], weights = [1e308, 1e308]"])
@@ -42,10 +38,11 @@ def test_a_distribution_that_overflows_is_refused(draw):
         load(f"{STILL}workload.event.a = {{{draw}}}")
 
 
-def test_quotes_do_not_become_part_of_a_column_name():
-    write("x.csv", 'time, host, "a"\n20,1,5\n')
-    with pytest.raises(ScenarioError, match="quotes"):
-        load(STILL + 'workload.log = "x.csv"')
+@pytest.mark.parametrize("header", ['time, host, "a"', "time,host:number,a"])
+def test_quotes_and_types_do_not_become_part_of_a_column_name(header):
+    write("x.csv", f"{header}\n20,1,5\n")
+    [row] = load(STILL + 'workload.log = "x.csv"').logged_publications()
+    assert (row.time, row.host, row.event) == (20, 1, {"a": 5})
 
 
 def test_a_stray_key_next_to_the_table_of_a_host_is_refused():
