@@ -100,7 +100,7 @@ def write_tutorial(name: str, folder: Path) -> None:
         text += measured.block(command, measured.with_provenance(f"```text\n{shown}\n```", stamp))
         text += part.partition(measured.END)[2]
     page.write_text(text, encoding="utf-8")
-    for figure in re.findall(r"\]\((figure-\w+\.svg)\)", text):
+    for figure in re.findall(r"\]\((figure-[\w-]+\.svg)\)", text):
         shutil.copyfile(next(folder.glob(f"studies/*/{figure}")), page.with_name(figure))
 
 

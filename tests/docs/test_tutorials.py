@@ -27,8 +27,12 @@ def test_the_quick_start_shows_a_significant_gain(tmp_path):
     assert re.search(r"(?m)^difference +\+\d", comparison)
 
 
-def test_informed_leaves_out_the_hosts_that_strawman_involves(tmp_path):
-    strawman, informed, handoff = pages.follow(pages.read(pages.TUTORIALS["repair-and-handoff"]), tmp_path)
+def test_a_study_of_repairs_gives_figures_a_table_and_diagrams(tmp_path):
+    table, handoff, strawman, informed = pages.follow(with_two_seeds("repair-and-handoff"), tmp_path)
+    assert "paired t-test" in table
+    assert "paired t-test" in (tmp_path / "table.tex").read_text()
+    assert (tmp_path / "studies/repair/figure-phases.pdf").is_file()
+    assert (tmp_path / "studies/repair/figure-repairs-reconciliation_bytes-cdf.pdf").is_file()
     hosts = [set(diagram.splitlines()[2].split()[1:]) for diagram in (strawman, informed)]
     assert hosts == [set("abcdef"), set("cdef")]
     assert re.search(r"(?s)ALIVE.*WANT.* SUB.*STOP.*UNSUB.*HANDED.*HAND_OUT", handoff)
