@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from typing import Any
 
 import numpy as np
 import pandas as pd
@@ -43,7 +44,7 @@ def draw_phases(axes: Axes, points: pd.DataFrame, row_labels: Sequence[str]) -> 
     for index, (phase, bars) in enumerate(phases):
         color, hatch = PHASE_STYLES[phase]
         starts = bars["end"] - bars["mean"]
-        style = {"color": color, "hatch": hatch, "edgecolor": "#555555", "linewidth": 0.4}
+        style: dict[str, Any] = {"color": color, "hatch": hatch, "edgecolor": "#555555", "linewidth": 0.4}
         axes.barh(bars["row"], bars["mean"], BAR_HEIGHT, starts, label=phase, **style)
         # Short phases end close together, so each has its whisker at another height.
         heights = bars["row"] + BAR_HEIGHT * ((index + 0.5) / len(phases) - 0.5)

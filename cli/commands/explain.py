@@ -99,6 +99,7 @@ def _with_records(run: RunSummary) -> RunSummary:
 def _print_worst(runs: Sequence[RunSummary], args: Arguments) -> None:
     """List the costliest disruptions of several runs. Raises UserError for a subject that belongs to one run."""
     from roamcast.analysis.comparison.groups import factors, spellings
+    from roamcast.analysis.io.earlier_runs import lacking_tables
     from roamcast.analysis.report import sequence_text
     from roamcast.analysis.report.studies import key_labels, worst_disruptions
 
@@ -109,7 +110,9 @@ def _print_worst(runs: Sequence[RunSummary], args: Arguments) -> None:
     if args.subject not in (None, "disruption", "disruptions"):
         raise UserError(f"found {len(runs)} runs, and {args.subject} belongs to one; {advice}")
     if not (worst := worst_disruptions.find(runs, MAX_STUDY_DISRUPTIONS)):
-        print(f"The tables of the {len(runs)} runs have no disruption; {advice}")
+        is_unknown = any("disruptions" in lacking_tables(run.marker) for run in runs)
+        finding = "were stored without the table disruptions" if is_unknown else "had no disruption in their windows"
+        print(f"The {len(runs)} runs {finding}; {advice}")
         return
     print(f"The costliest disruptions of {len(runs)} runs:")
     for one in worst:

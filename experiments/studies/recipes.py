@@ -61,7 +61,7 @@ def _find_input(run: RunSummary, places: list[str], digest: str) -> str:
 
 def _earlier_tables(run: RunSummary) -> Tables:
     """Return the scenario of a run whose sweep noted no recipe, and so not where its input files are."""
-    tables = copy.deepcopy(run.marker["scenario"])
+    tables: Tables = copy.deepcopy(run.marker["scenario"])
     if "mobility" not in tables or any(path_values(tables)):
         raise AnalysisError(
             f"{run.study or run.name}: an earlier release made it, and did not note where the input files of "

@@ -29,9 +29,10 @@ def with_records(run: RunSummary, notify: Notify) -> tuple[RunSummary, list[Diag
 
     A repeated run is a run directory in `runs/`, which later calls reuse. Raises RoamcastError.
     """
+    stem = f"{rundir.slug(run.name)}-{rundir.slug(run.run_id)}"
     if run.path is not None and run.path.is_dir():
-        if is_earlier(run.marker):  # the study's tables lack what today's analysis finds in the records
-            [run] = analysis.analyse(run.path, reports=False, notify=notify).runs
+        if is_earlier(run.marker):  # its tables lack what today's analysis finds, and its study must stay as it is
+            [run] = analysis.analyse(run.path, Path("runs", f".{stem}-tables"), reports=False, notify=notify).runs
         return run, []
     if not run.study:
         raise AnalysisError(f"{run}: the run directory is gone; give its present place")
@@ -43,7 +44,7 @@ def with_records(run: RunSummary, notify: Notify) -> tuple[RunSummary, list[Diag
     scenario = recipes.scenario_of(run)
     tables = tomllib.loads(scenario.to_toml())
     code = {"code": backends.analysing_backend(tables).code, "plugins": plugin_digest(tables)}
-    path = Path("runs", f"{rundir.slug(run.name)}-{rundir.slug(run.run_id)}-{store.key(code)[:DIGEST_LENGTH]}")
+    path = Path("runs", f"{stem}-{store.key(code)[:DIGEST_LENGTH]}")
     with file_errors(path):
         if not path.is_dir():
             notify(f"Simulating {run} again, into {path} ...")

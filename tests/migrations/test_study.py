@@ -102,6 +102,22 @@ def test_a_study_without_records_says_so(archive, stored):
 
 @pytest.mark.parametrize("archive", EARLIER, ids=name_of)
 @pytest.mark.extended_after(1)
+def test_explain_repeats_a_run_and_warns_of_the_new_code(archive, stored, tmp_path):
+    done = here("explain", stored / "study", "disruptions", "--where", "range=100", "--seed", "1", cwd=tmp_path)
+    assert "disruption-1" in done.stdout
+    assert "the code has changed since the sweep, so this run differs" in done.stderr
+
+
+@pytest.mark.parametrize("archive", WITH_TABLES, ids=name_of)
+@pytest.mark.extended
+def test_explain_finds_the_disruptions_in_kept_records(archive, stored, tmp_path, spark):
+    done = here("explain", stored / "kept", "disruptions", cwd=tmp_path)
+    assert "disruption-1" in done.stdout
+    assert "Simulating" not in done.stderr
+
+
+@pytest.mark.parametrize("archive", EARLIER, ids=name_of)
+@pytest.mark.extended_after(1)
 def test_the_commands_compare_plot_and_serve_it(archive, stored, tmp_path):
     compared = here("compare", stored / "study", "--metric", "all", "--out", "all.html", cwd=tmp_path)
     assert compared.returncode == 0, compared.stderr

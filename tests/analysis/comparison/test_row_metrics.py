@@ -117,10 +117,10 @@ def test_delivery_over_meters(results, spark):
 @pytest.mark.extended
 def test_the_commands_write_figures_and_a_table(study, tmp_path):
     for options in (["--phases"], ["--cdf", "--metric", "repairs.seconds:cause=radio"]):
-        here("plot", study, *options, "--out", tmp_path).check_returncode()
+        here("plot", study, *options, "--out", ".", cwd=tmp_path).check_returncode()
     assert set(pd.read_csv(tmp_path / "figure-phases-disruptions.csv")["line"]) >= {"detection", "cleanup"}
     assert (tmp_path / "figure-repairs-seconds-cause-radio-cdf.pdf").is_file()
-    here("compare", study, "--metric", "repairs.control_bytes", "--out", tmp_path / "table.tex").check_returncode()
+    here("compare", study, "--metric", "repairs.control_bytes", "--out", "table.tex", cwd=tmp_path).check_returncode()
     assert "paired t-test" in (tmp_path / "table.tex").read_text()
 
 

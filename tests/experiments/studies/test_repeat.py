@@ -87,6 +87,7 @@ def test_an_emulated_run_is_not_simulated_in_its_place(folder):
     assert "--keep captures" in here("explain", STUDY, *KEYS, cwd=folder).stderr
 
 
+@pytest.mark.extended
 def test_the_advice_for_an_ambiguous_id_selects_one_run(folder):
     refused = here("explain", STUDY, "handoff-1", cwd=folder)
     assert refused.returncode == 2
@@ -94,6 +95,7 @@ def test_the_advice_for_an_ambiguous_id_selects_one_run(folder):
     assert here("explain", STUDY, "handoff-1", *options, cwd=folder).stdout.startswith("Handoff 1: ")
 
 
+@pytest.mark.extended
 def test_the_report_and_the_command_lead_to_the_worst_disruption(folder):
     rows = roamcast.load(folder / STUDY).to_pandas("disruptions").set_index(["run_id", "id"])
     commands = re.findall(r">roamcast (explain studies/small .*?)</code>", (folder / STUDY / "report.html").read_text())
