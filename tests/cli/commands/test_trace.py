@@ -73,7 +73,7 @@ def test_the_suggested_scenario_is_valid(trace, tmp_path):
 def test_every_command_shows_the_summary(trace, tmp_path):
     (tmp_path / "x.contacts").write_text("0 1 0 1\n")
     (tmp_path / "x.toml").write_text('[run]\nduration = 12\n[mobility]\ntrace = "x.contacts"\ntime_unit = "min"\n')
-    summary = "2 hosts, 60 s, 1 contact"
+    summary = "2 hosts, 60 s, 1 contact; times in min"
     for done in (
         trace("inspect", "x.contacts", "--time-unit", "min"),
         trace("convert", "x.contacts", "x.conn", "--time-unit", "min"),
