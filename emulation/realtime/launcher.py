@@ -312,7 +312,8 @@ def _supervise(plan: Plan, channel: Channel) -> None:
         for descriptor, target in ((null, 0), (log, 1), (log, 2)):
             os.dup2(descriptor, target)
         sys.stdout = sys.stderr = _Log(open(2, "wb", buffering=0, closefd=False), line_buffering=True, errors="replace")
-        release_all_but({kept.fileno() for kept in (channel, plan.poll, *plan.device_channels.values())})
+        channels = [channel, *plan.device_channels.values()]
+        release_all_but({plan.poll.fileno(), *(kept.fileno() for kept in channels)})
         Supervisor(plan, channel).run()
     except Failed as error:
         channel.send({"failed": str(error), "refused": isinstance(error, Refused)})

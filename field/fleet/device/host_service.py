@@ -209,7 +209,7 @@ def main() -> None:
     settings = startup.load_settings(agent.NODE_FILE, {})
     plugins.check(settings.config)  # imports them once, for all incarnations
     agent.HOST_SOCKET.unlink(missing_ok=True)
-    with socket.create_server(str(agent.HOST_SOCKET), family=socket.AF_UNIX) as listener:  # type: ignore[arg-type]
+    with socket.create_server(str(agent.HOST_SOCKET), family=socket.AF_UNIX) as listener:
         HostService(settings).serve(listener)
 
 

@@ -81,7 +81,7 @@ class ContactParser:
             self.line = first_lines[name]
             ids[name] = self.host(name.replace(" ", "-"))
         a, b = np.fromiter(map(ids.__getitem__, names), float, len(names)).reshape(2, -1)
-        for row in np.flatnonzero(downs < ups):
+        for row in np.flatnonzero(downs < ups).tolist():
             self.line = table.lines[row]
             raise self._order_error(ups[row], downs[row])
         self.source.count("self-contacts skipped", (a == b).sum())

@@ -173,7 +173,7 @@ def _read_periods(table: Table) -> tuple[Times, list[tuple[Period, bool]]]:
         starts, ends = np.where(is_reversed, (ends, np.nan_to_num(starts, nan=math.inf)), (starts, ends))
         are_up = (is_reversed != (first == "up")).tolist()
     require(columns[first], starts)
-    for row in np.flatnonzero(ends < starts):
+    for row in np.flatnonzero(ends < starts).tolist():
         raise TraceError(
             table.path, table.lines[row], "found a period that ends before it starts; expected start <= end"
         )

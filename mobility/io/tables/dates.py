@@ -33,7 +33,7 @@ def _hour(text: str, day_first: bool) -> float:
     begins_with_day = year_last is not None and (day_first or year_last[1] == ".")
     text = re.sub(r"(?i)(UTC|GMT)(?=[-+]\d)", "", text)  # dateutil would invert the offset, as POSIX does
     try:
-        moment = parser.parse(text, default=_NO_YEAR, dayfirst=begins_with_day, tzinfos=_zone)
+        moment: datetime = parser.parse(text, default=_NO_YEAR, dayfirst=begins_with_day, tzinfos=_zone)
     except OverflowError as error:
         raise ValueError(text) from error
     swapped = year_last is not None and int(re.split("[-/.]", text)[begins_with_day]) != moment.month

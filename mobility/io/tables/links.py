@@ -193,12 +193,12 @@ class _Reader:
         if role == "signal":
             if not np.isnan(values[is_used]).all():
                 self._source.assume(f"signals taken as sent with {ASSUMED_POWER:g} dBm")
-            for row in np.flatnonzero(is_used & (values > ASSUMED_POWER)):
+            for row in np.flatnonzero(is_used & (values > ASSUMED_POWER)).tolist():
                 raise column.error_in(row, "expected a signal in dBm, such as -70")
             return ASSUMED_POWER - values
         in_percent = np.array([column.unit == "%" or cell.endswith("%") for cell in column.cells], dtype=bool)
         shares = np.where(in_percent, values / 100, values)
-        for row in np.flatnonzero(is_used & ((shares < 0) | (shares > 1))):
+        for row in np.flatnonzero(is_used & ((shares < 0) | (shares > 1))).tolist():
             found = f"found a {'delivery' if role == 'ratio' else role} ratio of {column.cells[row][:40]}"
             in_heading = f"0 to 1, or percentages under the heading {quote(f'{column.heading} (%)')}"
             limits = "0 to 100 %" if in_percent[row] else in_heading

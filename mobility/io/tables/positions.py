@@ -139,7 +139,7 @@ class _Reader:
             self.samples.declare(first_lines[host], host)
         self._timed_hosts.update(compress(hosts, is_timed.tolist()))
         self.samples.extend(lines[is_used], list(compress(hosts, is_used.tolist())), times[is_used], points[is_used])
-        for row in np.flatnonzero(~is_timed):
+        for row in np.flatnonzero(~is_timed).tolist():
             self._add_untimed(table, table.lines[row], hosts[row], points[row] if is_placed[row] else None)
         return degrees
 
@@ -216,7 +216,7 @@ def _points(table: Table) -> tuple[np.ndarray, bool]:
         for axis, role in enumerate(axes):
             points[:, axis] = _degrees(table, role, ("lon", "lat")[axis]) if degrees else _meters(table, columns[role])
         is_missing = np.isnan(points[:, :2])
-        for row in np.flatnonzero(is_missing[:, 0] != is_missing[:, 1]):
+        for row in np.flatnonzero(is_missing[:, 0] != is_missing[:, 1]).tolist():
             raise columns[axes[is_missing[row].argmax()]].error_in(row, "expected a number")
     if "z" in columns:
         points[:, 2] = _meters(table, columns["z"].without("mM"))  # MTK loggers write "98.4 m"
@@ -246,7 +246,7 @@ def _read_wkt(table: Table, points: np.ndarray) -> bool:
     texts = [None if cell in MISSING else cell.rpartition(";")[2] for cell in column.cells]  # PostGIS adds SRID=4326;
     shapes = shapely.from_wkt(np.array(texts, dtype=object), on_invalid="ignore")
     is_point = shapely.get_type_id(shapes) == shapely.GeometryType.POINT
-    for row in np.flatnonzero(~is_point):
+    for row in np.flatnonzero(~is_point).tolist():
         if texts[row] is not None:
             raise column.error_in(row, "expected a point such as POINT(11.575 48.137)")
     coordinates, rows = shapely.get_coordinates(shapes, include_z=True, return_index=True)

@@ -118,14 +118,14 @@ def in_base_unit(column: Column, numbers: np.ndarray, unit: float) -> np.ndarray
     """Multiply a column's numbers by `unit`. Raises TraceError beyond `MAX_MAGNITUDE`."""
     with np.errstate(over="ignore"):
         values = scaled(numbers, unit)
-    for row in np.flatnonzero(np.abs(values) > MAX_MAGNITUDE):
+    for row in np.flatnonzero(np.abs(values) > MAX_MAGNITUDE).tolist():
         raise column.error_in(row, f"expected a number within +-{MAX_MAGNITUDE / unit:g}")
     return values
 
 
 def require(column: Column, values: np.ndarray) -> np.ndarray:
     """Return a column's values. Raises TraceError if one is missing."""
-    for row in np.flatnonzero(np.isnan(values)):
+    for row in np.flatnonzero(np.isnan(values)).tolist():
         raise column.error_in(row, "expected a value")
     return values
 

@@ -58,7 +58,7 @@ class TimeReader:
         times = self._read(table, column, table.source.options.time_unit, is_first=True)
         if times.is_clock:
             unwrapped = _pass_midnight(times.seconds, list(series))
-            table.source.count("times of day taken to be after midnight", np.sum(unwrapped > times.seconds))
+            table.source.count("times of day taken to be after midnight", (unwrapped > times.seconds).sum())
             return times._replace(seconds=unwrapped)
         return times
 
@@ -219,7 +219,7 @@ def _durations(column: Column) -> np.ndarray:
 
     cells = [cell if _DURATION.fullmatch(cell) else None for cell in column.cells]
     seconds = pd.to_timedelta(cells, errors="coerce").total_seconds().to_numpy()
-    for row in np.flatnonzero(np.isnan(seconds)):
+    for row in np.flatnonzero(np.isnan(seconds)).tolist():
         if column.cells[row] not in MISSING:
             raise column.error_in(row, "expected a duration such as 01:30:00 or 90 s")
     return np.asarray(seconds)

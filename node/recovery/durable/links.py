@@ -68,7 +68,7 @@ def own_tag(generation: int, version: int, shared_tag: int) -> int:
 
 def short_tag(tag: int, nonce: int) -> int:
     """Return the tag of a hint. Two tags that collide with one nonce do not with the next (multiply-shift hashing)."""
-    return tag * (nonce | 1) % 2**TAG_BITS >> TAG_BITS // 2
+    return tag * (nonce | 1) % (1 << TAG_BITS) >> TAG_BITS // 2
 
 
 def encode(last: int, idle: int, links: Sequence[Link], hinted: Sequence[Link] = (), nonce: int = 0) -> bytes:
