@@ -1,6 +1,7 @@
 """A device behind a cable roams, and follows the scenario's faults and churn as an emulated host does."""
 
 import json
+import re
 from collections import Counter
 
 import pandas as pd
@@ -44,6 +45,17 @@ def test_a_roaming_clients_handoffs_and_its_crash_are_rows_as_in_its_twin(bed, t
     handoffs = real.query("kind == 'client'")
     assert list(handoffs["joined"] - handoffs["noticed"]) == pytest.approx(list(filter(None, detached)), abs=1e-3)
     assert leftovers(bed.device) == ""
+
+
+def test_a_device_without_systemd_roams_and_crashes_too(bed, tmp_path):
+    bed.device.shell("mv /run/systemd/system /run/systemd/hidden")  # which is how programs detect systemd
+    try:
+        finish(start_walk(bed, tmp_path / "run"), 0)
+    finally:
+        bed.device.shell("mv /run/systemd/hidden /run/systemd/system")
+    assert bed.device.shell("ls /var/lib/roamcast-fleet") == "3\n"
+    assert leftovers(bed.device) == ""
+    roaming_device.check(tmp_path / "run")
 
 
 def test_a_broker_stops_freezes_and_crashes_and_its_durable_subscriber_gets_each_event_once(bed, tmp_path):
@@ -114,3 +126,6 @@ def test_the_tutorials_pi_roams_at_the_fair(bed, tmp_path):
         rows = pd.read_parquet(out / "tables/disruptions").query("host == 16")
         print(rows[["kind", "outcome", "peer", "new_peer", "broke", "seconds", "lost_pairs"]].to_string())
         assert {"handoff", "restart"} <= set(rows["outcome"])
+    [query] = re.findall(r'"(SELECT [^"]*)"', (pages.DOCS / "tutorials/pi-in-the-loop.md").read_text())
+    result = here("sql", "netns", "sim", query, cwd=tmp_path)
+    assert re.findall(r"(\w+) +restart", result.stdout) == ["netns", "sim"], result.stderr

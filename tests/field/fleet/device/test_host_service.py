@@ -15,6 +15,7 @@ import pytest
 import tomli_w
 
 from roamcast.field.fleet.device import agent, host_service, player
+from roamcast.node.client import Client
 from tests.support.command import ENVIRONMENT
 from tests.support.machines.testbed import wait_for
 
@@ -27,9 +28,9 @@ class Service:
         self.root = root
         with socket.socket(type=socket.SOCK_DGRAM) as unused:
             unused.bind(("127.0.0.1", 0))
-            port = unused.getsockname()[1]
+            self.port = unused.getsockname()[1]
         paths = {"control": agent.CONTROL, "records": agent.CURRENT_RUN / "7.jsonl", "state": agent.CURRENT_RUN / "s"}
-        node = {"id": 7, "address": "127.0.0.1", "broadcast": "127.255.255.255", "port": port}
+        node = {"id": 7, "address": "127.0.0.1", "broadcast": "127.255.255.255", "port": self.port}
         node |= {key: str(self.path(path)) for key, path in paths.items()}
         calls = [[0, "subscribe", {"filter": "n > 0"}]]
         calls += [[at, "publish", {"attributes": {"n": at}, "payload": 1}] for at in PUBLICATIONS]
@@ -96,10 +97,17 @@ def test_each_incarnation_makes_its_own_calls_and_only_a_stop_is_recorded(servic
 
 
 def test_a_frozen_node_that_crashes_keeps_its_records(service):
-    service.start(1, 0, 0)
-    assert service.ask(signal=signal.SIGSTOP)
-    assert not service.ask(signal=signal.SIGKILL)
-    assert len(service.records("node_started")) == 1
+    for epoch in (1, 2):
+        service.start(epoch, 0, 0)
+        with Client(service.path(agent.CONTROL), reconnect=False) as client:
+            # The count of this datagram would wait for the next periodic record.
+            with socket.socket(type=socket.SOCK_DGRAM) as stranger:
+                stranger.bind(("127.0.0.2", 0))
+                stranger.sendto(b"no message of ours", ("127.0.0.1", service.port))
+            wait_for(lambda: client.status()["drops"]["datagrams"])
+            assert service.ask(signal=signal.SIGSTOP)
+            assert not service.ask(signal=signal.SIGKILL)
+        assert sum(row["datagrams"] for record in service.records("traffic") for row in record["dropped"]) == epoch
 
 
 def test_a_node_that_is_killed_ends_the_service_with_the_cause(service):
