@@ -194,6 +194,7 @@ def _load(args: Arguments, seed: int | None) -> Scenario:
             *summary.traffic_file_summary(scenario),
             *summary.unmeasured_flow_events(scenario),
             *summary.churn_trace_summary(scenario),
+            *summary.outage_summary(scenario),
             *network,
             *summary.overridden_defaults(scenario),
         ):

@@ -68,6 +68,7 @@ SCENARIO_TABLES: dict[str, type[BaseModel]] = {
     "[[workload.flows]]": workload.Flows,
     "[churn]": churn.Churn,
     "[[faults]] of a host": faults.HostFault,
+    "[[faults]] of several hosts, or of the root": faults.Outage,
     "[[faults]] of a link": faults.LinkFault,
     "[[faults]] that corrupt": faults.Corruption,
     "[middleware]": Middleware,

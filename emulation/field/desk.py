@@ -59,7 +59,7 @@ def _unsupported(scenario: Scenario, devices: int) -> Iterator[str]:
         yield f'radio.model: found "{radio.model}", {in_range}; use "unit_disk"'
     if radio.loss or ((table := scenario.link_table()) and any(0 < ratio < 1 for ratio in table.ratios)):
         yield f"radio.{'loss' if radio.loss else 'links'}: found lossy links, {in_range}; leave the loss out"
-    if not all(isinstance(fault, LinkFault) for fault in scenario.all_faults()):
+    if not all(isinstance(fault, LinkFault) for fault in (*scenario.faults, *scenario.all_faults())):
         yield f"{'churn' if scenario.churn else 'faults'}: a desk replay only cuts links; leave out faults of hosts"
     if scenario.downtime():
         yield 'mobility.trace: found absent hosts, but a desk replay stops no node; use absent = "stay", gaps = "line"'

@@ -6,7 +6,7 @@ import math
 from functools import partial
 
 from roamcast.emulation.corruption import Corrupter
-from roamcast.emulation.realtime.fidelity import DELIVERED, PUBLISHED, ProcessStats
+from roamcast.emulation.realtime.fidelity import DELIVERED, LEADER, PUBLISHED, ProcessStats
 from roamcast.emulation.realtime.plan import Plan
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.workload.driver import Driver
@@ -15,6 +15,9 @@ from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.roaming.device import Device
 from roamcast.node.storage.memory import Disk
 from roamcast.topologies.scenario.inputs.churn import Spans
+from roamcast.topologies.scenario.schema.faults import root_outages
+
+LEADER_INTERVAL = 0.1  # s between two reports of a node's leader
 
 
 class SharedCounts:
@@ -55,6 +58,8 @@ class Client:
         changes = [change for change in plan.churn.host_changes() if change.host == host]
         self._starts = [change.at for change in changes if change.action == "start"]
         self._stops = [change.at for change in changes if change.action in ("stop", "crash")]
+        self._root_outages = root_outages(scenario.faults)
+        self._counters = plan.nodes[host].counters
         self._next_start, self._next_stop = min(self._starts, default=math.inf), math.inf
         self._workload = Driver(
             self._clock,
@@ -74,7 +79,8 @@ class Client:
 
     def attach(self, broker: Broker | Device, env: HostEnvironment) -> None:
         """Drive a node that has just started. It catches up on the actions since its scheduled start."""
-        start = max((at for at in self._starts if at <= env.now()), default=0.0)
+        starts = [*self._starts, *(outage.end for outage in self._root_outages)]
+        start = max((at for at in starts if at <= env.now()), default=0.0)
         self._next_start = min((at for at in self._starts if at > start), default=math.inf)
         self._next_stop = min((at for at in self._stops if at > start), default=math.inf)
         self._clock.run(start)
@@ -82,6 +88,13 @@ class Client:
         self._workload.started(self.host, broker)
         self._corrupter.started(self.host, env.now())
         self._run_until(env, start)
+        if self._root_outages and isinstance(broker, Broker):
+            self._report_leader(broker, env)
+
+    def _report_leader(self, broker: Broker, env: HostEnvironment) -> None:
+        """Keep the supervisor informed, which chooses the host of a fault with `root = true`."""
+        self._counters[LEADER] = broker.tree.status().leader + 1
+        env.call_later(LEADER_INTERVAL, partial(self._report_leader, broker, env))
 
     def detach(self) -> None:
         self._running.clear()

@@ -23,6 +23,7 @@ from roamcast.emulation.radio.medium import propagation_of
 from roamcast.emulation.realtime import fidelity, probe
 from roamcast.emulation.realtime.fidelity import (
     DELIVERED,
+    LEADER,
     NEIGHBORS,
     PUBLISHED,
     RECORDS_LOST,
@@ -36,6 +37,7 @@ from roamcast.emulation.realtime.ipc import Channel, HasFileno
 from roamcast.emulation.realtime.medium import process as medium_process
 from roamcast.emulation.realtime.plan import Plan
 from roamcast.emulation.realtime.processes import Failed, Hosts, fork, reap, wait_for
+from roamcast.emulation.root_outages import RootOutages
 from roamcast.node.link.auth.keys import Keyring
 
 LEAD = 0.05, 0.002  # s between the announcement and the start: fixed, and per host
@@ -138,12 +140,28 @@ class Supervisor:
         self._write_live()
         self._caller.send({"began": self._began, "epoch": epoch, "up": round(self._began - launch_time, 3)})
         self._call_at(0.0, hosts.start_devices)
-        presence = {(change.at, change.host) for change in plan.churn.presence}
-        for change in plan.churn.host_changes():
-            leaves = change.action == "stop" and (change.at, change.host) in presence
-            self._call_at(change.at, partial(hosts.leave if leaves else getattr(hosts, change.action), change.host))
+        self._schedule_faults()
         self._call_at(0.0, self._interfaces.record_associations)
         self._call_at(TICK, self._tick)
+
+    def _schedule_faults(self) -> None:
+        schedule = self._plan.churn
+        hosts = self._hosts
+        root_outages = RootOutages(self._plan.scenario, schedule, hosts, self._leaders, self._call_at)
+        presence = {(change.at, change.host) for change in schedule.presence}
+        for change in schedule.host_changes():
+            action: Callable[[int], None] = getattr(hosts, change.action)
+            if change.action == "start":
+                action = root_outages.start
+            elif change.action == "stop" and (change.at, change.host) in presence:
+                action = hosts.leave
+            self._call_at(change.at, partial(action, change.host))
+        root_outages.arm()
+
+    def _leaders(self) -> dict[int, int]:
+        """Return the leader that each running broker has last reported (client.py)."""
+        reported = {host.number: self._plan.nodes[host.number].counters[LEADER] for host in self._hosts.all if host.up}
+        return {host: leader - 1 for host, leader in reported.items() if leader}
 
     def _write_live(self) -> None:
         """Write live.json, through which `roamcast exec` finds the hosts."""

@@ -189,6 +189,8 @@ def _translate(path: Path | str, problem: Mapping[str, Any], schema: type[BaseMo
         return format_problem(path, key, found, "expected a host, by id or name")
     if kind == "tuple_type" and isinstance(problem["input"], dict):
         return format_problem(path, key, "one table", f"expected a list of tables, each under [[{key}]]")
+    if kind == "literal_error" and "<root>" in problem["loc"]:
+        return format_problem(path, key, found, f"{_hint(kind, context)}; with a duration, the hosts start again")
     if kind == "literal_error" and key in PLUGIN_KEYS:
         return format_problem(path, key, found, f"{_hint(kind, context)}, or {config.PLUGIN_HINT}")
     return format_problem(path, key, found, _hint(kind, context))
@@ -236,6 +238,8 @@ def _unknown_key_hint(location: tuple[Any, ...], schema: type[BaseModel]) -> str
         return _did_you_mean(*qualified)
     if location[-1] == "model" and "<trace>" in location:
         return "give either a trace or a model, not both"
+    if location[-1] in ("link", "host", "hosts") and location[0] == "faults" and "<root>" in location:
+        return "give either single hosts, or share, group or root"
     if location[-1] in ("link", "host") and location[0] == "faults":
         return "a corruption takes hosts = [...]" if "<what>" in location else "give either a host or a link, not both"
     if location[-1] in ("rate", "frequency", "interval", "period") and "every" in model.model_fields:

@@ -14,6 +14,7 @@ from roamcast.emulation.corruption import Corrupter
 from roamcast.emulation.radio.energy import EnergyMeter
 from roamcast.emulation.radio.medium import Capture
 from roamcast.emulation.records import AppendOnlyFile
+from roamcast.emulation.root_outages import RootOutages
 from roamcast.emulation.rundir import RunDirectory
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.workload.driver import Counts, Driver
@@ -85,9 +86,9 @@ class ScenarioSimulation:
             off=schedule.late,
             record_transmissions=record_transmissions,
         )
-        self._schedule_churn(
-            schedule, hosts
-        )  # ahead of the workload: a host publishes as it starts, but not as it stops
+        self._root_outages = RootOutages(scenario, schedule, self.simulation, self._leaders, clock.call_at)
+        # Ahead of the workload: a host publishes as it starts, but not as it stops.
+        self._schedule_churn(schedule, hosts)
         for at, kind, fields in absence_records(movement):
             clock.call_at(at, partial(record, kind, **fields))
         for edge in scenario.run.window:  # so that no traffic record lies partly within the window
@@ -116,16 +117,23 @@ class ScenarioSimulation:
 
     def _schedule_churn(self, schedule: Schedule, hosts: int) -> None:
         for change in schedule.presence:
-            action = self.simulation.start if change.action == "start" else self.simulation.leave
+            action = self._root_outages.start if change.action == "start" else self.simulation.leave
             self._clock.call_at(change.at, partial(action, change.host))
         for host in range(hosts):
             if host not in schedule.late:
                 self._clock.call_at(0.0, partial(self.simulation.start, host))
         for fault in schedule.faults:
             self._clock.call_at(fault.at, partial(self._apply_fault, fault))
+        self._root_outages.arm()
+
+    def _leaders(self) -> dict[int, int]:
+        nodes = enumerate(self.simulation.brokers)
+        return {host: node.tree.status().leader for host, node in nodes if isinstance(node, Broker)}
 
     def _apply_fault(self, fault: HostFault | LinkFault) -> None:
-        if isinstance(fault, HostFault):
+        if isinstance(fault, HostFault) and fault.action == "start":
+            self._root_outages.start(fault.host)
+        elif isinstance(fault, HostFault):
             getattr(self.simulation, fault.action)(fault.host)
         else:
             getattr(self.simulation.medium.neighborhood, fault.action)(*fault.link)

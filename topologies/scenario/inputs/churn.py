@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from roamcast.mobility import Movement, Trajectory
-from roamcast.topologies.scenario.schema.faults import AnyFault, Corruption, HostFault, LinkFault
+from roamcast.topologies.scenario.schema.faults import AnyFault, HostFault, LinkFault
 
 MIN_UPTIME = 1e-5  # s: records cannot tell a start from a stop that follows sooner
 _DEPARTURE, _FAULT, _ARRIVAL = range(3)  # the order within one instant, so that no host starts only to stop at once
@@ -160,7 +160,7 @@ def _sorted_changes(
     faults: Sequence[AnyFault], stays: list[list[tuple[float, float]]], duration: float
 ) -> list[tuple[float, int, HostFault | LinkFault]]:
     """Return (time, kind, change) for all faults, arrivals and departures."""
-    changes = [(fault.at, _FAULT, fault) for fault in faults if not isinstance(fault, Corruption)]
+    changes = [(fault.at, _FAULT, fault) for fault in faults if isinstance(fault, HostFault | LinkFault)]
     for host, spans in enumerate(stays):
         changes += [(at, _ARRIVAL, HostFault(at=at, host=host, action="start")) for at, _ in spans if at > 0]
         changes += [(at, _DEPARTURE, HostFault(at=at, host=host, action="stop")) for _, at in spans if at < duration]

@@ -54,15 +54,16 @@ def _distribution(churn: Churn) -> _Weibull | _Pareto:
             return _Pareto(churn.shape or 3.0)
 
 
-def draw_faults(churn: Churn, host: int, duration: float, seed: int) -> Iterator[HostFault]:
+def draw_faults(churn: Churn, host: int, duration: float, seed: int, group: str | None = None) -> Iterator[HostFault]:
     """Yield a host's stops, crashes and starts before `duration` (s), in order and rounded to milliseconds.
 
     A host that begins down is stopped at time 0, which the schedule treats as not starting. The times depend neither
-    on other hosts nor on `crash_share`, and a longer run extends a shorter one.
+    on other hosts nor on `crash_share`, and a longer run extends a shorter one. Hosts with the same `group` get the
+    same faults.
     """
     assert churn.uptime is not None
     assert churn.downtime is not None
-    rng = Random(f"{seed}/churn/{host}")
+    rng = Random(f"{seed}/churn/{host}" if group is None else f"{seed}/churn/group/{group}")
     distribution = _distribution(churn)
     is_up = rng.random() < churn.uptime / (churn.uptime + churn.downtime)
     if not is_up:

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Literal
+from typing import Annotated, Literal
 
 from pydantic import Field
 
 from roamcast.mobility.io.options import TableOptions
-from roamcast.topologies.scenario.schema.base import Hosts, Moment, Positive, Section, Share
+from roamcast.topologies.scenario.schema.base import AsTuple, Hosts, Moment, Positive, Section, Share
 
 SESSIONS = "sessions.csv"  # the copy of churn.trace in a run directory
 
@@ -44,6 +44,9 @@ class _ChurnKeys(Section):
     crash_share: Share = Field(1.0, description="the probability that a host crashes instead of stopping cleanly")
     hosts: Hosts | None = Field(
         None, description="the affected hosts, by id or name; by default all that are not the `host` of a fault"
+    )
+    together: Annotated[tuple[str, ...], AsTuple] | None = Field(
+        None, description="groups whose members go down and return together; not with a trace"
     )
 
 

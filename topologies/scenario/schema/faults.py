@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable
 from typing import Annotated, Literal
 
 from pydantic import Discriminator, Field, Tag
 
-from roamcast.topologies.scenario.schema.base import AsTuple, Host, Hosts, NotNegative, Positive, Section
+from roamcast.topologies.scenario.schema.base import AsTuple, Host, Hosts, NotNegative, Positive, Section, Share
 
 
 class HostFault(Section):
@@ -21,6 +22,24 @@ class HostFault(Section):
     state_from: NotNegative | None = Field(
         None, description='s: with "start", the node comes back with the routing table that it had at this time'
     )
+
+
+class Outage(Section):
+    """[[faults]] with `share`, `group` or `root`: hosts go down together, and may return together."""
+
+    at: NotNegative = Field(description="s: time of the fault")
+    action: Literal["stop", "crash"] = Field(description="drain and shut down, or crash")
+    share: Share | None = Field(
+        None, description="this share of all hosts or of the group, rounded to whole hosts and drawn from the seed"
+    )
+    group: str | None = Field(None, description="the members of this group")
+    root: bool = Field(False, description="the host that is then the root of the largest tree")
+    duration: Positive | None = Field(None, description="s: the hosts start again after this time; by default never")
+
+    @property
+    def end(self) -> float:
+        """The time (s) at which the hosts start again."""
+        return self.at + (self.duration or math.inf)
 
 
 class LinkFault(Section):
@@ -45,7 +64,17 @@ class Corruption(Section):
     duration: Positive = Field(1.0, description='s: how long "messages" are corrupted')
 
 
-AnyFault = HostFault | LinkFault | Corruption
+AnyFault = HostFault | Outage | LinkFault | Corruption
+
+
+def scripted_hosts(faults: Iterable[AnyFault]) -> set[int]:
+    """Return the hosts that have faults of their own. Churn and the outages of a share or a group spare them."""
+    return {fault.host for fault in faults if isinstance(fault, HostFault)}
+
+
+def root_outages(faults: Iterable[AnyFault]) -> list[Outage]:
+    """Return the faults with `root = true`."""
+    return [fault for fault in faults if isinstance(fault, Outage) and fault.root]
 
 
 def damaging(faults: Iterable[AnyFault]) -> dict[int, Corruption | HostFault]:
@@ -57,7 +86,7 @@ def damaging(faults: Iterable[AnyFault]) -> dict[int, Corruption | HostFault]:
     }
 
 
-def hosts_of(fault: AnyFault) -> tuple[int, ...]:
+def hosts_of(fault: HostFault | LinkFault | Corruption) -> tuple[int, ...]:
     """Return the hosts that a fault names."""
     if isinstance(fault, Corruption):
         return fault.hosts or ()
@@ -67,17 +96,24 @@ def hosts_of(fault: AnyFault) -> tuple[int, ...]:
 def _tag(table: object) -> str | None:
     if isinstance(table, Corruption):
         return "<what>"
+    if isinstance(table, Outage):
+        return "<root>"
     if isinstance(table, Section):
         return "<link>" if isinstance(table, LinkFault) else "<host>"
     if not isinstance(table, dict):
         return None
     if str(table.get("action")).lower().startswith("cor") or "what" in table:  # even if misspelled
         return "<what>"
+    if table.keys() & {"share", "group", "root"}:
+        return "<root>"
     return "<link>" if "link" in table and "host" not in table else "<host>"
 
 
 Fault = Annotated[
-    Annotated[HostFault, Tag("<host>")] | Annotated[LinkFault, Tag("<link>")] | Annotated[Corruption, Tag("<what>")],
+    Annotated[HostFault, Tag("<host>")]
+    | Annotated[Outage, Tag("<root>")]
+    | Annotated[LinkFault, Tag("<link>")]
+    | Annotated[Corruption, Tag("<what>")],
     Discriminator(_tag),
 ]
 Faults = Annotated[tuple[Fault, ...], AsTuple]

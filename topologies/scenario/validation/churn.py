@@ -10,7 +10,8 @@ from roamcast.topologies.scenario.errors import Finding, InputError
 from roamcast.topologies.scenario.inputs import churn_trace
 from roamcast.topologies.scenario.scenario import Scenario
 from roamcast.topologies.scenario.schema.churn import Churn
-from roamcast.topologies.scenario.schema.faults import HostFault
+from roamcast.topologies.scenario.schema.faults import scripted_hosts
+from roamcast.topologies.scenario.validation.groups import check_group_name
 from roamcast.topologies.scenario.validation.hosts import check_id
 
 MIN_PARETO_SHAPE = 1.1  # the mean is infinite at 1, and residual times overflow close to 1
@@ -26,7 +27,9 @@ def check(scenario: Scenario) -> Iterator[Finding]:
         yield "churn.shape", f"{churn.shape:g} for the exponential distribution", hint
     if churn.shape is not None and churn.distribution == "pareto" and churn.shape < MIN_PARETO_SHAPE:
         yield "churn.shape", f"{churn.shape:g} for the Pareto distribution", f"expected at least {MIN_PARETO_SHAPE}"
-    scripted = {fault.host for fault in scenario.faults if isinstance(fault, HostFault)}
+    for name in churn.together or ():
+        yield from check_group_name("churn.together", name, scenario)
+    scripted = scripted_hosts(scenario.faults)
     for host in churn.hosts or ():
         yield from check_id("churn.hosts", host, len(scenario.names))
         if host in scripted:

@@ -6,7 +6,8 @@ from collections.abc import Iterator
 
 from roamcast.topologies.scenario.errors import Finding
 from roamcast.topologies.scenario.scenario import Scenario
-from roamcast.topologies.scenario.schema.faults import Corruption, LinkFault
+from roamcast.topologies.scenario.schema.faults import Corruption, LinkFault, Outage
+from roamcast.topologies.scenario.validation.groups import check_group_name
 from roamcast.topologies.scenario.validation.hosts import check_id
 
 # action -> (states to which it applies, complaint in any other state, next state)
@@ -32,6 +33,8 @@ def check(scenario: Scenario) -> Iterator[Finding]:
         if isinstance(fault, Corruption):
             for host in fault.hosts or ():
                 yield from check_id(f"faults[{k}].hosts", host, count)
+        elif isinstance(fault, Outage):
+            yield from _check_outage(f"faults[{k}]", fault, scenario)
         elif isinstance(fault, LinkFault):
             for host in fault.link:
                 yield from check_id(f"faults[{k}].link", host, count)
@@ -51,12 +54,25 @@ def check(scenario: Scenario) -> Iterator[Finding]:
     yield from _check_transitions(scenario)
 
 
+def _check_outage(key: str, outage: Outage, scenario: Scenario) -> Iterator[Finding]:
+    is_drawn = outage.share is not None or outage.group is not None
+    if outage.root and is_drawn:
+        yield f"{key}.root", "a share or a group as well", "give the root a fault of its own"
+    elif not outage.root and not is_drawn:
+        yield f"{key}.root", "false, so the fault names no host", "give true, a share or a group"
+    if outage.group is not None:
+        yield from check_group_name(f"{key}.group", outage.group, scenario)
+    has_devices = any(scenario.hosts.interface_of(host) is not None for host in range(len(scenario.names)))
+    if outage.root and has_devices and scenario.run.world != "sim":
+        yield f"{key}.root", "a real device, which cannot tell in time whether it is the root", "give a host"
+
+
 def _check_transitions(scenario: Scenario) -> Iterator[Finding]:
     """Refuse a fault whose host or link is not in a state to which the action applies."""
     states: dict[object, str] = {}
     describe = scenario.naming.describe
     for k, fault in sorted(enumerate(scenario.faults), key=lambda item: item[1].at):
-        if isinstance(fault, Corruption):
+        if isinstance(fault, Corruption | Outage):
             continue
         if isinstance(fault, LinkFault):
             target: object = frozenset(fault.link)

@@ -6,7 +6,8 @@ from collections.abc import Iterator
 
 from roamcast.mobility import Movement
 from roamcast.mobility.models import ParameterError
-from roamcast.topologies.scenario.errors import Finding
+from roamcast.node.schema.key import alternatives
+from roamcast.topologies.scenario.errors import Finding, show
 from roamcast.topologies.scenario.scenario import Scenario
 from roamcast.topologies.scenario.schema.mobility import Static
 from roamcast.topologies.scenario.schema.worlds import OWN_LINKS
@@ -40,6 +41,13 @@ def check_groups(scenario: Scenario) -> Iterator[Finding]:
                 group.mobility.check(size, scenario.run.duration)
             except ParameterError as error:
                 yield f"{key}.mobility.{error.key}", error.found, error.hint
+
+
+def check_group_name(key: str, name: str, scenario: Scenario) -> Iterator[Finding]:
+    """Check that a group of this name exists."""
+    if name not in scenario.groups:
+        hint = f"expected {alternatives(scenario.groups)}" if scenario.groups else "define it in [groups.NAME]"
+        yield key, f"{show(name)}, which is not a group", hint
 
 
 def check_overrides(scenario: Scenario, source: Movement | None) -> Iterator[Finding]:

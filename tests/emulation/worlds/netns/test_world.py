@@ -156,6 +156,32 @@ def test_captures_hold_whole_frames_and_the_mediums_decisions(tmp_path):
 
 
 @pytest.mark.expensive
+def test_a_fault_of_the_root_hits_the_current_one(tmp_path):
+    text = (
+        CHAIN.replace("duration = 5", "duration = 8")
+        + """
+    [workload]
+    kinds = 1
+    subscriptions = 1
+    publish_interval = 0.2
+    [[faults]]
+    at = 1
+    host = 0
+    action = "crash"
+    [[faults]]
+    at = 5
+    root = true
+    action = "crash"
+    duration = 1.5
+    """
+    )
+    ours = runs.run(runs.scenario_file(tmp_path, text), tmp_path / "run")
+    happened = [r for r in runs.of_kind(ours, "host_up", "host_down") if r["t"] > 0]
+    assert [(r["kind"], r["host"]) for r in happened] == [("host_down", 0), ("host_down", 1), ("host_up", 1)]
+    published = [r for r in runs.of_kind(ours, "published") if r["node"] == 1 and r["t"] > 6.5]
+    assert 4 <= len(published) <= 11, "it skips the events of its downtime"
+
+
 def test_faults_occur_on_time_and_records_survive_a_crash(tmp_path):
     text = (
         CHAIN.replace("duration = 5", "duration = 6")
