@@ -34,7 +34,6 @@ PATH_DISCOVERY_TIME = 2 * NET_TRAVERSAL_TIME
 TTL_INCREMENT, TTL_THRESHOLD = 2, 7  # Hops of the expanding ring, whose TTL_START is a setting.
 TIMEOUT_BUFFER = 2  # Hops by which a ring's timeout allows for congestion.
 RREQ_RETRIES = 2  # Further requests after the first one to the whole network.
-BLACKLIST_TIMEOUT = RREQ_RETRIES * NET_TRAVERSAL_TIME
 RATE_LIMIT = 10  # Requests, and likewise errors, that a node may originate per second.
 DELETE_FACTOR = 5  # Route timeouts for which an invalid route keeps its sequence number.
 
@@ -117,6 +116,8 @@ class Aodv(MeshStrategy):
     def on_start(self) -> None:
         self.route_timeout: float = self.parameters.aodv_route_timeout
         self.ttl_start: int = self.parameters.aodv_ttl_start
+        rings = len(range(self.ttl_start, TTL_THRESHOLD + 1, TTL_INCREMENT))
+        self.blacklist_timeout = (rings + RREQ_RETRIES) * NET_TRAVERSAL_TIME  # for an expanding ring (10)
         self.sequence = 0
         self.request_id = 0
         self.routes: BoundedDict[int, Route] = BoundedDict(MAX_ENTRIES)
@@ -274,7 +275,7 @@ class Aodv(MeshStrategy):
     def reply_failed(self, neighbor: int, failure: SendFailure) -> None:
         """Ignore the requests of a neighbor that does not hear this node, so that others get through (6.8)."""
         if failure is SendFailure.NO_ACK:
-            self.blacklist.put(neighbor, self.now() + BLACKLIST_TIMEOUT)
+            self.blacklist.put(neighbor, self.now() + self.blacklist_timeout)
             self.send_failed(neighbor, failure)
 
     def reply_received(self, sender: int, reply: RouteReply) -> None:

@@ -3,6 +3,7 @@
 import pytest
 
 from roamcast.node.strategies.baselines.aodv import RouteError, RouteReply, RouteRequest
+from roamcast.node.strategies.strategy import SendFailure
 from tests.node.support.strategies.baseline_world import BaselineWorld
 
 
@@ -134,3 +135,14 @@ def test_a_node_originates_ten_requests_per_second():
     assert len(own_requests(world, 0)) == 10
     world.run(1)
     assert len(own_requests(world, 0)) == 20
+
+
+@pytest.mark.parametrize(("first", "seconds"), [(1, 16.8), (5, 11.2), (35, 5.6)])
+def test_the_blacklist_lasts_for_all_rings_of_a_discovery(first, seconds):
+    world = network(2, (0, 1), aodv_ttl_start=first)
+    strategy = world.brokers[1].core.routing
+    strategy.reply_failed(0, SendFailure.NO_ACK)
+    for request_id, (wait, is_ignored) in enumerate(((seconds - 0.1, True), (0.2, False))):
+        world.run(wait)
+        strategy.on_message(0, RouteRequest(1, 0, request_id, 1, -1, 0, 1))
+        assert (strategy.active_route(0) is None) == is_ignored
