@@ -427,6 +427,7 @@ GENERATORS = {
     "strategy-classes": lambda: _api(
         "roamcast.node.strategies.strategy",
         *("BaseStrategy", "MeshStrategy", "SubscriptionStrategy", "Event", "SendFailure", "Subscribers", "BoundedDict"),
+        "select_relays",
     ),
     "prophet-messages": lambda: _excerpt(PROPHET, "class Destination", "    def on_start"),
     "prophet-contacts": lambda: _excerpt(PROPHET, "    def on_start", "    def rib"),

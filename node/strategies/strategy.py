@@ -8,6 +8,7 @@ from roamcast.node.filters import Filter
 from roamcast.node.routing.services import BaseStrategy, SubscriptionStrategy
 from roamcast.node.strategies.mesh.base import MeshStrategy
 from roamcast.node.strategies.mesh.event import Event
+from roamcast.node.strategies.mesh.mpr import select_relays
 from roamcast.node.strategies.mesh.subscribers import Subscribers
 from roamcast.node.types import EventId, SendFailure
 from roamcast.node.util.containers import BoundedDict
@@ -23,4 +24,5 @@ __all__ = [
     "Subscribers",
     "SubscriptionStrategy",
     "Timer",
+    "select_relays",
 ]

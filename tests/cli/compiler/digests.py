@@ -42,6 +42,7 @@ VARIANTS = [
 ]
 PREREQUISITES = {  # by choice
     "aodv": {"workload.subscriptions": 0, "workload.flows": {"count": 3, "every": 0.5}},
+    "olsr": {"workload.subscriptions": 0, "workload.flows": {"count": 3, "every": 0.5}},
     "colored": {"node.diameter": 6},
     "flooding": {"node.strategy": "leased"},
 }

@@ -21,6 +21,7 @@ def check(folder, strategy, workload):
     [
         ("aodv", FLOWS),
         ("aodv", SENSOR % "to = 2" + SUBSCRIBE % ([0, 2], "value > 1")),
+        ("olsr", FLOWS),
         ("odmrp", ""),
         ("odmrp", FLOWS),
         ("odmrp", SENSOR % "topic = 't'" + SUBSCRIBE % ([1], "topic = 't' and value > 1")),
@@ -37,6 +38,8 @@ def test_a_suitable_workload_is_accepted(tmp_path, strategy, workload):
         ("aodv", "", r"^workload: .*`kind = .*use \[workload.flows\]"),
         ("aodv", SENSOR % "to = 2" + SUBSCRIBE % ([1, 2], "to = 2"), r"^workload.publish\[0\]: .* for host 1,"),
         ("aodv", "roam = [2]\nflows = { pairs = [[0, 2]] }", "no routes to roaming clients"),
+        ("olsr", "", r"^workload: .*OLSR delivers only .*use \[workload.flows\]"),
+        ("olsr", "roam = [2]\nflows = { pairs = [[0, 2]] }", "OLSR has no routes to roaming clients"),
         ("odmrp", SENSOR % "room = 1" + SUBSCRIBE % ([1], "room = 1"), "none of the attributes to, kind, topic"),
         ("odmrp", SENSOR % "kind = 't'" + SUBSCRIBE % ([1], "value > 1"), "add a condition on `kind`"),
     ],

@@ -14,7 +14,7 @@ import pytest
 from roamcast.node.broker import plugins
 from roamcast.node.config import NodeConfig
 from roamcast.node.schema.plugins import PluginError
-from roamcast.node.strategies.baselines import aodv, odmrp
+from roamcast.node.strategies.baselines import aodv, odmrp, olsr
 from tests.node.support.plugins import PROPHET, loaded
 from tests.node.support.radio_world import RadioWorld
 from tests.support import command
@@ -230,7 +230,8 @@ def test_similar_correct_code_is_accepted(tmp_path, module, body, hook):
 
 
 @pytest.mark.parametrize(
-    ("file", "name"), [(aodv.__file__, "my_aodv"), (odmrp.__file__, "my_odmrp"), (PROPHET, "prophet")]
+    ("file", "name"),
+    [(aodv.__file__, "my_aodv"), (olsr.__file__, "my_olsr"), (odmrp.__file__, "my_odmrp"), (PROPHET, "prophet")],
 )
 def test_copies_of_the_shipped_strategies_are_accepted(tmp_path, file, name):
     check(tmp_path, Path(file).read_text(), strategy=name)

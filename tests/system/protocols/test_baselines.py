@@ -1,4 +1,4 @@
-"""AODV and ODMRP from a scenario to its tables, as copies, and on real sockets."""
+"""AODV, OLSR and ODMRP from a scenario to its tables, as copies, and on real sockets."""
 
 import re
 from collections import Counter
@@ -21,6 +21,8 @@ duration = 7
 deadline = 2
 capture = true
 {LIMITS}"""
+# OLSR needs about ten seconds for its routes.
+CONVERGED_CHAIN = CHAIN.replace("at = 3, until = 5", "at = 15, until = 17").replace("duration = 7", "duration = 19")
 # Four events cross three hops. AODV's rings have 1 and 3 hops, and ODMRP's destination also repeats the query.
 PACKETS = {
     "aodv": {
@@ -65,6 +67,17 @@ def test_a_copy_runs_as_a_plug_in(tmp_path, monkeypatch, strategy):
     assert sent(tmp_path / "run") == PACKETS[strategy]
 
 
+def test_a_copy_of_olsr_sends_the_same_as_the_original(tmp_path, monkeypatch):
+    here("example", "olsr", cwd=tmp_path)
+    monkeypatch.setitem(ENVIRONMENT, "ROAMCAST_ROUTING_PLUGINS", "olsr.py")
+    scenario = runs.scenario_file(tmp_path, CONVERGED_CHAIN)
+    done = roamcast("run", scenario, "--set", "node.strategy=my_olsr", "--no-analysis", "--out", "copy", cwd=tmp_path)
+    assert done.returncode == 0, done.stderr
+    original = sent(runs.run(scenario, tmp_path / "run", node__strategy="olsr"))
+    assert sent(tmp_path / "copy") == original
+    assert (set(original), original["STRATEGY_EVENT"]) == ({"STRATEGY_CONTROL:Packet", "STRATEGY_EVENT"}, 4 * 3)
+
+
 def test_a_host_that_has_sent_nothing_causes_no_warning(tmp_path):
     positions = [[0, 0], [100, 0], [200, 0], [300, 0], [2000, 0]]
     run = runs.run(
@@ -95,3 +108,12 @@ def test_real_nodes_deliver_and_send_beacons_only_with_a_key(tmp_path, strategy,
     assert [(record["node"], record["hops"]) for record in runs.of_kind(run, "delivered")] == [(3, 3)] * 4
     assert ("HELLO" in sent(run)) == bool(secret)
     assert ("RELAY_ACK" in sent(run)) == (strategy == "aodv")  # a socket reports no failed unicast
+
+
+@pytest.mark.expensive
+@needs_netns
+@pytest.mark.real_time
+def test_real_nodes_deliver_with_olsr(tmp_path):
+    scenario = runs.scenario_file(tmp_path, CONVERGED_CHAIN)
+    run = runs.run(scenario, tmp_path / "run", run__world="netns", node__strategy="olsr")
+    assert [(record["node"], record["hops"]) for record in runs.of_kind(run, "delivered")] == [(3, 3)] * 4

@@ -79,6 +79,7 @@ def test_repeats_make_up_for_lost_broadcasts():
     ("settings", "table", "cause"),
     [
         ({"node.strategy": "odmrp"}, {}, 'node.strategy = "odmrp"'),
+        ({"node.strategy": "olsr"}, {}, 'node.strategy = "olsr"'),
         ({"node.strategy": "aodv"}, {}, 'node.strategy = "aodv"'),
         ({"node.recovery": "push"}, {}, 'node.recovery = "push"'),
         ({}, {"retain": True}, "a retained value"),

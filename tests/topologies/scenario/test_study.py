@@ -226,7 +226,7 @@ def test_the_pause_time_study_grows_to_a_papers_size_as_its_comment_says():
     text = path.read_text()
     grid = tomllib.loads("\n".join(re.findall(r"(?m)^#     (\S+ = .*)", text)))
     settings = study.build(path, tomllib.loads(text) | {"grid": grid}).settings
-    assert len(settings) == 28
+    assert len(settings) == 35
     assert settings[-1].label == "flooding: pause=900"
     assert {(len(setting.scenario.names), setting.scenario.workload.flows[0].count) for setting in settings} == {
         (50, 20)

@@ -67,7 +67,8 @@ def history(strategy, seed):
     for action in draw.choices(["publish", "toggle", "link", "unlink", "restart"], [10, 4, 3, 3, 1], k=60):
         host, other = draw.sample(range(HOSTS), 2)
         if action == "publish":
-            world.brokers[host].publish("app", {"x": other % 2, **({"to": other} if strategy == "aodv" else {})})
+            address = {"to": other} if strategy in ("aodv", "olsr") else {}
+            world.brokers[host].publish("app", {"x": other % 2, **address})
         elif action == "toggle":
             toggle(host, other % 2)
         elif action == "restart":

@@ -48,9 +48,10 @@ NETWORKS = (
         },
     },
 )
-# AODV delivers only events that are addressed to one host. ODMRP needs two attributes that can each name a group.
+# AODV and OLSR deliver only events for one host. ODMRP needs two attributes that can each name a group.
 WORKLOADS = {
     "aodv": {"flows": {"count": 4}},
+    "olsr": {"flows": {"count": 4}},
     "odmrp": {
         "subscribe": [{"filters": [f'kind = "a" and topic = "{topic}"' for topic in "xy"], "pick": 1}],
         "publish": [{"every": 3, "event": {"kind": "a", "topic": topic}} for topic in "xy"],
