@@ -50,11 +50,11 @@ def describe_owner(file: Path) -> str:
 
 def _read_naming(run: Path) -> Naming | None:
     """Return the run's host names, or None if `run` is not a run directory."""
-    import tomllib
+    from roamcast import toml_file
 
     try:
-        hosts = tomllib.loads((run / "scenario.toml").read_text(encoding="utf-8"))["hosts"]
-    except (OSError, ValueError, KeyError, RecursionError):
+        hosts = toml_file.read(run / "scenario.toml")["hosts"]
+    except (OSError, ValueError, KeyError):
         return None
     from roamcast.topologies.scenario.defaults import naming_of  # not in a node-only install
 

@@ -32,8 +32,7 @@ def load_secrets(path: Path | None) -> tuple[bytes, ...]:
 
 def load_keys(path: Path) -> Keyring:
     """Return the keys of a key file, or the key of a file's `node.secret`. Raises KeyFileError."""
-    import tomllib
-
+    from roamcast import toml_file
     from roamcast.node.host.keys import keyfile
     from roamcast.node.link.auth.keys import Keyring
 
@@ -41,7 +40,7 @@ def load_keys(path: Path) -> Keyring:
         return keyfile.read(path)
     except keyfile.KeyFileError:
         with contextlib.suppress(OSError, ValueError, LookupError, TypeError):
-            secret = tomllib.loads(path.read_text(encoding="utf-8-sig"))["node"]["secret"]
+            secret = toml_file.read(path)["node"]["secret"]
             if keys := Keyring.from_passphrase(str(secret)):
                 return keys
         raise

@@ -8,12 +8,12 @@ from __future__ import annotations
 import json
 import math
 import re
-import tomllib
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from typing import Any, NamedTuple
 
+from roamcast import toml_file
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path
 from roamcast.migrations.formats import NewerFormatError
@@ -206,7 +206,8 @@ def read(location: PathLike) -> Run:
         upgrade = RunUpgrade.of(manifest, path)
         if not (path / "scenario.toml").is_file():
             raise AnalysisError(f"{path}: {_explain_missing_scenario(path)}")
-        scenario = upgrade.scenario(tomllib.loads((path / "scenario.toml").read_text("utf-8")))
+        text = toml_file.decode((path / "scenario.toml").read_bytes())
+        scenario = upgrade.scenario(toml_file.parse(text))
         run = replace(_parse(path, scenario, manifest), upgrade=upgrade)
         if run.world == "field" and not run.manifest.get("clocks"):
             raise AnalysisError(

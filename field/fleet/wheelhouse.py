@@ -130,7 +130,8 @@ def _sources() -> dict[str, bytes]:
 @cache
 def build_id() -> str:
     """Return a hash of the code that devices run. It tells checkouts apart that have the same version number."""
-    used = ("roamcast/node/", "roamcast/cli/", "roamcast/field/fleet/", "roamcast/migrations/", "roamcast/util/")
+    parts = ("node/", "cli/", "field/fleet/", "migrations/", "util/", "toml_file.py")
+    used = tuple(f"roamcast/{part}" for part in parts)
     return hashlib.sha256(b"".join(data for name, data in _sources().items() if name.startswith(used))).hexdigest()[:8]
 
 

@@ -7,13 +7,13 @@ from __future__ import annotations
 
 import ipaddress
 import os
-import tomllib
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from roamcast import toml_file
 from roamcast.errors import RoamcastError
 from roamcast.migrations.formats import NewerFormatError
 from roamcast.migrations.runs import upgrade_scenario_file
@@ -96,14 +96,14 @@ class NodeFile:
 def read(path: Path) -> NodeFile:
     """Read and validate a node.toml or a scenario. Raises SettingsError."""
     try:
-        document = tomllib.loads(path.read_text(encoding="utf-8-sig"))
+        document = toml_file.read(path)
         upgrade_scenario_file(document, path)
     except NewerFormatError as error:
         raise SettingsError(str(error)) from None
     except OSError as error:
         raise SettingsError(f"{path}: {error.strerror}; give the node's configuration file") from None
-    except (ValueError, RecursionError) as error:
-        raise SettingsError(f"{path}: not a TOML file: {error}") from None
+    except ValueError as error:
+        raise SettingsError(f"{path}: {error}") from None
     return parse(path, document)
 
 

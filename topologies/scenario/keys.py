@@ -4,17 +4,16 @@ from __future__ import annotations
 
 import json
 import re
-import tomllib
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from typing import Any
 
+from roamcast import toml_file
 from roamcast.node.schema import secret
 from roamcast.topologies.scenario.errors import ScenarioError, show
 
 Tables = dict[str, Any]
-MAX_KEY_PARTS = 8  # tomllib's memory grows with the square of a key's parts
 # The keys that name files.
 PATH_KEYS = (
     "mobility.trace",
@@ -32,9 +31,9 @@ def split_key(key: str) -> list[str]:
     """Return the parts of a dotted key, which may be quoted as in TOML. Raises ScenarioError."""
     names = []
     position = 0
-    with suppress(tomllib.TOMLDecodeError):
+    with suppress(toml_file.TomlError):
         while match := _KEY_PART.match(key, position):
-            names.append(tomllib.loads(f"name = {match[1]}")["name"] if match[1] else match[2])
+            names.append(toml_file.parse(f"name = {match[1]}")["name"] if match[1] else match[2])
             if not match[3]:
                 return names
             position = match.end()
@@ -51,7 +50,7 @@ def join_key(names: Iterable[str]) -> str:
 
 def parent_keys(key: str) -> list[str]:
     """Return the keys of the enclosing tables: "a" and "a.b" for "a.b.c"."""
-    parts = split_key(key)[: MAX_KEY_PARTS + 1]
+    parts = split_key(key)[: toml_file.MAX_KEY_PARTS + 1]
     return [join_key(parts[:count]) for count in range(1, len(parts))]
 
 
@@ -86,10 +85,10 @@ def parse_value(text: str) -> Any:
 
 
 def _parse_toml_value(text: str) -> Any:
-    tables = tomllib.loads(f"value = {text}")  # its errors are ValueErrors
+    tables = toml_file.parse(f"value = {text}")  # its errors are ValueErrors
     if tables.keys() != {"value"}:
         raise ValueError(text)
-    tomllib.loads(f"value = [{text}]")  # fails if # has turned the end of the text into a comment
+    toml_file.parse(f"value = [{text}]")  # fails if # has turned the end of the text into a comment
     return tables["value"]
 
 

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import difflib
-import re
-import tomllib
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -12,6 +10,7 @@ from typing import Annotated, Any
 
 from pydantic import TypeAdapter, ValidationError
 
+from roamcast import toml_file
 from roamcast.migrations.formats import NewerFormatError
 from roamcast.migrations.runs import upgrade_scenario_file
 from roamcast.mobility import TraceError
@@ -20,19 +19,16 @@ from roamcast.topologies.scenario import defaults, examples, file_names, inherit
 from roamcast.topologies.scenario.errors import InputError, ScenarioError, format_problem, from_validation, show
 from roamcast.topologies.scenario.groups import inherit_area, subtables
 from roamcast.topologies.scenario.inputs import ns2_traffic
-from roamcast.topologies.scenario.keys import MAX_KEY_PARTS, Tables
+from roamcast.topologies.scenario.keys import Tables
 from roamcast.topologies.scenario.scenario import Scenario, read_trace
 from roamcast.topologies.scenario.schema.aliases import Aliases
 from roamcast.topologies.scenario.schema.run import Run
 from roamcast.topologies.scenario.validation.scenario import find_obstacle_problems, find_problems
 
-MAX_BYTES = 12 << 20  # 100,000 positions take 10 MiB in a run's scenario.toml
 MAX_BASES = 16
 MAX_ERRORS = 10_000  # with more schema errors, only the first MAX_ROWS items of each list are reported
 MAX_ROWS = 1000
 BASE = "base"
-_PART = r"""(?:[\w-]++|"(?:[^"\\\n]|\\.)*+"|'[^'\n]*+')[ \t]*+\.[ \t]*+"""
-_DEEP_KEY = re.compile(rf"""(?<![\w'"-])(?:{_PART}){{{MAX_KEY_PARTS}}}""")
 
 
 def load(path: str | Path, overrides: Mapping[str, Any] = {}) -> Scenario:
@@ -204,20 +200,7 @@ def read(path: Path) -> Tables:
     try:
         if path.exists() and not path.is_file() and not path.is_dir():  # a pipe or device could block
             raise ScenarioError([f"{path}: not a file; give a scenario file"])
-        with path.open("rb") as file:
-            data = file.read(MAX_BYTES + 1)
-        if len(data) > MAX_BYTES:
-            raise ScenarioError([f"{path}: more than {MAX_BYTES >> 20} MiB; give a scenario, with movement in a trace"])
-        text = data.decode("utf-8-sig").replace("\r\n", "\n").replace("\r", "\n")
-        if deep := _DEEP_KEY.search(text):
-            number = text.count("\n", 0, deep.start()) + 1
-            raise ScenarioError(
-                [
-                    f"{path}: line {number}: found a key of more than {MAX_KEY_PARTS} parts; give a "
-                    "scenario, whose keys have fewer"
-                ]
-            )
-        tables = tomllib.loads(text)
+        tables = toml_file.read(path)
         upgrade_scenario_file(tables, path)
     except NewerFormatError as error:
         raise ScenarioError([str(error)]) from None
@@ -225,14 +208,9 @@ def read(path: Path) -> Tables:
         raise ScenarioError([f"{path}: no such file; {_missing_file_hint(path)}"]) from None
     except OSError as error:
         raise ScenarioError([f"{path}: cannot be read: {error.strerror}; give a scenario file"]) from None
-    except UnicodeDecodeError:
-        raise ScenarioError([_trace_problem(path) or f"{path}: not a text file; give a scenario in TOML"]) from None
-    except tomllib.TOMLDecodeError as error:
-        hint = "correct that line" + (" (text needs quotes)" if str(error).startswith("Invalid value") else "")
-        raise ScenarioError([_trace_problem(path) or f"{path}: not TOML: {error}; {hint}"]) from None
-    except RecursionError:
-        raise ScenarioError([f"{path}: lists or tables nested too deeply; give a scenario"]) from None
-    except ValueError as error:  # a number of thousands of digits, a name with a zero byte
+    except toml_file.TomlError as error:
+        raise ScenarioError([_trace_problem(path) or f"{path}: {error}"]) from None
+    except ValueError as error:  # a name with a zero byte
         raise ScenarioError([f"{path}: cannot be read: {error}; give a scenario in TOML"]) from None
     return tables
 

@@ -6,7 +6,6 @@ import json
 import math
 import os
 import time
-import tomllib
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from itertools import chain, takewhile
@@ -15,6 +14,7 @@ from typing import Any, TypedDict
 
 import cbor2
 
+from roamcast import toml_file
 from roamcast.field.fleet.device import agent
 from roamcast.node.client import Client, ClientError
 from roamcast.node.client.errors import CheckpointError
@@ -125,13 +125,13 @@ def _play(client: Client, clock: ScenarioClock, calls: Iterable[Call]) -> None:
 
 def checkpoint_file() -> Path | None:
     """Return the client's checkpoint for the current run, if the scenario's subscribers catch up."""
-    scenario = tomllib.loads(agent.SCENARIO.read_text("utf-8"))
+    scenario = toml_file.read(agent.SCENARIO)
     return agent.CURRENT_RUN / "checkpoint.db" if scenario.get("workload", {}).get("catch_up") else None
 
 
 def max_wait() -> float | None:
     """Return the wait (s) that the scenario's durable subscribers have chosen, if any."""
-    scenario = tomllib.loads(agent.SCENARIO.read_text("utf-8"))
+    scenario = toml_file.read(agent.SCENARIO)
     seconds: float | None = scenario.get("workload", {}).get("max_wait")
     return seconds
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 import base64
 import io
 import json
-import tomllib
 
 import cbor2
 
+from roamcast import toml_file
 from roamcast.field.fleet import FleetError
 from roamcast.field.fleet.device import agent, player
 from roamcast.field.fleet.management.command import Run, Setup
@@ -40,11 +40,11 @@ def check(setup: Setup, deployment: str, node_file: str) -> str:
     if setup.deployment != deployment:
         raise FleetError(_NEEDS_SSH)
     try:
-        if tomllib.loads(table := setup.settings.decode()).keys() != {"node"}:
+        if toml_file.parse(table := setup.settings.decode()).keys() != {"node"}:
             raise ValueError("only [node] may change")
         node_file = node_file.partition("\n[node]\n")[0] + "\n" + table
-        settings.parse(agent.NODE_FILE, tomllib.loads(node_file))
-        tomllib.loads(setup.scenario.decode())
+        settings.parse(agent.NODE_FILE, toml_file.parse(node_file))
+        toml_file.parse(setup.scenario.decode())
         if not isinstance(json.loads(setup.schedule), dict | None):
             raise ValueError("not a contact schedule")
         _check_workload(setup.workload)

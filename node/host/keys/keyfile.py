@@ -12,10 +12,10 @@ from __future__ import annotations
 
 import os
 import stat
-import tomllib
 from contextlib import suppress
 from pathlib import Path
 
+from roamcast import toml_file
 from roamcast.errors import RoamcastError
 from roamcast.migrations import keys as key_format
 from roamcast.migrations.formats import NewerFormatError
@@ -33,15 +33,22 @@ class KeyFileError(RoamcastError):
 
 def read(path: Path) -> Keyring:
     """Return the keys in a file. Raises KeyFileError, also if other users have access to it."""
-    keys = _parse(path, read_bytes(path, _ADVICE))
+    keys = _parse(path, _read_text(path))
     check_mode(path, 0o600)
     return keys
 
 
-def _parse(path: Path, data: bytes) -> Keyring:
+def _read_text(path: Path) -> str:
     try:
-        table = tomllib.loads(data.decode())
-    except (ValueError, RecursionError):
+        return toml_file.decode(read_bytes(path, _ADVICE))
+    except toml_file.TomlError as error:
+        raise KeyFileError(f"{path}: {error}, or {_ADVICE}") from None
+
+
+def _parse(path: Path, text: str) -> Keyring:
+    try:
+        table = toml_file.parse(text)
+    except toml_file.TomlError:  # its message can quote a name, which may be a misplaced key
         table = {}
     if table.keys() != {"send", "keys"} or type(table["send"]) is not int or not isinstance(table["keys"], dict):
         raise KeyFileError(f"{path}: not a key file, which has only `send` and [keys]; {_ADVICE}")
@@ -75,21 +82,21 @@ def add(path: Path) -> tuple[int, Keyring]:
             f"{path}: found {len(KEY_NUMBERS)} keys, which is the maximum; delete the line of an old one"
         )
     keys = Keyring((*old, Key(free[0], os.urandom(KEY_BYTES))), before.sending if before else free[0])
-    write(path, _format(keys, path.read_bytes() if before else b""), 0o600)
+    write(path, _format(keys, _read_text(path) if before else ""), 0o600)
     return free[0], keys
 
 
 def create(path: Path, keys: Keyring) -> None:
     """Write a file with these keys. Raises KeyFileError."""
-    write(path, _format(keys, b""), 0o600)
+    write(path, _format(keys, ""), 0o600)
 
 
-def _format(keys: Keyring, before: bytes) -> str:
+def _format(keys: Keyring, before: str) -> str:
     """Return the file's new text. If possible, the last key is appended to `before`, which keeps its comments."""
     lines = [f'{key.number} = "{key.secret.hex()}"\n' for key in keys.keys]
-    text = f"{before.decode().rstrip()}\n{lines[-1]}"
+    text = f"{before.rstrip()}\n{lines[-1]}"
     with suppress(KeyFileError):
-        if _parse(Path(), text.encode()) == keys:
+        if _parse(Path(), text) == keys:
             return text
     return f"{_HEAD}send = {keys.sending}\n\n[keys]\n{''.join(lines)}"
 

@@ -103,7 +103,7 @@ def test_byte_order_marks_and_line_ends_of_other_systems_are_read(tmp_path, data
 
 
 @pytest.mark.parametrize("data", [
-    b"", b"\0" * 99, random.Random(5).randbytes(999), GOOD.encode("utf-16"), b"x = " + b"[" * 50_000,
+    b"", b"\0" * 99, random.Random(5).randbytes(999), f"# für\n{GOOD}".encode("cp1252"), b"x = " + b"[" * 50_000,
     b"[run]\nduration = " + b"9" * 9_000,
     GOOD.encode() + b"#" * (1 << 24), GOOD.encode() + b"".join(b"k%d = 1\n" % k for k in range(999))])  # fmt: skip
 def test_files_that_are_not_scenarios_are_refused(tmp_path, data):
@@ -118,10 +118,7 @@ def test_a_key_of_too_many_parts_is_refused_before_it_is_read(tmp_path, key, lin
     (tmp_path / "x.toml").write_text(GOOD + "\n" + line.format(key))
     [problem] = outcome(tmp_path / "x.toml")
     number = GOOD.count("\n") + 2 + line.count("\n")
-    assert (
-        problem
-        == f"{tmp_path}/x.toml: line {number}: found a key of more than 8 parts; give a scenario, whose keys have fewer"
-    )
+    assert problem == f"{tmp_path}/x.toml: line {number}: found a key of more than 8 parts; give one with fewer dots"
 
 
 def test_text_that_looks_like_a_long_key_is_read(tmp_path):

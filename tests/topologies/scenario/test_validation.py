@@ -456,7 +456,7 @@ def test_no_such_scenario(tmp_path):
             topologies.load(tmp_path / name)
     with pytest.raises(topologies.ScenarioError, match="cannot be read"):
         topologies.load(tmp_path)
-    (tmp_path / "binary.toml").write_bytes(b"\xff\xfe")
+    (tmp_path / "binary.toml").write_bytes(b"\x89PNG\xff\xfe")
     with pytest.raises(topologies.ScenarioError, match="not a text file"):
         topologies.load(tmp_path / "binary.toml")
 

@@ -1,0 +1,87 @@
+"""Decodes every TOML file: scenarios, studies, fleets, node files and keys. It needs only the standard library."""
+
+from __future__ import annotations
+
+import json
+import re
+import tomllib
+from pathlib import Path
+from typing import Any
+
+from roamcast.errors import RoamcastError
+
+MAX_BYTES = 12 << 20  # 100,000 positions take 10 MiB in a run's scenario.toml
+MAX_KEY_PARTS = 8  # tomllib's memory grows with the square of a key's parts
+MAX_DEPTH = 32  # lists and inline tables inside each other; tomllib and the checks after it are recursive
+_PART = r"""(?:[\w-]++|"(?:[^"\\\n]|\\.)*+"|'[^'\n]*+')[ \t]*+\.[ \t]*+"""
+# Strings and comments are tokens, so that their dots and brackets do not count. Closing quotes are optional, or each
+# quote in an unclosed string would start another search to its end.
+_TOKEN = re.compile(
+    rf"""
+    (?P<opening> [\[{{] )
+    | (?P<closing> [\]}}] )
+    | (?P<long_key> (?<![\w-]) (?:{_PART}){{{MAX_KEY_PARTS}}} )
+    | "{{3}} (?:[^"\\]|\\[\s\S]|"(?!""))*+ "{{0,5}}
+    | '{{3}} (?:[^']|'(?!''))*+ '{{0,5}}
+    | " (?:[^"\\\n]|\\.)*+ "?
+    | ' [^'\n]*+ '?
+    | \# .*
+    """,
+    re.VERBOSE,
+)
+
+
+class TomlError(RoamcastError, ValueError):
+    """A file is not TOML, or is past a limit. The message has the line and the remedy, and quotes no value."""
+
+
+def read(path: Path) -> dict[str, Any]:
+    """Return the tables of a file. Raises OSError, or TomlError, whose message lacks the path."""
+    with path.open("rb") as file:
+        data = file.read(MAX_BYTES + 1)
+    if len(data) > MAX_BYTES:
+        raise TomlError(f"more than {MAX_BYTES >> 20} MiB; give a smaller TOML file, with any movement in a trace")
+    return parse(decode(data))
+
+
+def decode(data: bytes) -> str:
+    """Return the text of a file in UTF-8, or in the UTF-16 that PowerShell's `>` writes. Raises TomlError."""
+    try:
+        text = data.decode(json.detect_encoding(data))
+    except UnicodeDecodeError as error:
+        line = error.object.count(b"\n", 0, error.start) + 1
+        raise TomlError(
+            f"line {line}: not UTF-8, but in another encoding such as Windows-1252, or not a text file; "
+            "save it as UTF-8"
+        ) from None
+    return text.replace("\r\n", "\n").replace("\r", "\n")
+
+
+def parse(text: str) -> dict[str, Any]:
+    """Return the tables of a text. Raises TomlError."""
+    _check_nesting(text)
+    try:
+        return tomllib.loads(text)
+    except tomllib.TOMLDecodeError as error:
+        hint = ' (text needs quotes, as in "a")' if str(error).startswith("Invalid value") else ""
+        raise TomlError(f"not TOML: {error}; correct that line{hint}") from None
+    except ValueError:  # Python refuses to convert thousands of digits
+        raise TomlError("found a number with too many digits; shorten it") from None
+
+
+def _check_nesting(text: str) -> None:
+    depth = 0
+    for token in _TOKEN.finditer(text):
+        if token.lastgroup == "long_key":
+            raise _error_at(token, f"found a key of more than {MAX_KEY_PARTS} parts; give one with fewer dots")
+        if token.lastgroup == "closing":
+            depth -= 1
+        elif token.lastgroup == "opening":
+            depth += 1
+        if depth > MAX_DEPTH:
+            raise _error_at(token, f"found lists or tables nested more than {MAX_DEPTH} deep; close or flatten them")
+
+
+def _error_at(token: re.Match[str], problem: str) -> TomlError:
+    line = token.string.count("\n", 0, token.start()) + 1
+    return TomlError(f"line {line}: {problem}")
