@@ -11,7 +11,6 @@ tells which of its runs belong to the latest sweep, and which have failed.
 
 from __future__ import annotations
 
-import csv
 import io
 import json
 import math
@@ -28,6 +27,7 @@ from roamcast.analysis.io.filesystem import AnyPath
 from roamcast.analysis.io.schema import column_name
 from roamcast.migrations import studies as migrations
 from roamcast.migrations.tables import TABLES
+from roamcast.util import csv_export
 from roamcast.util.atomic_write import write_atomic
 
 NAME = "runs.parquet"
@@ -178,9 +178,7 @@ def _key_array(values: list[Any]) -> pa.Array:
 
 
 def _csv(rows: Iterable[Iterable[object]]) -> str:
-    text = io.StringIO()
-    csv.writer(text, lineterminator="\n").writerows(map(_csv_cell, row) for row in rows)
-    return text.getvalue()
+    return csv_export.from_rows(map(_csv_cell, row) for row in rows)
 
 
 def _csv_cell(value: object) -> object:

@@ -11,7 +11,7 @@ import io
 import re
 import textwrap
 import zlib
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Any, NamedTuple
 
@@ -26,9 +26,10 @@ from matplotlib.ticker import MaxNLocator, PercentFormatter
 
 from roamcast.analysis.comparison.confidence import Repetition, estimate
 from roamcast.analysis.definitions.registry import UNITS, Metric
-from roamcast.analysis.report import points
+from roamcast.analysis.report import labels, points
 from roamcast.analysis.report.line_styles import BLACK, LineStyle, distinguish
 from roamcast.analysis.report.text import format_seconds
+from roamcast.util import csv_export
 
 WIDTH = 5.4  # inches
 _LABEL_HEIGHT, _NOTE_HEIGHT = 0.19, 0.2  # inches, of the label of the x axis and of a note below it
@@ -286,7 +287,7 @@ def delivery_of_runs(
                 *line, color=color, linestyle=styles[group].linestyle if group else "-", label=group or "all runs"
             )
         _percent_axis(axes)
-        _legend(axes)
+        _legend(axes, groups)
         data = pd.DataFrame(ratios).sort_index().reset_index(names="published_from_s")
         description = "Delivery ratio by time of publication, for each run"
         return _export(axes, description, _with_unit(data, "ratio", UNITS["share"]))
@@ -317,7 +318,7 @@ def metric_against_key(chart: points.Chart) -> Chart:
     with _axes(chart.xlabel, chart.metric.name) as axes:
         figures.draw_metric([axes], [chart], styles, figures.Appearance())
         if any(styles):
-            _legend(axes)
+            _legend(axes, [chart.names.get(line, line) for line in styles])
         data = _with_unit(chart.points.rename(columns={"x": chart.x}), chart.metric.key, UNITS[chart.metric.form])
         return _export(axes, f"{chart.metric.name} against {chart.xlabel}, for {', '.join(styles) or 'all runs'}", data)
 
@@ -356,7 +357,7 @@ def _axes(xlabel: str, ylabel: str = "", rows: Sequence[str] = (), height: float
     rows = [textwrap.fill(row, 24) for row in rows]
     longest = max((len(line) for row in rows for line in row.splitlines()), default=0)
     left = 0.25 + 0.095 * longest if rows else 0.85 if ylabel else 0.55  # inches
-    with matplotlib.rc_context(_STYLE):
+    with matplotlib.rc_context(_STYLE), labels.missing_glyphs():  # the browser draws the text, with its own fonts
         figure = Figure(figsize=(WIDTH, height), frameon=False)
         figure.subplots_adjust(left / WIDTH, 0.48 / height, 1 - 0.25 / WIDTH, 1 - 0.15 / height)
         axes = figure.add_subplot(xlabel=xlabel, ylabel=ylabel, facecolor="none")
@@ -382,7 +383,7 @@ def _export(axes: Axes, description: str, data: pd.DataFrame | Mapping[str, Any]
     svg = re.sub(r'\bid="|url\(#|href="#', rf"\g<0>{prefix}", svg)
     return Chart(
         f'<svg role="img" aria-label="{html.escape(description)}" class="chart"{svg}',
-        pd.DataFrame(data).to_csv(index=False, lineterminator="\n"),
+        csv_export.from_frame(pd.DataFrame(data)),
     )
 
 
@@ -408,14 +409,15 @@ def _percent_axis(axes: Axes, top: float = 1.0) -> None:
     axes.yaxis.set_major_formatter(PercentFormatter(1.0, decimals=0))
 
 
-def _legend(axes: Axes) -> None:
+def _legend(axes: Axes, names: Collection[str] = ()) -> None:
     """Add a legend above the axes, and make the figure higher for each row after the first."""
-    labels = axes.get_legend_handles_labels()[1]
-    columns = max(1, min(3, 56 // (6 + max(map(len, labels)))))
-    axes.legend(loc="lower right", bbox_to_anchor=(1, 1), ncols=columns, borderaxespad=0.1, columnspacing=1)
+    entries = labels.legend_entries([axes], names)
+    columns = max(1, min(3, 56 // (6 + max(map(len, entries)))))
+    layout = {"bbox_to_anchor": (1, 1), "ncols": columns, "borderaxespad": 0.1, "columnspacing": 1}
+    labels.add_legend(axes, entries, loc="lower right", **layout)
     figure = axes.get_figure(root=True)
     assert figure is not None
-    extra = 0.2 * ((len(labels) - 1) // columns)
+    extra = 0.2 * ((len(entries) - 1) // columns)
     figure.set_figheight(figure.get_figheight() + extra)
     figure.subplots_adjust(top=1 - (0.3 + extra) / figure.get_figheight())
 

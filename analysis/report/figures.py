@@ -9,7 +9,8 @@ from __future__ import annotations
 import io
 import math
 import textwrap
-from collections.abc import Mapping, Sequence
+import warnings
+from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -22,10 +23,11 @@ from matplotlib.ticker import AutoLocator, LogLocator
 
 from roamcast.analysis.definitions.registry import FORMS, find_metric
 from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.report import row_figures
+from roamcast.analysis.report import labels, row_figures
 from roamcast.analysis.report.line_styles import LineStyle, distinguish
 from roamcast.analysis.report.points import Chart, format_x, is_ordered, value_label
 from roamcast.analysis.report.text import notes_cell
+from roamcast.util import csv_export
 from roamcast.util.atomic_write import check_destination, write_atomic
 
 COLUMN_WIDTH = 3.5  # inches
@@ -62,7 +64,10 @@ _ERROR_BARS: dict[str, Any] = {"capsize": 2, "elinewidth": 0.8, "capthick": 0.8}
 
 
 class Appearance(NamedTuple):
-    """Labels and scales that replace the defaults. The y axis is the metric's, even in a sideways dot plot."""
+    """Labels and scales that replace the defaults. The y axis is the metric's, even in a sideways dot plot.
+
+    Only these labels can have formulas between dollar signs.
+    """
 
     title: str | None = None
     xlabel: str | None = None
@@ -75,7 +80,11 @@ class _NotebookFigure(Figure):
     """A figure that Jupyter displays even if pyplot was never imported."""
 
     def _repr_png_(self) -> bytes:
-        return _render(self, "png", dpi=160)
+        with labels.missing_glyphs() as missing:
+            image = _render(self, "png", dpi=160)
+        if missing:
+            warnings.warn(str(labels.glyph_warning(missing)), stacklevel=2)
+        return image
 
 
 def by_metric(charts: Sequence[Chart], option: str, values: str | Sequence[str]) -> dict[str, str]:
@@ -95,14 +104,15 @@ def draw(charts: Sequence[Chart], appearance: Appearance = Appearance(), ax: Axe
     if unknown := {appearance.xscale, *appearance.yscales.values()} - {None, "linear", "log"}:
         raise AnalysisError(f'found the scale {unknown.pop()!r}; give "linear" or "log"')
     styles = distinguish({line: chart.styles.get(line) for chart in charts for line in chart.points["line"]})
+    names = {chart.names.get(line, line) for chart in charts for line in chart.points["line"]}
     if ax is not None:
         if len(charts) > 1:
             raise AnalysisError(f"ax: found {len(charts)} panels for one Axes; give one metric, and no `panels=`")
         _DRAWERS[charts[0].kind]([ax], charts, styles, appearance)
         if appearance.title:
-            ax.set_title(appearance.title)
+            ax.set_title(appearance.title, parse_math=True)
         if any(styles):
-            ax.legend()
+            labels.add_legend(ax, labels.legend_entries([ax], names))
         root = ax.get_figure(root=True)
         assert root is not None
         return root
@@ -129,7 +139,7 @@ def draw(charts: Sequence[Chart], appearance: Appearance = Appearance(), ax: Axe
         if appearance.title:
             figure.suptitle(appearance.title)
         if any(styles):
-            _add_legend(figure)
+            _add_legend(figure, names)
     return figure
 
 
@@ -143,17 +153,17 @@ def export(
     try:
         images = render_images(draw(charts, appearance), stem)
     except ValueError:
-        texts = [*table["line"], *table["x"], *table["panel"], appearance.title, appearance.xlabel]
-        if not (labels := {text for text in map(str, [*texts, *appearance.ylabels.values()]) if "$" in text}):
+        texts = [appearance.title, appearance.xlabel, *appearance.ylabels.values()]
+        if not (formulas := {text for text in texts if text and "$" in text}):
             raise
         raise AnalysisError(
-            f"label: found {'; '.join(sorted(labels))}, with a formula that cannot be drawn; correct it, "
+            f"label: found {'; '.join(sorted(formulas))}, with a formula that cannot be drawn; correct it, "
             "or write \\$ for a dollar sign"
         ) from None
     table = table[[*(name for name in ("metric", "panel") if table[name].nunique() > 1), *charts[0].points]]
     table = table.assign(x=table["x"].map(format_x), notes="").rename(columns={"x": charts[0].x})
     table.loc[0, "notes"] = notes_cell(notes)
-    return images | {Path(f"{stem}.csv"): table.to_csv(index=False, lineterminator="\n").encode()}
+    return images | {Path(f"{stem}.csv"): csv_export.from_frame(table).encode()}
 
 
 def render_images(figure: Figure, stem: Path) -> dict[Path, bytes]:
@@ -205,13 +215,15 @@ def draw_metric(
             _draw_dots(axes, points, styles, chart)
             axes.set_ylabel(appearance.xlabel or "")
         if chart.panel:
-            axes.set_title(chart.panel)
+            axes.set_title(chart.panel, parse_math=False)
         if chart.against is not None:
             (axes.axhline if axis == "y" else axes.axvline)(0, color="#555555", linewidth=0.7)
         if is_log:
             _set_log_scale(axes, axis, values["mean"])
         limits = _limits(axes, axis, values, is_share, includes_zero=chart.against is not None)
         axes.set(**{f"{axis}label": appearance.ylabels.get(chart.metric.key, label), f"{axis}lim": limits})
+        if chart.metric.key not in appearance.ylabels:  # the default can have a baseline's name
+            (axes.yaxis if axis == "y" else axes.xaxis).label.set_parse_math(False)
 
 
 def _draw_distributions(
@@ -229,7 +241,8 @@ def _draw_distributions(
             _set_log_scale(axes, "x", values)
         ylabel = appearance.ylabels.get(chart.metric.key, "cumulative share (%)")
         limits = _limits(axes, "x", values.to_frame("mean"), is_share=False, includes_zero=False)
-        axes.set(title=chart.panel, xlabel=appearance.xlabel or label, ylabel=ylabel, xlim=limits)
+        axes.set_title(chart.panel, parse_math=False)
+        axes.set(xlabel=appearance.xlabel or label, ylabel=ylabel, xlim=limits)
         if appearance.yscales.get(chart.metric.key) == "log":
             axes.set(yscale="log", ylim=(100 * chart.points["mean"].min() / 2, 110))
 
@@ -247,7 +260,8 @@ def _draw_phases(
         points[["mean", "low", "high"]] *= factor
         row_figures.draw_phases(axes, points, _row_labels(chart))
         xlabel = appearance.ylabels.get(chart.metric.key, label)
-        axes.set(title=chart.panel, xlabel=xlabel, ylabel=appearance.xlabel or "")
+        axes.set_title(chart.panel, parse_math=False)
+        axes.set(xlabel=xlabel, ylabel=appearance.xlabel or "")
     longest = max(axes.get_xlim()[1] for axes in panels)
     for axes in panels:
         axes.set_xlim(0, longest)
@@ -336,7 +350,7 @@ def _draw_lines(
         axes.errorbar(xs, line["mean"], _errors(line), label=name, **styles[label]._asdict(), **_ERROR_BARS)
     if is_categorical:
         names = list(map(str, points["x"].cat.categories))
-        axes.set_xticks(range(len(names)), names, rotation=35, ha="right", rotation_mode="anchor")
+        axes.set_xticks(range(len(names)), names, rotation=35, ha="right", rotation_mode="anchor", parse_math=False)
     elif not is_measured:
         is_spread = (np.diff(scale.transform(ticks)) >= MIN_TICK_GAP * span).all()
         if tick_names and not is_spread:
@@ -369,7 +383,7 @@ def _draw_dots(axes: Axes, points: pd.DataFrame, styles: Mapping[str, LineStyle]
         style = (styles[name] if any(lines) else chart.styles.get(name) or styles[""])._replace(linestyle="")
         label = chart.names.get(name, name)
         axes.errorbar(dots["mean"], dots["y"], xerr=_errors(dots), label=label, **style._asdict(), **_ERROR_BARS)
-    axes.set_yticks(range(len(values)), _row_labels(chart))
+    axes.set_yticks(range(len(values)), _row_labels(chart), parse_math=False)
     axes.set_ylim(len(values) - 0.5, -0.5)
     axes.grid(axis="y", visible=False)
 
@@ -383,17 +397,17 @@ def _height(chart: Chart, columns: int) -> float:
     """Return the height of a panel, in inches."""
     if is_ordered(chart.points["x"]):
         return 2.5 if columns < MAX_COLUMNS else 2.2
-    labels = _row_labels(chart)
+    rows = _row_labels(chart)
     marks = 2 if chart.kind == "phases" else chart.points["line"].nunique()  # a bar is as high as two dots
-    text_lines = max(label.count("\n") + 1 for label in labels)
-    return 0.7 + len(labels) * (0.1 + 0.12 * max(marks, text_lines))
+    text_lines = max(label.count("\n") + 1 for label in rows)
+    return 0.7 + len(rows) * (0.1 + 0.12 * max(marks, text_lines))
 
 
-def _add_legend(figure: Figure) -> None:
-    handles = {label: handle for axes in figure.axes for handle, label in zip(*axes.get_legend_handles_labels())}
+def _add_legend(figure: Figure, names: Collection[str]) -> None:
+    handles = labels.legend_entries(figure.axes, names)
     columns = max(1, int((figure.get_figwidth() - 0.2) / (0.55 + 0.062 * max(map(len, handles), default=0))))
     figure.set_figheight(figure.get_figheight() + 0.16 * math.ceil(len(handles) / columns))
-    figure.legend(list(handles.values()), list(handles), loc="outside lower center", ncols=columns)
+    labels.add_legend(figure, handles, loc="outside lower center", ncols=columns)
 
 
 def _errors(line: pd.DataFrame) -> np.ndarray:

@@ -12,6 +12,7 @@ from roamcast.analysis.comparison.confidence import CONFIDENCE
 from roamcast.analysis.definitions.registry import Metric, with_counters
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.report.text import Summary, notes_cell
+from roamcast.util import csv_export
 from roamcast.util.atomic_write import write_atomic
 
 FORMATS = (".json", ".csv", ".html")
@@ -46,7 +47,7 @@ def write(summaries: Mapping[str, Summary], path: Path) -> None:
         for index, row in enumerate(document["metrics"]):
             seeds = {f"seed {seed}": value for seed, value in row.pop("values").items()}
             rows.append(setting | row | seeds | {"notes": "" if index else notes})
-    write_text(path, pd.DataFrame(rows, dtype=object).to_csv(index=False, lineterminator="\n"))
+    write_text(path, csv_export.from_frame(pd.DataFrame(rows, dtype=object)))
 
 
 def write_text(path: Path, text: str) -> None:

@@ -166,7 +166,8 @@ def format_x(value: object) -> str:
 
 def value_label(column: str, value: object) -> str:
     """Return a word as it is, and any other value with its column's name."""
-    if isinstance(value, str) and value and not value.startswith("["):
+    is_name = column in ("line", "label", "setting")  # in any other column, a bracket begins a list of values
+    if isinstance(value, str) and value and (is_name or not value.startswith("[")):
         return value
     name = column.replace("_", " ")
     return f"no {name}" if pd.isna(value) is True else f"{name} {format_x(value)}"

@@ -50,6 +50,6 @@ def draw_phases(axes: Axes, points: pd.DataFrame, row_labels: Sequence[str]) -> 
         heights = bars["row"] + BAR_HEIGHT * ((index + 0.5) / len(phases) - 0.5)
         errors = np.nan_to_num([bars["mean"] - bars["low"], bars["high"] - bars["mean"]])
         axes.errorbar(bars["end"], heights, xerr=errors, fmt="none", ecolor="black", elinewidth=0.8, capsize=1)
-    axes.set_yticks(range(len(row_labels)), row_labels)
+    axes.set_yticks(range(len(row_labels)), row_labels, parse_math=False)
     axes.set_ylim(len(row_labels) - 0.5, -0.5)
     axes.grid(axis="y", visible=False)

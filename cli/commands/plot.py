@@ -112,7 +112,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: Arguments) -> int:
     from roamcast.analysis.io.catalog import is_study
-    from roamcast.analysis.report import figures
+    from roamcast.analysis.report import figures, labels
 
     first = Path(args.paths[0])
     folder = args.out or (first if len(args.paths) == 1 and is_study(first) else Path())
@@ -139,10 +139,13 @@ def run(args: Arguments) -> int:
 
     files = {}
     contents = {}
-    for name, group in panels.items():
-        exported = figures.export(group, folder / f"figure-{_file_name(name)}{suffix}", warnings, appearance)
-        files[name] = list(exported)
-        contents.update(exported)
+    with labels.missing_glyphs() as missing:
+        for name, group in panels.items():
+            exported = figures.export(group, folder / f"figure-{_file_name(name)}{suffix}", warnings, appearance)
+            files[name] = list(exported)
+            contents.update(exported)
+    if missing:
+        warnings.append(labels.glyph_warning(missing))
     figures.write_files(contents)
 
     for name, group in panels.items():

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import csv
 import glob
 import json
 import os
@@ -18,6 +17,7 @@ from roamcast.cli import sql_prompt
 from roamcast.cli.console import has_reader, info, print_lines, warn
 from roamcast.cli.errors import UserError
 from roamcast.cli.results import SelectionArguments, add_selection, load
+from roamcast.util import csv_export
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame
@@ -140,9 +140,8 @@ def _format_cell(value: object) -> str:
 
 
 def _print_csv(frame: DataFrame) -> None:
-    writer = csv.writer(sys.stdout, lineterminator="\n")
-    writer.writerow(frame.columns)
+    csv_export.write(sys.stdout, [frame.columns])
     for row in frame.toLocalIterator():
-        writer.writerow(row)
+        csv_export.write(sys.stdout, [row])
         if not has_reader():
             return

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import csv
-import io
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from itertools import groupby
@@ -17,6 +15,7 @@ from roamcast.experiments.reproduction.runs import Runs
 from roamcast.experiments.reproduction.verdicts import Condition, Range
 from roamcast.experiments.studies import store
 from roamcast.experiments.studies.engine import Params, Result
+from roamcast.util import csv_export
 from roamcast.util.atomic_write import write_atomic
 
 
@@ -136,6 +135,4 @@ def write_verdicts(path: Path, evaluations: Iterable[Findings]) -> None:
 
 
 def write_csv(path: Path, rows: Iterable[Sequence[object]]) -> None:
-    with io.StringIO() as file:
-        csv.writer(file, lineterminator="\n").writerows(rows)
-        write_atomic(path, file.getvalue())
+    write_atomic(path, csv_export.from_rows(rows))

@@ -117,7 +117,7 @@ def commands(device: Device, root: str = "") -> dict[str, list[str]]:
     return {
         "roamcast.service": [roamcast, "node", "--config", f"{root}{agent.NODE_FILE}"],
         "roamcast-workload.service": [f"{root}{agent.SOFTWARE}/bin/python", "-P", "-m", player.__name__],
-        **({"roamcast-mqtt.service": [roamcast, "mqtt", *device.mqtt]} if device.mqtt else {}),
+        **({"roamcast-mqtt.service": [roamcast, "mqtt", "--", *device.mqtt]} if device.mqtt else {}),
     }
 
 

@@ -76,6 +76,7 @@ ANALYSIS_CODES: dict[str, str] = {
     "invalid-run": "A real-time run was disturbed by its machine.",
     "limit-reached": "A node reached a limit that normal operation does not reach.",
     "malformed-lines": "Lines of a record file are torn, damaged, or from another node.",
+    "missing-glyphs": "The font of a figure lacks characters of its labels.",
     "missing-records": "The records of a host, of the world, or of some period are missing.",
     "mixed-runs": "Combined runs come from different versions, repeat a seed, or differ in further keys.",
     "one-way-links": "A host missed events, because it heard its neighbors for a long time but none heard it.",

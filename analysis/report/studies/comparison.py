@@ -22,6 +22,7 @@ from roamcast.analysis.report.studies import comparison_table
 from roamcast.analysis.report.text import notes_cell
 from roamcast.diagnostics import Diagnostic
 from roamcast.topologies.scenario.errors import one_line
+from roamcast.util import csv_export
 
 FORMATS = (*means.FORMATS, ".tex")
 PIPE_WIDTH = 200  # A line may have this many characters if the output is not a terminal.
@@ -87,7 +88,7 @@ class ComparisonReport:
         else:
             table = self.to_pandas().assign(notes="")
             table.loc[0, "notes"] = notes_cell(self.diagnostics)
-            means.write_text(path, table.to_csv(index=False, lineterminator="\n"))
+            means.write_text(path, csv_export.from_frame(table))
 
     def _rows(self) -> list[dict[str, Any]]:
         metrics = comparison_table.metrics(self.comparisons)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 import textwrap
 from collections.abc import Iterator, Sequence
 from itertools import zip_longest
@@ -41,6 +42,8 @@ _LATEX_ESCAPES = str.maketrans(
     | {character: f"${character}$" for character in "<>|"}
     | {"\\": r"\textbackslash{}", "~": r"\~{}", "^": r"\^{}", "±": r"$\pm$"}
 )
+# After a line break or a rule, [ and * would begin its argument. Two hyphens would merge into a dash.
+_LATEX_SYNTAX = re.compile(r"^ *[\[*]|-(?=-)")
 
 
 class Setting(NamedTuple):
@@ -170,13 +173,13 @@ def as_latex(table: Table) -> str:
     """Return a `tabular` for the package booktabs. The title and the notes are comments, for use in a caption."""
 
     def escape(text: str) -> str:
-        return one_line(text).translate(_LATEX_ESCAPES)
+        return _LATEX_SYNTAX.sub(r"{\g<0>}", one_line(text).translate(_LATEX_ESCAPES))
 
     def heading(text: str) -> str:
         return r"\shortstack[r]{" + r" \\ ".join(map(escape, _wrap(text, LATEX_HEADING_WIDTH))) + "}"
 
     def cell(content: Cell) -> str:
-        value, interval = (escape(text).replace("-", "$-$") for text in content[:2])
+        value, interval = (text.translate(_LATEX_ESCAPES).replace("-", "$-$") for text in content[:2])
         mark = "$^{" + content.mark.replace("~", r"\sim") + "}$" if content.mark else ""
         return value + mark + (rf" {{\scriptsize {interval}}}" if interval else "")
 

@@ -126,6 +126,12 @@ def test_queries_keep_their_own_runs_and_leave_the_callers_views_alone(results, 
         results.spark.catalog.dropTempView("runs")
 
 
+@pytest.mark.extended
+def test_text_stays_text_in_a_query_and_in_its_csv(results, folder):
+    query = "SELECT 'a${x}b' AS a, '=1+1' AS b, -1 AS c"
+    assert here("sql", "s1", "--format", "csv", query, cwd=folder).stdout == "a,b,c\na${x}b,'=1+1,-1\n"
+
+
 @pytest.mark.expensive
 def test_the_command_prints_a_table_csv_or_json(results, folder):
     query = "SELECT world, count(*) AS n FROM published p, runs r WHERE p.run_id = r.run_id GROUP BY ALL;"

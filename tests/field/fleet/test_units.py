@@ -1,9 +1,12 @@
 """systemd's own rating of the units that a device gets. test_operations.py runs them."""
 
+import argparse
+import shlex
 import subprocess
 
 import pytest
 
+from roamcast.cli.commands import mqtt
 from roamcast.field.fleet import bundle, config
 from roamcast.field.fleet.device import agent
 from tests.support import pages
@@ -14,7 +17,7 @@ from tests.support.machines import testbed
 def units(tmp_path_factory) -> dict[str, str]:
     folder = tmp_path_factory.mktemp("fleet")
     for name, text in pages.files(testbed.TUTORIAL):
-        (folder / name).write_text(text.replace("1800", "60").replace("devices =", 'mqtt = ["#"]\ndevices ='))
+        (folder / name).write_text(text.replace("1800", "60").replace("devices =", 'mqtt = ["-t/#", "#"]\ndevices ='))
     fleet = config.load(folder / "fleet.toml")
     bundle.prepare_keys(fleet, create=True)
     files = bundle.files(fleet, fleet.devices[0])
@@ -40,3 +43,10 @@ def test_the_services_of_root_cannot_receive_datagrams(units):
     assert of_root == {agent.EXECUTOR_UNIT, agent.RADIO_UNIT}
     assert "RestrictAddressFamilies=AF_UNIX" in units[agent.EXECUTOR_UNIT].splitlines()
     assert "IPAddressDeny=any" in units[agent.RADIO_UNIT].splitlines()
+
+
+def test_a_topic_with_a_hyphen_is_no_option_of_the_bridge(units):
+    [line] = [line for line in units["roamcast-mqtt.service"].splitlines() if line.startswith("ExecStart=")]
+    parser = argparse.ArgumentParser()
+    mqtt.add_arguments(parser)
+    assert parser.parse_args(shlex.split(line)[2:]).topics == ["-t/#", "#"]
