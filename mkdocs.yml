@@ -114,6 +114,7 @@ nav:
       - reference/study-file.md
       - reference/fleet-file.md
       - reference/warnings.md
+      - reference/limits.md
       - reference/filters.md
       - reference/formats/index.md
       - reference/formats/simulators.md

@@ -57,7 +57,18 @@ def test_a_wrong_encoding_is_named_with_its_line(tmp_path, kind):
 )
 def test_deep_nesting_is_refused(tmp_path, kind, line, problem):
     text, read, _ = KINDS[kind]
-    with pytest.raises(RoamcastError, match="not a key file" if kind == "keys" else f"line 2: .*{problem}"):
+    with pytest.raises(RoamcastError, match=f"line 2: .*{problem}"):
+        read(saved(tmp_path, f"\n{line}\n{text}".encode()))
+
+
+@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize(
+    ("line", "cause"),
+    [("a =\u00a01", "NO-BREAK SPACE"), ("a = “b”", "LEFT DOUBLE QUOTATION MARK"), ("```toml", "code fence")],
+)
+def test_a_character_from_a_web_page_is_named(tmp_path, kind, line, cause):
+    text, read, _ = KINDS[kind]
+    with pytest.raises(RoamcastError, match=f"line 2, .*{cause}"):
         read(saved(tmp_path, f"\n{line}\n{text}".encode()))
 
 

@@ -452,6 +452,7 @@ GENERATORS = {
     "records": _records,
     "messages": _messages,
     "formats": _formats,
+    "limits": runpy.run_path(str(DOCS / "_hooks/limits.py"))["table"],
     "warnings": lambda: [
         _table(
             "Code | Level | Meaning",

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 import tomllib
+import unicodedata
 from pathlib import Path
 from typing import Any
 
@@ -63,10 +64,21 @@ def parse(text: str) -> dict[str, Any]:
     try:
         return tomllib.loads(text)
     except tomllib.TOMLDecodeError as error:
-        hint = ' (text needs quotes, as in "a")' if str(error).startswith("Invalid value") else ""
-        raise TomlError(f"not TOML: {error}; correct that line{hint}") from None
+        raise TomlError(f"not TOML: {error}; correct that line{_hint(text, str(error))}") from None
     except ValueError:  # Python refuses to convert thousands of digits
         raise TomlError("found a number with too many digits; shorten it") from None
+
+
+def _hint(text: str, problem: str) -> str:
+    """Name a character that web pages or word processors bring in, and that is hard to see, if it is the cause."""
+    if place := re.search(r"line (\d+), column (\d+)\)$", problem):
+        line = text.split("\n")[int(place[1]) - 1]
+        character = line[int(place[2]) - 1 :][:1]
+        if line.startswith("```"):
+            return " (remove the code fence)"
+        if not character.isascii():
+            return f" (the character there is {unicodedata.name(character, 'unknown')}; type it again in ASCII)"
+    return " (text needs quotes)" if problem.startswith("Invalid value") else ""
 
 
 def _check_nesting(text: str) -> None:

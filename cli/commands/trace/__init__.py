@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import csv
 import math
 import sys
 from pathlib import Path
@@ -13,6 +12,7 @@ from roamcast.cli.arguments import number
 from roamcast.cli.commands.trace import generate, text
 from roamcast.cli.console import print_error
 from roamcast.cli.errors import UserError
+from roamcast.util import csv_export
 
 if TYPE_CHECKING:
     from roamcast.mobility import Movement
@@ -191,10 +191,9 @@ def _contacts(args: Arguments) -> None:
         print_error(f"note: contacts are listed from {start:.15g} to {end:.15g} s")
     for line in _describe(movement, args.source):
         print_error(line)
-    table = csv.writer(sys.stdout, lineterminator="\n")
     names = movement.names
-    table.writerow(("host1", "host2", "start", "end"))
-    table.writerows((names[i], names[j], up, down) for i, j, up, down in contacts.tolist())
+    csv_export.write(sys.stdout, [("host1", "host2", "start", "end")])
+    csv_export.write(sys.stdout, ((names[i], names[j], up, down) for i, j, up, down in contacts.tolist()))
 
 
 def _plot(args: Arguments) -> None:

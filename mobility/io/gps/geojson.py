@@ -12,11 +12,11 @@ from typing import Any
 from roamcast.mobility.geo import crs_problem
 from roamcast.mobility.io.base import Format, Head, Match
 from roamcast.mobility.io.gps.collector import FixCollector, Track, normalize_name, read_tracks
+from roamcast.mobility.io.jsonfile import MAX_JSON_BYTES
 from roamcast.mobility.io.samples import GAP_OPTIONS
 from roamcast.mobility.io.textfile import FormatMismatch, TraceError, open_bytes
 from roamcast.mobility.io.values import quote, unique_members
 
-MAX_JSON = 1 << 24  # bytes: the file is parsed as a whole
 _NAME_KEYS = ("node", "host", "device", "device_id", "user", "user_id", "vehicle", "vehicle_id", "name", "id")
 _TIME_KEYS = ("time", "timestamp", "datetime", "Time", "Timestamp", "DateTime")
 _SIGNATURE = re.compile(r'"type"\s*:\s*"Feature|"(features|coordinates)"\s*:\s*\[')
@@ -28,9 +28,11 @@ def _recognize(head: Head) -> Match:
 
 def _load(path: Path) -> Any:
     with open_bytes(path) as stream:
-        data = stream.read(MAX_JSON + 1)
-    if len(data) > MAX_JSON:
-        raise TraceError(path, None, f"found more than {MAX_JSON >> 20} MiB of JSON; split it, or convert it to CSV")
+        data = stream.read(MAX_JSON_BYTES + 1)
+    if len(data) > MAX_JSON_BYTES:
+        raise TraceError(
+            path, None, f"found more than {MAX_JSON_BYTES >> 20} MiB of JSON; split it, or convert it to CSV"
+        )
 
     def finite(word: str) -> float:
         if not math.isfinite(value := float(word)):

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import csv
-import io
 import json
 import math
 from collections.abc import Iterator, Mapping, Sequence
@@ -24,6 +22,7 @@ from roamcast.mobility.io.textfile import TraceError, write_files
 from roamcast.mobility.io.values import quote
 from roamcast.mobility.link_table import LinkTable
 from roamcast.mobility.movement import Movement
+from roamcast.util import csv_export
 
 LINKS = "links.csv"  # the link table in a run directory
 ASSUMED_POWER = 16.0  # dBm with which measured signals are taken to be sent; the default of radio.tx_power
@@ -208,14 +207,12 @@ class _Reader:
 
 def write(table: LinkTable, names: Sequence[str] | Mapping[int, str], path: Path) -> None:
     """Write a table as CSV that reads back exactly. Raises TraceError."""
-    text = io.StringIO()
-    writer = csv.writer(text, lineterminator="\n")
     width = 5 if table.has_path_loss else 4
-    writer.writerow(("time", "sender", "receiver", "delivery_ratio", "path_loss")[:width])
+    rows: list[Sequence[object]] = [("time", "sender", "receiver", "delivery_ratio", "path_loss")[:width]]
     for time, sender, receiver, *values in table.rows.tolist():
         cells = (time, names[sender], names[receiver], *("" if math.isnan(value) else value for value in values))
-        writer.writerow(cells[:width])
-    write_files(path, {path: text.getvalue()})
+        rows.append(cells[:width])
+    write_files(path, {path: csv_export.from_rows(rows)})
 
 
 FORMAT = Format(

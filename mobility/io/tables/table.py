@@ -24,9 +24,11 @@ from roamcast.mobility.io.tables.delimited import MAX_COLUMNS, MAX_ROW, Rows
 from roamcast.mobility.io.tables.headings import find_roles, name_in, unit_in
 from roamcast.mobility.io.textfile import MAX_MAGNITUDE, FormatMismatch, TraceError, Truncated, open_bytes
 from roamcast.mobility.io.values import quote, scaled
+from roamcast.util import csv_export
 
 SKIPPED = "-"  # as a heading
 FREE_TEXT = "*"  # as the last heading, it takes any number of cells
+_HOST_ROLES = ("node", "host", "sender", "receiver", "a", "b")
 _MAX_LISTED = 4  # unused columns in the summary
 _VALUE = re.compile(r"^[-+.]?\d|\d:\d\d|^POINT\b")
 _TOTALS = re.compile(r'(?i)\W*(grand total|totals?|sum|summe|gesamt|average)\b:?"?[,;\t|]')
@@ -72,6 +74,7 @@ class Table:
     header: list[str] = field(default_factory=list)  # empty if the file has none
     header_line: int = 0
     separator: str = ","
+    is_text: bool = False  # and not Parquet or JSON
     titles: list[str] = field(default_factory=list)  # the lines above the header
     comments: dict[int, str] = field(default_factory=dict)  # by line
 
@@ -140,6 +143,7 @@ def read_table(path: Path, source: Source, kind: Kind) -> Table:
     elif re.match(rb"(\xef\xbb\xbf)?\s*\[\s*\{", data):
         rows = _json_rows(path)
     else:
+        table.is_text = True
         rows = _text_rows(table, delimited.lines_of(path, data), kind)
     del data
     head = list(islice(rows, HEAD_LINES))
@@ -324,6 +328,8 @@ def _fill(table: Table, rows: Rows, headings: Sequence[str], index: Mapping[str,
         heading = table.header[column] if table.header else headings[column]
         unit = unit_in(headings[column]) or unit_in(heading)
         stripped = list(map(str.strip, picked[position :: len(index)]))
+        if role in _HOST_ROLES and table.is_text and "'" in "".join(stripped):
+            stripped = list(map(csv_export.unescape, stripped))
         table.columns[role] = Column(table.path, heading, unit, stripped, lines)
 
 

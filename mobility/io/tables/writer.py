@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import csv
 import io
 
 import numpy as np
@@ -12,6 +11,7 @@ from roamcast.mobility.io.sampling import extent, segments
 from roamcast.mobility.io.tables.positions import WRITTEN_HEADINGS
 from roamcast.mobility.movement import Movement
 from roamcast.mobility.trajectory import present_at
+from roamcast.util import csv_export
 
 
 def _table(movement: Movement) -> tuple[list[str], list[tuple[object, ...]]]:
@@ -39,9 +39,7 @@ def _table(movement: Movement) -> tuple[list[str], list[tuple[object, ...]]]:
 def write_csv(movement: Movement, target: Target) -> Files:
     """Return the CSV file of a movement."""
     headings, rows = _table(movement)
-    text = io.StringIO()
-    csv.writer(text, lineterminator="\n").writerows([headings, *rows])
-    return {target.path: text.getvalue()}
+    return {target.path: csv_export.from_rows([headings, *rows])}
 
 
 def write_parquet(movement: Movement, target: Target) -> Files:

@@ -48,10 +48,12 @@ def _read_text(path: Path) -> str:
 def _parse(path: Path, text: str) -> Keyring:
     try:
         table = toml_file.parse(text)
-    except toml_file.TomlError:  # its message can quote a name, which may be a misplaced key
-        table = {}
-    if table.keys() != {"send", "keys"} or type(table["send"]) is not int or not isinstance(table["keys"], dict):
+    except toml_file.TomlError as error:
+        raise KeyFileError(f"{path}: not a key file: {error}, or {_ADVICE}") from None
+    if table.keys() != {"send", "keys"} or not isinstance(table["keys"], dict):
         raise KeyFileError(f"{path}: not a key file, which has only `send` and [keys]; {_ADVICE}")
+    if type(table["send"]) is not int:
+        raise KeyFileError(f"{path}: not a key file, whose `send` is the number of a key; give it without quotes")
     numbers = {str(number): number for number in KEY_NUMBERS}
     try:
         keys = tuple(Key(numbers[name], bytes.fromhex(digits)) for name, digits in table["keys"].items())
