@@ -106,7 +106,7 @@ def test_importing_the_schema_loads_no_other_module_of_the_node():
 def test_the_node_needs_only_cbor2_trio_and_anyio():
     wrong = []
     for path in modules("node"):
-        allowed = sys.stdlib_module_names | {"node", "errors", "migrations", "cbor2"}
+        allowed = sys.stdlib_module_names | {"node", "errors", "migrations", "toml_file", "cbor2"}
         if relative(path).startswith(NODE_IO):
             allowed |= {"trio"}
         if relative(path) == "node/client/asynchronous.py":

@@ -91,6 +91,7 @@ def files(fleet: Fleet, device: Device, root: str = "") -> dict[Path, bytes]:
         **device.node_file,
         "node": _node_table(fleet, device),  # comes last, because device/start_command.py replaces it
     }
+    services = host_commands() if fleet.in_the_loop else commands(device)
     return {
         agent.FORMAT_FILE: b"%d\n" % FORMAT.version,
         agent.NODE_FILE: tomli_w.dumps(node_file).encode(),
@@ -99,7 +100,7 @@ def files(fleet: Fleet, device: Device, root: str = "") -> dict[Path, bytes]:
         **{agent.CONFIG / name: source.read_bytes() for name, source in keys.values()},
         **{
             agent.UNITS / name: _unit(fleet, device, name, words).encode()
-            for name, words in (host_commands() if fleet.in_the_loop else commands(device)).items()
+            for name, words in services.items()
             if not root
         },
         **(

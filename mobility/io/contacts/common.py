@@ -20,6 +20,7 @@ from roamcast.mobility.trajectory import ALWAYS, Trajectory
 
 MAX_RECORDS = 3_000_000
 NAME = r"(?!-?\d*\.\d+$)[\w.:-]{1,64}"  # a fraction is more likely a time in the wrong column
+_NAME_UNDER_HEADING = r"(?!-?\d*\.\d+$)[\w!-~]{1,64}"  # `trace contacts` writes the names of a table of positions
 ID = r"0|[1-9][0-9]{0,8}"
 DECLARATION_PREFIX = "# roamcast "
 
@@ -79,7 +80,7 @@ class ContactParser:
         ids = {}
         for name in dict.fromkeys(names):
             self.line = first_lines[name]
-            ids[name] = self.host(name.replace(" ", "-"))
+            ids[name] = self.host(name.replace(" ", "-"), _NAME_UNDER_HEADING if table.header else NAME)
         a, b = np.fromiter(map(ids.__getitem__, names), float, len(names)).reshape(2, -1)
         for row in np.flatnonzero(downs < ups).tolist():
             self.line = table.lines[row]
@@ -100,10 +101,10 @@ class ContactParser:
         self._last = max(self._last, time)
         return time
 
-    def host(self, name: str) -> int:
+    def host(self, name: str, pattern: str = NAME) -> int:
         """Return a host's index for `add`."""
         if name not in self._ids:
-            if not re.fullmatch(NAME, name):
+            if not re.fullmatch(pattern, name):
                 raise self.error(f"found host {quote(name)}; expected a whole number or a name, in `{self._layout}`")
             if len(self._ids) == MAX_HOSTS:
                 raise self.error(f"found more than {MAX_HOSTS} hosts; split the trace")
