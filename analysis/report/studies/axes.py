@@ -93,7 +93,15 @@ def _x_keys(runs: Runs, x: str | None, by: Sequence[str]) -> list[str]:
     if x is not None:  # the key that controls the measured value, as churn.uptime controls host_churn
         return sorted(candidates, key=lambda key: -_effect(runs, key, x))[:1]
     numeric = [key for key in candidates if _numeric_axis(runs, key)]
+    if not by and not any(run.has_label for run in runs):
+        numeric = [key for key in numeric if _makes_lines(runs, key)]
     return sorted(numeric, key=lambda key: -len(partition(runs, [key])))[:1] or candidates
+
+
+def _makes_lines(runs: Runs, key: str) -> bool:
+    """Return whether half of the lines over a key have several points, unlike where each setting changes one key."""
+    lines = partition(runs, factors(runs, [key]))
+    return 2 * sum(len(partition(line, [key])) > 1 for line in lines) >= len(lines)
 
 
 def _line_keys(runs: Runs, x_keys: Sequence[str]) -> list[str]:
