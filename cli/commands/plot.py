@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from roamcast.analysis.report.points import Chart
     from roamcast.diagnostics import Diagnostic
 
-HELP = "plot metrics against a scenario key, time or distance, distributions, or phases, with 95 % intervals"
+HELP = "plot metrics against a key, time or distance, or draw distributions and phases"
 OVER = ("time", "speed", "distance", "meters", "change", "subscriber_start", "publisher_start", "hosts_down")
 SCALES = ("linear", "log")
 

@@ -10,7 +10,9 @@ import pytest
 from scipy import stats
 
 import roamcast
+from roamcast.analysis.pipeline.driver import analyse_run
 from tests.analysis.support import small_study
+from tests.analysis.support.simulated import simulate
 from tests.support.command import here
 
 
@@ -62,6 +64,13 @@ def test_the_rows_are_those_of_the_built_in_metrics(results):
     assert list(runs[keys[0]]) == pytest.approx(list(runs["ratio"]))
     assert list(runs[keys[1]]) == list(runs["disruptions"])
     assert set(runs[keys[2]]) == {1}
+
+
+def test_a_start_up_counts_only_on_request(tmp_path):
+    run = simulate(tmp_path, {}, [[0, 0], [100, 0], [5000, 0]])  # The last host never joins.
+    analyse_run(run)
+    keys = ["disruptions.count", "disruptions.count:kind=startup"]
+    assert roamcast.load(run).metrics(keys)[keys].to_numpy().tolist() == [[0, 1]]
 
 
 def test_rows_without_a_value_are_counted_in_a_note(results):
