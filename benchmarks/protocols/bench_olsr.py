@@ -36,7 +36,7 @@ SETTINGS = {
     "node.strategy": "olsr",
 }
 TOP_SPEEDS = (5, 20)  # m/s
-SEEDS = (1, 2, 3, 4, 5)
+SEEDS = (11, 12, 13, 14, 15)
 
 
 class Result(NamedTuple):

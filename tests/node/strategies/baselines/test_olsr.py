@@ -45,6 +45,17 @@ def test_events_take_shortest_paths_without_a_search():
     assert (world.delivered[3], world.delivered[0], world.delivered[5]) == ([0], [1], [2, 3])
 
 
+@pytest.mark.parametrize(("selectors", "first_hop"), [((), 1), ((3,), 3), ((3, 2), 2)])
+def test_among_equal_paths_a_selector_wins_and_then_the_neighbor_heard_last(selectors, first_hop):
+    world = network(4, olsr_link_reports=False)
+    strategy = world.brokers[0].core.routing
+    for neighbor in (3, 2, 1):
+        hello = Hello((0,), (9,), (), ()) if neighbor in selectors else Hello((), (0, 9), (), ())
+        strategy.on_message(neighbor, Packet(hello, ()))
+        world.run(0.1)
+    assert strategy.next_hop(9) == first_hop
+
+
 def test_only_relays_advertise_links_and_only_relays_repeat_them():
     # Host 5 hears 1 and 2, but leads nowhere, so nobody selects it.
     world = network(6, range(5), (1, 5, 2), settle=40)
