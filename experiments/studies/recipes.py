@@ -26,11 +26,11 @@ Recipe = dict[str, Any]
 
 def describe(params: Params, folder: Path, digest: Callable[[str], str]) -> Recipe:
     """Return the recipe of a run of the study in `folder`. `digest` returns the SHA-256 of a file."""
-    files = map(str, inputs.Inputs([params["scenario"]]).files())
+    files = list(map(str, inputs.Inputs([params["scenario"]]).files()))
     return {
         "scenario": tomli_w.dumps(params["scenario"]),  # JSON has no dates
         "file_names": params["file_names"]._asdict(),
-        "folder": str(folder.resolve()),
+        "folder": str(folder.resolve()) if files else None,  # only serves to find the files after a move
         "digests": {file: digest(file) for file in files},
     }
 
