@@ -52,6 +52,11 @@ class _Pairs:
         """Return the rows that were published by `stop` (s), and whose deadline had not passed at `start`."""
         return slice(self.published.searchsorted(start - self._deadline), self.published.searchsorted(stop, "right"))
 
+    def lost_at_fallen(self, episode: Episode, rows: slice) -> np.ndarray:
+        """Return for these rows whether they were lost at the host whose downtime the episode is."""
+        is_lost_while_down = ~self.in_time[rows] & ~self.subscriber_up[rows]
+        return np.asarray(is_lost_while_down & (self._node[rows] == episode.host) & (episode.kind == "host"))
+
     def parted_by(self, division: _Division) -> np.ndarray:
         """Return the rows that still waited for their event, with their two hosts on different sides."""
         rows = self.due_during(division.start, division.stop)
@@ -68,16 +73,14 @@ def assign_pairs(
 ) -> tuple[pa.Table, np.ndarray]:
     """Return the outcomes with their `disruption`, and the COUNTS of shape (episodes, 3).
 
-    A pair belongs to an episode if its hosts were parted within IN_FLIGHT, or if its subscriber went down before the
-    event came. Of several episodes, that which parted them longest counts, and in a tie the oldest.
+    An episode catches a pair if it parted its hosts within IN_FLIGHT, or if it took the subscriber down before the
+    event came. Of several that caught it, that which parted them longest counts, and in a tie the oldest.
     """
     pairs = _Pairs(outcomes, run.deadline, host_count)
     in_flight = IN_FLIGHT * run.scenario.get("node", {}).get("time_scale", 1.0)
-    longest_episode, first_parted = _partings(pairs, episodes)
-    is_lost = ~pairs.in_time
-    is_caught = (first_parted - pairs.published <= in_flight) | (is_lost & ~pairs.subscriber_up)
-    assigned = np.where(is_caught, longest_episode, _NO_EPISODE)
+    assigned = _longest_catching(pairs, episodes, in_flight)
 
+    is_lost = ~pairs.in_time
     classes = is_lost, is_lost & ~pairs.node_down, pairs.in_time  # as in COUNTS
     has_episode = assigned != _NO_EPISODE
     counts = [np.bincount(assigned[is_member & has_episode], minlength=len(episodes)) for is_member in classes]
@@ -90,26 +93,26 @@ def assign_pairs(
     return outcomes.set_column(position, "disruption", column), np.column_stack(counts)
 
 
-def _partings(pairs: _Pairs, episodes: Sequence[Episode]) -> tuple[np.ndarray, np.ndarray]:
-    """Return for each pair the episode that parted its hosts longest, and when (s) any episode first did."""
+def _longest_catching(pairs: _Pairs, episodes: Sequence[Episode], in_flight: float) -> np.ndarray:
+    """Return for each pair the index of the episode that caught it and parted its hosts longest."""
     longest_episode = np.full(len(pairs.order), _NO_EPISODE)
     longest_seconds = np.full(len(pairs.order), -1.0)
-    first_parted = np.full(len(pairs.order), np.inf)
     for index, episode in enumerate(episodes):
         ended = max((gap.closed for gap in episode.gaps), default=episode.broke)
         rows = pairs.due_during(episode.broke, ended)
         seconds = np.full(rows.stop - rows.start, np.nan)  # NaN where it never parted the pair
+        is_caught = pairs.lost_at_fallen(episode, rows)
         for division in _divisions(episode):
             parted = pairs.parted_by(division)
             since = np.maximum(pairs.published[parted], division.start)
             until = np.minimum(pairs.waited_until[parted], division.stop)
             seconds[parted - rows.start] = np.nan_to_num(seconds[parted - rows.start]) + (until - since)
-            first_parted[parted] = np.minimum(first_parted[parted], division.start)
+            is_caught[parted - rows.start] |= division.start - pairs.published[parted] <= in_flight
         seconds = seconds.round(6)
-        is_longer = seconds > longest_seconds[rows]
+        is_longer = is_caught & (seconds > longest_seconds[rows])
         longest_seconds[rows][is_longer] = seconds[is_longer]
         longest_episode[rows][is_longer] = index
-    return longest_episode, first_parted
+    return longest_episode
 
 
 def _divisions(episode: Episode) -> Iterator[_Division]:

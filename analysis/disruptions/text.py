@@ -13,8 +13,7 @@ _BREAKS = {
     "broker_down": "client {host} lost its broker {peer}, which went down",
     "client": "client {host} lost its broker {peer}",
     "partition": "hosts {host} and {peer} lost the last contact between their parts",
-    "closed": "the tree link between {host} and {peer} was closed",
-    "exchange": "the tree link between {host} and {peer} was closed",
+    **dict.fromkeys(("closed", "exchange"), "the tree link between {host} and {peer} was closed"),
     "radio": "the tree link between {host} and {peer} broke",
 }
 OUTCOMES = {
@@ -27,7 +26,7 @@ OUTCOMES = {
     "restart": "the host had restarted and joined",
     "contact": "radio contact was back",
     "left_tree": "the hosts had left the tree",
-    "host_down": "the host that was cut off went down",
+    "host_down": "a host went down before it could join",
     "open": "the run ended",
 }
 

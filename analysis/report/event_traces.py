@@ -133,8 +133,8 @@ def _encode_traces(traces: dict[str, Trace], selectable: set[str], names: Names)
     remaining = MAX_COMPLETE_BYTES
     for event, trace in traces.items():
         start = trace.published
-        deliveries = [(_ticks(t - start), host) for t, host, outcome, _ in trace.actions if outcome == "delivered"]
-        entry: dict[str, Any] = {"t": _ticks(start), "source": trace.source, "deliveries": list(chain(*deliveries))}
+        deliveries = [(ticks(t - start), host) for t, host, outcome, _ in trace.actions if outcome == "delivered"]
+        entry: dict[str, Any] = {"t": ticks(start), "source": trace.source, "deliveries": list(chain(*deliveries))}
         if event in selectable:
             size = _estimate_bytes(trace.transmissions)
             entry["complete"] = size <= remaining
@@ -142,7 +142,7 @@ def _encode_traces(traces: dict[str, Trace], selectable: set[str], names: Names)
             sent = trace.transmissions if entry["complete"] else _abridge(trace.transmissions, trace.source)
             entry["not_forwarded"] = sorted(host for _, host, outcome, _ in trace.actions if outcome == "not_forwarded")
             entry["actions"] = [
-                (_ticks(t - start), host, outcome, detail and with_names(detail, names))
+                (ticks(t - start), host, outcome, detail and with_names(detail, names))
                 for t, host, outcome, detail in trace.actions
                 if outcome in ("dropped", "not_sent")
             ]
@@ -179,8 +179,8 @@ def _abridge(transmissions: Sequence[Transmission], source: int) -> list[Transmi
 
 
 def _encode(sent: Transmission, receivers: Iterable[tuple[str, list[int]]], published: float) -> list[Any]:
-    start = _ticks(sent.start - published)
-    row: list[Any] = [start, _ticks(sent.end - published) - start, sent.sender, sent.attempt or 0]
+    start = ticks(sent.start - published)
+    row: list[Any] = [start, ticks(sent.end - published) - start, sent.sender, sent.attempt or 0]
     for outcome, hosts in receivers:
         numbers = chain(*((host, sent.interferers[host]) for host in hosts)) if outcome == "collided" else hosts
         row.append([_CODES[outcome], *numbers])
@@ -192,9 +192,9 @@ def _describe_pair(pair: dict[str, Any], forest: Forest | None, names: Names) ->
     return {key: pair[key] for key in ("event", "node", "client", "near", "far", "disruption")} | {
         "reason": pair["reason"] or (None if pair["in_time"] else SUBSCRIBER_DOWN),
         "detail": pair["detail"] and with_names(pair["detail"], names),
-        "t": _ticks(pair["published"]),
+        "t": ticks(pair["published"]),
         "path": None if path is None else [pair["source"], *(int(hop.far) for hop in path)],
-        "latency": None if pd.isna(pair["delivered"]) else _ticks(max(pair["delivered"] - pair["published"], 0)),
+        "latency": None if pd.isna(pair["delivered"]) else ticks(max(pair["delivered"] - pair["published"], 0)),
     }
 
 
@@ -206,5 +206,5 @@ def _links(result: RunResult) -> pd.DataFrame:
     return pd.concat([result.tree_links, roaming.as_links(attached)], ignore_index=True)
 
 
-def _ticks(seconds: float) -> int:
+def ticks(seconds: float) -> int:
     return round(seconds / TICK)

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from roamcast.analysis.report import sequence_text
-from roamcast.analysis.report.event_traces import TICK
+from roamcast.analysis.report.event_traces import ticks
 from roamcast.analysis.sequences.activities import Activity
 from roamcast.analysis.sequences.attribution import purpose
 from roamcast.analysis.sequences.diagram import Arrow, Diagram, build_diagram
@@ -94,12 +94,12 @@ def _encode_mark(history: History, row: Row) -> dict[str, Any]:
         "id": row["id"],
         "kind": row["kind"],
         "title": sequence_text.title(row, history.run.hosts),
-        "t": _ticks(row["broke"]),
-        "end": _ticks(end),
+        "t": ticks(row["broke"]),
+        "end": ticks(end),
         "lost": row["lost_pairs"],
-        "cutOff": [(host, _ticks(until)) for host, until in _cut_off(row, end)],
-        "links": [(*ends, _ticks(row["bypassed"] or end)) for ends in lost],
-        "newLinks": [(i, j, _ticks(up), _ticks(down)) for i, j, up, down in _new_links(history, row)],
+        "cutOff": [(host, ticks(until)) for host, until in _cut_off(row, end)],
+        "links": [(*ends, ticks(row["bypassed"] or end)) for ends in lost],
+        "newLinks": [(i, j, ticks(up), ticks(down)) for i, j, up, down in _new_links(history, row)],
     }
 
 
@@ -128,7 +128,7 @@ def _encode_diagram(diagram: Diagram, labels: dict[str, int]) -> dict[str, Any]:
     shown = _abridge(diagram)
     steps: list[list[object]] = []
     for step in shown:
-        time = _ticks(step.t) - _ticks(diagram.start)
+        time = ticks(step.t) - ticks(diagram.start)
         if isinstance(step, Note):
             steps.append([time, labels.setdefault(step.text, len(labels)), step.host])
         else:
@@ -168,7 +168,3 @@ def _hosts_by_appearance(steps: Sequence[Note | Arrow]) -> list[int]:
         else:
             named += [step.sender, *step.received, *step.missed]
     return named
-
-
-def _ticks(seconds: float) -> int:
-    return round(seconds / TICK)

@@ -6,7 +6,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 
 from roamcast.analysis.disruptions.text import OUTCOMES, describe
-from roamcast.analysis.report.text import format_seconds
+from roamcast.analysis.report.text import format_cost, format_seconds
 from roamcast.analysis.report.trace_text import Names
 from roamcast.analysis.sequences.diagram import Arrow, Diagram
 from roamcast.analysis.sequences.notes import Note
@@ -84,7 +84,7 @@ def facts(row: Row, losses: Mapping[int, int], names: Names) -> list[tuple[str, 
         found.append(("radio path", "none for {}, and one for {}".format(*times)))
     if messages := traffic(row, "messages"):
         found.append(("messages", f"{messages:,}, with {traffic(row, 'bytes'):,} B"))
-    found.append(("pairs", _cost(row)))
+    found.append(("pairs", format_cost(row)))
     if losses:
         most = Counter(losses).most_common()
         parts = [f"{_name(host, names)} ({count:,})" for host, count in most[:MAX_NAMED]]
@@ -123,7 +123,7 @@ def format_disruptions(rows: Sequence[Row], names: Names) -> Iterator[str]:
     for row in rows:
         duration = format_seconds(row["seconds"])
         when = f"{row['broke']:7.2f} s  for {duration:>7}"
-        yield f"  {row['id']:<{width}}  {when}  {title(row, names)}; pairs: {_cost(row)}"
+        yield f"  {row['id']:<{width}}  {when}  {title(row, names)}; pairs: {format_cost(row)}"
 
 
 def format_replacements(replacements: Sequence[Replacement], names: Names) -> Iterator[str]:
@@ -175,10 +175,6 @@ def _draw_arrow(cells: list[str], arrow: Arrow, columns: dict[int, int]) -> None
     for column, is_missed in targets.items():
         head, step = (">", -1) if column > origin else ("<", 1)
         cells[column + step] = "x" if is_missed else head
-
-
-def _cost(disruption: Row) -> str:
-    return f"{disruption['lost_pairs']:,} lost, {disruption['delayed_pairs']:,} delayed"
 
 
 def _list_hosts(hosts: Sequence[int], names: Names, limit: int = MAX_NAMED) -> str:

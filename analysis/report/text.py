@@ -235,20 +235,33 @@ def align(rows: Sequence[Sequence[str]], gap: str = "  ") -> list[str]:
 
 
 def costliest_disruption(rows: Sequence[Mapping[str, Any]], names: Mapping[int, str]) -> str:
-    """Return two lines on the row of `disruptions` that lost, or else delayed, the most pairs. Empty if none did."""
-    row = max(rows, key=itemgetter("lost_pairs", "delayed_pairs"), default=None)
-    if row is None or not row["lost_pairs"] + row["delayed_pairs"]:
+    """Return two lines on the row of `disruptions` that lost, or else delayed, the most pairs. Empty if none did.
+
+    Another row follows if it took more from the delivery ratio, which leaves out hosts that were down.
+    """
+    costliest = max(rows, key=itemgetter("lost_pairs", "delayed_pairs"), default=None)
+    if costliest is None or not costliest["lost_pairs"] + costliest["delayed_pairs"]:
         return ""
+    text = _describe_with_cost(costliest, names)
+    for_ratio = max(rows, key=itemgetter("lost_expected_pairs"))
+    if for_ratio["lost_expected_pairs"] > costliest["lost_expected_pairs"]:
+        text += f"\nfor the delivery ratio, {_describe_with_cost(for_ratio, names)}"
+    return text
+
+
+def _describe_with_cost(row: Mapping[str, Any], names: Mapping[int, str]) -> str:
     duration = format_seconds(row["seconds"])
     if (row["no_path_seconds"] or 0) > 0:
         duration += f" ({format_seconds(row['no_path_seconds'])} without a radio path)"
+    return f"{row['id']}: {describe(row, names)} at {row['broke']:.1f} s, for {duration}\npairs: {format_cost(row)}"
+
+
+def format_cost(row: Mapping[str, Any]) -> str:
+    """Return the lost and delayed pairs of a row of `disruptions`."""
     lost = f"{row['lost_pairs']:,} lost"
     if down := row["lost_pairs"] - row["lost_expected_pairs"]:
         lost += f" ({down:,} at hosts that were down)"
-    return (
-        f"{row['id']}: {describe(row, names)} at {row['broke']:.1f} s, for {duration}\n"
-        f"pairs: {lost}, {row['delayed_pairs']:,} delayed"
-    )
+    return f"{lost}, {row['delayed_pairs']:,} delayed"
 
 
 def has_observed_bound(diagnostics: Sequence[Diagnostic]) -> bool:

@@ -5,7 +5,6 @@ A gap is an edge between two hosts here, and every question about connectivity i
 
 from __future__ import annotations
 
-import math
 from collections import Counter, defaultdict
 from dataclasses import dataclass
 from itertools import groupby
@@ -177,12 +176,16 @@ class Oracle:
         published = pair["published"]
         waited_until = pair["delivered"] if pair["in_time"] else published + self.run.deadline
         seconds = Counter()
-        first = math.inf
+        caught = set()
+        is_lost_while_down = not pair["in_time"] and not pair["subscriber_up"]
         for start, stop, index, sides in self.spans:
             is_parted = any((pair["source"] in side) != (pair["node"] in side) for side in sides)
             if start < waited_until and published <= stop and is_parted:
                 seconds[index] += min(stop, waited_until) - max(start, published)
-                first = min(first, start)
-        if not seconds or (first > published + 1 and (pair["in_time"] or pair["subscriber_up"])):
+                episode = self.episodes[index]
+                is_own_downtime = (episode["kind"], episode["host"]) == ("host", pair["node"])
+                if start <= published + 1 or (is_lost_while_down and is_own_downtime):
+                    caught.add(index)
+        if not caught:
             return None
-        return f"disruption-{max(seconds, key=lambda index: (round(seconds[index], 6), -index))}"
+        return f"disruption-{max(caught, key=lambda index: (round(seconds[index], 6), -index))}"

@@ -8,7 +8,7 @@ import pytest
 
 from roamcast.analysis.disruptions.text import describe
 from roamcast.analysis.pipeline.driver import analyse_run
-from roamcast.analysis.report.text import Summary
+from roamcast.analysis.report.text import Summary, costliest_disruption
 from tests.analysis.support import simulated
 from tests.analysis.support.rundirs import Log
 
@@ -154,3 +154,22 @@ def test_the_losses_at_hosts_that_were_down_are_on_the_books(tmp_path):
     assert (rows["reconciliation_bytes"][:2] > 0).all()  # A host that returns needs the routes.
     costliest = rows.loc[rows["lost_pairs"].idxmax()]
     assert f"Costliest    {costliest['id']}: host 2 crashed at 8.0 s" in Summary.of_run(result).table(brief=True)
+
+
+def test_a_loss_is_not_charged_to_a_longer_break_that_began_seconds_later(tmp_path):
+    log = network(2, (0, 1, 0.0, 20.0), (0, 1, 22.0, 25.0), (0, 1, 40.0))
+    log.link(0, 1, 1.0)
+    log.subscribe(1, 2.0, "app", [], "s")
+    log.publish(0, 21.0, "0.1.1", {"kind": "a"})
+    assert analysed(log, tmp_path, "broke lost_pairs")[0] == [(20, 1), (25, 0)]
+
+
+def test_the_summary_also_names_the_disruption_that_lowered_the_delivery_ratio():
+    common = {"kind": "host", "cause": "crash", "peer": None, "broke": 5, "seconds": 2, "no_path_seconds": 0}
+    rows = [
+        common | {"id": f"disruption-{host}", "host": host, "lost_pairs": lost, "lost_expected_pairs": expected}
+        for host, lost, expected in ((1, 9, 0), (2, 5, 4), (3, 3, 3))
+    ]
+    lines = costliest_disruption([row | {"delayed_pairs": 0} for row in rows], {}).splitlines()
+    assert lines[1] == "pairs: 9 lost (9 at hosts that were down), 0 delayed"
+    assert lines[2].startswith("for the delivery ratio, disruption-2: host 2 crashed")

@@ -25,6 +25,7 @@ ROW = dict.fromkeys(arrow_schema("disruptions").names) | {
     "joined": 9.0,
     "seconds": 1.0,
     "lost_pairs": 0,
+    "lost_expected_pairs": 0,
     "delayed_pairs": 2,
 }
 
@@ -82,7 +83,9 @@ def test_the_facts_are_those_of_the_row_with_times_since_the_break():
         for column in ROW
         if "_messages" in column or "_bytes" in column
     }
-    assert sequence_text.facts(ROW | times | traffic | {"lost_pairs": 11}, {0: 1, 1: 5, 2: 2, 3: 3}, NAMES) == [
+    assert sequence_text.facts(
+        ROW | times | traffic | {"lost_pairs": 11, "lost_expected_pairs": 11}, {0: 1, 1: 5, 2: 2, 3: 3}, NAMES
+    ) == [
         ("cut off", "e, f, at 8.000 s"),
         ("noticed", "after 500 ms"),
         ("joined", "after 1.00 s"),
