@@ -1,8 +1,8 @@
 """Writes a figure and a table of docs/results/studies.md, with the two commands that the page shows.
 
-The README shows the figure of pause-time too, and gets its caption.
+The README shows the figures of contributions and pause-time too, and gets the latter's caption.
 
-    python -m benchmarks.protocols.bench_studies {filters | pause-time}
+    python -m benchmarks.protocols.bench_studies {contributions | filters | pause-time}
 
 The runs go to studies/NAME. That folder must not exist yet, because the sweep's cost is measured too.
 """
@@ -15,6 +15,7 @@ import re
 import shlex
 import shutil
 from collections.abc import Iterator
+from pathlib import Path
 
 import roamcast
 from benchmarks import measured
@@ -26,6 +27,12 @@ from tests.support import pages
 from tests.support.command import ROOT
 
 PAGE = "results/studies.md"
+EFFECT_COLUMNS = {  # by metric: heading, factor and decimals
+    "ratio": ("Delivery (%)", 100, 2),
+    "latency_mean": ("Mean delay (ms)", 1000, 0),
+    "outage_median": ("Median outage of the tree (ms)", 1000, 0),
+    "airtime_per_delivery": ("Airtime per delivery (µs)", 1e6, 0),
+}
 
 
 def savings(results: Results) -> Iterator[list[str]]:
@@ -44,7 +51,27 @@ def without_pauses(results: Results) -> Iterator[list[str]]:
         yield [label, *(format_estimate(runs.summary().estimate(metric.key), metric.form) for metric in metrics)]
 
 
+def effects(results: Results) -> Iterator[list[str]]:
+    """Yield the header, the metrics with all mechanisms, and the paired differences that each switch makes."""
+    comparisons = results.compare(metrics=list(EFFECT_COLUMNS)).comparisons
+    yield ["", *(heading for heading, _, _ in EFFECT_COLUMNS.values())]
+    baseline = [(row.metric.key, row.left.mean) for row in comparisons[0].rows]
+    yield [comparisons[0].left.label, *(_scaled(key, mean) for key, mean in baseline)]
+    for comparison in comparisons:
+        cells = []
+        for row in comparison.rows:
+            mean, low, high = (_scaled(row.metric.key, value, "+") for value in row.difference[:3])
+            cells.append(f"{mean} [{low}, {high}]")
+        yield [comparison.right.label, *cells]
+
+
+def _scaled(key: str, value: float, sign: str = "") -> str:
+    _, factor, digits = EFFECT_COLUMNS[key]
+    return f"{factor * value:{sign}.{digits}f}".replace("-", "\N{MINUS SIGN}")
+
+
 STUDIES = {
+    "contributions": ("Change in delivery, delay and airtime without each mechanism", effects),
     "filters": ("Normalized cost, bytes and airtime against the number of filters", savings),
     "pause-time": ("Delivery ratio, delay and airtime against pause time", without_pauses),
 }
@@ -69,6 +96,21 @@ def write_caption(name: str, description: str, results: Results, minutes: float)
     readme.write_text(text, encoding="utf-8")
 
 
+def write_section(name: str, folder: Path, stamp: str) -> Results:
+    """Copy the figure of a finished study, write its table, and return its results."""
+    figure = f"figures/studies/{name}.svg"
+    [panels] = folder.glob("figure-panels*.svg")
+    shutil.copyfile(panels, pages.DOCS / "results" / figure)
+    results = roamcast.load(folder)
+    description, tabulate = STUDIES[name]
+    header, *rows = tabulate(results)
+    seeds = f"Each point has {count_seeds(results)} seeds."
+    text = f"{seeds}\n\n![{description}]({figure})\n\n{measured.table(header, rows)}"
+    text = measured.with_provenance(text, stamp)
+    measured.write(pages.DOCS / PAGE, f"benchmarks/protocols/bench_studies.py {name}", text)
+    return results
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("name", choices=STUDIES)
@@ -80,17 +122,9 @@ def main() -> None:
     commands = next(block for block in pages.blocks(PAGE, "sh") if f"studies/{args.name}" in block).splitlines()
     os.chdir(ROOT)
     sweep, _ = (measure([ROOT / "roamcast", *shlex.split(command)[1:]]) for command in commands)
-    figure = f"figures/studies/{args.name}.svg"
-    shutil.copyfile(folder / "figure-panels.svg", pages.DOCS / "results" / figure)
-    results = roamcast.load(folder)
-    description, tabulate = STUDIES[args.name]
-    header, *rows = tabulate(results)
-    seeds = f"Each point has {count_seeds(results)} seeds."
-    text = f"{seeds}\n\n![{description}]({figure})\n\n{measured.table(header, rows)}"
-    text = measured.with_provenance(text, stamp)
-    measured.write(pages.DOCS / PAGE, f"benchmarks/protocols/bench_studies.py {args.name}", text)
+    results = write_section(args.name, folder, stamp)
     if args.name == "pause-time":
-        write_caption(args.name, description, results, sweep.cpu["total"] / 60)
+        write_caption(args.name, STUDIES[args.name][0], results, sweep.cpu["total"] / 60)
 
 
 if __name__ == "__main__":
