@@ -53,7 +53,7 @@ def without_pauses(results: Results) -> Iterator[list[str]]:
 
 def effects(results: Results) -> Iterator[list[str]]:
     """Yield the header, the metrics with all mechanisms, and the paired differences that each switch makes."""
-    comparisons = results.compare(metrics=list(EFFECT_COLUMNS)).comparisons
+    comparisons = results.compare("setting", metrics=list(EFFECT_COLUMNS)).comparisons
     yield ["", *(heading for heading, _, _ in EFFECT_COLUMNS.values())]
     baseline = [(row.metric.key, row.left.mean) for row in comparisons[0].rows]
     yield [comparisons[0].left.label, *(_scaled(key, mean) for key, mean in baseline)]

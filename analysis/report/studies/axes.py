@@ -99,9 +99,9 @@ def _x_keys(runs: Runs, x: str | None, by: Sequence[str]) -> list[str]:
 
 
 def _makes_lines(runs: Runs, key: str) -> bool:
-    """Return whether half of the lines over a key have several points, unlike where each setting changes one key."""
+    """Return whether a key makes curves. One with two values, which only some settings switch, does not."""
     lines = partition(runs, factors(runs, [key]))
-    return 2 * sum(len(partition(line, [key])) > 1 for line in lines) >= len(lines)
+    return len(partition(runs, [key])) > 2 or all(len(partition(line, [key])) > 1 for line in lines)
 
 
 def _line_keys(runs: Runs, x_keys: Sequence[str]) -> list[str]:

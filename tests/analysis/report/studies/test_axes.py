@@ -24,13 +24,14 @@ def test_the_numeric_key_is_the_axis_and_labels_name_the_lines(results):
     assert list(results.chart(x="host_churn").points.x) == [5, 4, 3] * 2
 
 
-def test_settings_that_each_change_one_key_are_the_axis():
+def test_settings_that_switch_mechanisms_off_are_the_axis():
     base = {"node.repair": True, "node.handoff": True, "node.backfill_window": 120.0}
     changes = {
         "all on": {},
         "no repair": {"node.repair": False},
         "no handoff": {"node.handoff": False},
         "no backfill": {"node.backfill_window": 0.0},
+        "neither": {"node.backfill_window": 0.0, "node.repair": False},
     }
     runs = [run for label, keys in changes.items() for run in samples([0.5, 0.6], base | keys, setting=label)]
     assert list(Results(runs).chart().points.x) == list(changes)
