@@ -12,6 +12,7 @@ from roamcast.emulation import runner
 from roamcast.node.link.auth.signatures import Signatures
 from roamcast.node.link.auth.signing import SigningKeys
 from roamcast.node.routing import strategy
+from roamcast.node.routing.restart_filter import RestartFilter
 from tests.analysis.support.injections import Injection
 
 TIMES = 3  # injections per run
@@ -37,6 +38,8 @@ def run_injection(
         monkeypatch.setattr(strategy, "MAX_HOPS", injection.limit)
     if injection.distrusting is not None:
         monkeypatch.setattr(Signatures, "set_keys", distrusting(injection.distrusting))
+    if injection.misdating:
+        monkeypatch.setattr(RestartFilter, "precedes_start", lambda self, event, published_at: True)
     path = runner.run(topologies.build(tables), out)
     if injection.silence is not None:
         (path / "nodes" / f"{injection.silence}.jsonl").unlink()

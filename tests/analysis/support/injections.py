@@ -37,6 +37,7 @@ class Injection(NamedTuple):
     limit: int | None = None  # hop limit, in place of the node's 255
     silence: int | None = None  # the host whose records are taken away
     distrusting: int | None = None  # the host whose roster is empty
+    misdating: bool = False  # whether nodes date every event before their start
 
 
 def injection_times(times: int) -> list[float]:
@@ -356,6 +357,10 @@ def one_way(times: int) -> Table:
     return scenario(times, [[0, 0], [200, 0]], published, [1], hosts={"0": {"range": 250}})
 
 
+def undisturbed(times: int) -> Table:
+    return scenario(times, ROW[:3], [burst(t, t + 0.5) for t in injection_times(times)], [2])
+
+
 def unrecorded(times: int) -> Table:
     return hops(times)
 
@@ -389,5 +394,6 @@ INJECTIONS = {
     "rejected flood": Injection(
         "rejected", lambda times: rejected(times, tree="none", strategy="flood"), real=False, distrusting=1
     ),
+    "misdated": Injection("withheld", undisturbed, "before the restart", real=False, misdating=True),
     "unrecorded": Injection("unknown", unrecorded, limit=2, real=False, silence=1),
 }

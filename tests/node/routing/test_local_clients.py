@@ -28,7 +28,10 @@ def test_records_of_a_subscription_an_event_and_its_delivery():
     name = core.clients.publish("c", {"kind": "temp", "value": 31.5, "raw": b"\x01", "ok": True}, b"12345")
     core.clients.unsubscribe("c", 'value > 30 and kind = "temp"')
     assert name == EventId(0, 1, 1)
-    assert core.env.records == [
+    route = [subscription.hash.hex()[:12]]
+    changes = [(fields["added"], fields["removed"]) for kind, fields in core.env.records if kind == "routes_changed"]
+    assert changes == [(route, []), ([], route)]
+    assert [record for record in core.env.records if record[0] != "routes_changed"] == [
         (
             "subscribed",
             {
@@ -78,7 +81,7 @@ def test_repeated_and_unknown_requests_change_nothing():
     core.clients.subscribe("c", "x > 1")
     core.clients.subscribe("c", "x > 1")
     core.clients.unsubscribe("c", "x > 2")
-    assert [kind for kind, _ in core.env.records] == ["subscribed"]
+    assert [kind for kind, _ in core.env.records] == ["subscribed", "routes_changed"]
 
 
 def test_detaching_removes_the_subscriptions():

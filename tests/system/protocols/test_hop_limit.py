@@ -6,7 +6,7 @@ import pytest
 
 from roamcast import topologies
 from roamcast.emulation.workload import validation
-from tests.system.protocols.test_location import run
+from tests.support.observed import run
 
 LINE = [[100 * host, 0] for host in range(5)]  # each host hears only the next
 CELL = [[10 * host, 0] for host in range(8)]

@@ -1,31 +1,16 @@
 """Areas from the scenario to the metrics."""
 
 import math
-from collections import defaultdict
 
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.pipeline.streaming import MetricsCollector
-from roamcast.emulation.observe import observe
 from roamcast.node.filters.location.locator import Locator
 from tests.support.inputs.scenarios import chain, codes, flow
+from tests.support.observed import run
 
 SHORT = {"run.duration": 24, "run.warm_up": 9, "run.deadline": 3}
 EAST = [150, -10, 250, 10]  # contains host 2 of the chain
-
-
-def run(scenario):
-    """Return the metrics, and (time, node, fields) by record kind."""
-    collector = MetricsCollector(scenario)
-    records = defaultdict(list)
-
-    def listen(t, node, kind, fields):
-        collector.record(t, node, kind, fields)
-        records[kind].append((t, node, fields))
-
-    observe(scenario, listen)
-    return collector.metrics(), records
 
 
 @pytest.mark.extended_after(3)

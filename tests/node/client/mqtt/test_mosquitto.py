@@ -17,15 +17,14 @@ from roamcast.node.client.mqtt.message import BEST_EFFORT_LIFETIME
 from roamcast.node.schema.record_values import RESUMING_CLIENT_PREFIX
 from tests.node.support.host.field_hosts import own_port, serves
 from tests.node.support.host.loopback_node import node, nodes
-from tests.node.support.host.mosquitto_site import ROAMCAST, WAIT, Site, states, until
+from tests.node.support.host.mosquitto_site import QUIET, ROAMCAST, WAIT, Site, sites, states, until
 from tests.support import netns, runs
 from tests.support.command import ENVIRONMENT, here
 from tests.support.real_time import safety
 
-__all__ = ["node", "nodes"]  # fixtures
+__all__ = ["node", "nodes", "sites"]  # fixtures
 pytestmark = [pytest.mark.expensive, pytest.mark.needs("mosquitto", "mosquitto_pub", "mosquitto_sub")]
 
-QUIET = 2.0  # s to wait for duplicates; longer than the bridge's SYNC_TIME
 # Host 0 reaches host 4 through host 1, and then through 2 or 3. Those two do not hear each other.
 DIAMOND = f"""
 [run]
@@ -44,14 +43,6 @@ hosts = [0]
 at = 599
 event = {{ kind = "unused" }}
 """
-
-
-@pytest.fixture
-def sites(node, tmp_path):
-    """Two brokers at one node."""
-    node.start()
-    with contextlib.closing(Site(tmp_path, node.socket)) as a, contextlib.closing(Site(tmp_path, node.socket)) as b:
-        yield a, b
 
 
 @pytest.fixture

@@ -4,9 +4,8 @@ import time
 
 import pytest
 
-from tests.node.client.mqtt.test_mosquitto import QUIET, sites
 from tests.node.support.host.loopback_node import node, nodes
-from tests.node.support.host.mosquitto_site import WAIT, until
+from tests.node.support.host.mosquitto_site import QUIET, WAIT, sites, until
 
 __all__ = ["node", "nodes", "sites"]  # fixtures
 pytestmark = [pytest.mark.expensive, pytest.mark.needs("mosquitto", "mosquitto_pub", "mosquitto_sub")]

@@ -10,6 +10,7 @@ import sys
 import time
 from pathlib import Path
 
+import pytest
 from paho.mqtt import client as paho
 
 from tests.node.support.host.field_hosts import own_port
@@ -17,6 +18,7 @@ from tests.support.command import ENVIRONMENT
 
 ROAMCAST = sys.executable, "-P", "-m", "roamcast.cli"
 WAIT = 180.0  # s; only a failing test waits this long
+QUIET = 2.0  # s to wait for duplicates; longer than the bridge's SYNC_TIME
 
 
 def until(condition, interval=0.05):
@@ -112,3 +114,11 @@ class Site:
 
 def states(*values):
     return [f"roamcast/bridge/{node}/state {value}" for node, value in enumerate(values)]
+
+
+@pytest.fixture
+def sites(node, tmp_path):
+    """Two brokers at one node."""
+    node.start()
+    with contextlib.closing(Site(tmp_path, node.socket)) as a, contextlib.closing(Site(tmp_path, node.socket)) as b:
+        yield a, b

@@ -3,7 +3,7 @@
 import pytest
 
 from roamcast.node.strategies.mesh.mpl.limited import LimitedFloods
-from tests.node.strategies.mesh.mpl.test_transmitter import Node
+from tests.node.support.strategies.transmitting_node import Node
 
 MAX_HOPS = 3
 
