@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import argparse
 import os
+from collections.abc import Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from roamcast.cli.console import info
 from roamcast.cli.errors import UserError
@@ -94,6 +95,17 @@ def describe_client_error(args: NodeArguments, error: Exception) -> str:
     if args.control is not None or args.live is not None or "no node listens here" not in str(error):
         return str(error)
     return f"{error} with --control or {CONTROL_VARIABLE}"
+
+
+def check_node_version(status: Mapping[str, Any]) -> None:
+    """Raise UserError if a node's status is that of another release, which has other keys."""
+    from roamcast.node import __version__
+
+    if status["version"] != __version__:
+        raise UserError(
+            f"node {status['node']} runs version {status['version']}, and this command is of version {__version__}; "
+            "after an upgrade, restart the node"
+        )
 
 
 def control_of(args: NodeArguments) -> Path | None:

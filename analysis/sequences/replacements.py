@@ -95,7 +95,8 @@ class History:
                 content = content.sort_by("t")
             index = self._indexes[table, column] = defaultdict(list)
             for row in content.to_pylist():
-                for key in row[column] if isinstance(row[column], list) else [row[column]]:
+                keys = row[column] if isinstance(row[column], list) else [row[column]]
+                for key in keys:
                     index[key].append(row)
         return self._indexes[table, column].get(value, [])
 

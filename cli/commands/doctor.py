@@ -152,6 +152,7 @@ def _check_device(args: Arguments) -> int:
 
 def _reported_problems(control: Path | None, interfaces: list[str], port: int) -> list[Problem] | None:
     """Return the problems that the node on these interfaces has found, or None if no such node answers."""
+    from roamcast.cli.hosts import check_node_version
     from roamcast.node.client import Client, ClientError
     from roamcast.node.host.control import paths
     from roamcast.node.host.network.problems import Problem
@@ -166,6 +167,7 @@ def _reported_problems(control: Path | None, interfaces: list[str], port: int) -
                 status = client.status()
         except ClientError:
             continue
+        check_node_version(status)
         if status["port"] == port and {interface["name"] for interface in status["interfaces"]} >= set(interfaces):
             return [Problem(**problem) for problem in status["problems"]]
     return None

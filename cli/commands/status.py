@@ -13,7 +13,14 @@ from typing import TYPE_CHECKING, Any
 from roamcast.cli import console, signals
 from roamcast.cli.arguments import number
 from roamcast.cli.errors import UserError
-from roamcast.cli.hosts import NodeArguments, add_node_options, control_of, describe_client_error, run_has_ended
+from roamcast.cli.hosts import (
+    NodeArguments,
+    add_node_options,
+    check_node_version,
+    control_of,
+    describe_client_error,
+    run_has_ended,
+)
 
 if TYPE_CHECKING:
     from roamcast.node.client import Client
@@ -77,6 +84,8 @@ def _watch(client: Client, interval: float, args: Arguments) -> None:
 
 
 def _print(status: Mapping[str, Any], args: Arguments) -> None:
+    if not args.as_json:
+        check_node_version(status)
     if args.watch and not args.as_json:
         console.raw(sys.stdout).write(CLEAR_SCREEN if sys.stdout.isatty() else "\n")
     print(json.dumps(status, ensure_ascii=False) if args.as_json else "\n".join(format_status(status)), flush=True)

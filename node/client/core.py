@@ -336,6 +336,11 @@ class Session:
         self._in_flight = None
         if request is None:  # a node at its connection limit refuses the reconnection
             return
+        if not reply["ok"] and protocol.is_unknown_request(str(reply.get("error"))):
+            reply["error"] = f"the node is older than this program, so restart it after the upgrade: {reply['error']}"
+            if request.fields["do"] == "resume":  # the subscriptions would not be durable
+                self.ended = reply["error"]
+                raise CheckpointError(f"{self.path}: {self.ended}")
         self.replies += not request.restores
         if request is self._sync:
             self._on_synced(reply)

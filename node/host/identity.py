@@ -9,6 +9,7 @@ from pathlib import Path
 from roamcast.migrations import node_log, node_state
 from roamcast.node.host import DaemonError, xdg_directory
 from roamcast.node.host.files import atomic_write, sync_folder
+from roamcast.node.host.set_aside import take_back
 from roamcast.node.host.sqlite_storage import database_path
 from roamcast.node.types import Epoch, NodeId
 
@@ -28,15 +29,17 @@ def random_epoch() -> Epoch:
 
 
 def claim_state(path: Path, node: NodeId) -> bool:
-    """Make a state file name this node, and return whether it did so already.
+    """Make a state file name this node, and return whether it did so already. A corrected id gets its log back.
 
     Raises DaemonError, or NewerFormatError if a later version has written the file or the database beside it.
     """
-    node_log.refuse_newer(database_path(path))
+    database = database_path(path)
+    node_log.read_owner(database)  # refuses a newer one before any change
     try:
         if _owner(path) == node:
             return True
         path.parent.mkdir(parents=True, exist_ok=True)
+        take_back(database, node)
         with atomic_write(path) as file:
             file.write(node_state.encode(node))
         sync_folder(path.parent)
@@ -52,4 +55,7 @@ def _owner(path: Path) -> object:
     try:
         return node_state.owner(path)
     except ValueError:
-        raise DaemonError(f"{path}: not a node's state; remove it, or give another path for `state=`") from None
+        raise DaemonError(
+            f"{path}: not a node's state; for `state=`, give the small JSON file beside the node's .events.db, "
+            "or a new path"
+        ) from None

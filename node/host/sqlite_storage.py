@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import sqlite3
-import zlib
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import closing, contextmanager, suppress
@@ -16,6 +15,7 @@ from roamcast.migrations import node_log
 from roamcast.node.host import print_status
 from roamcast.node.host.boot import boot_id, uptime
 from roamcast.node.host.reactor import READ, CallbackGroup
+from roamcast.node.host.set_aside import DAMAGED, FOREIGN, set_aside
 from roamcast.node.storage import LOG, ROW_OVERHEAD, TABLES, Change, Committed, Opened, Put, Row, StorageError
 
 CLOCK_INTERVAL = 60.0  # Seconds between two saves of the clock, which a power cut can set back by as much.
@@ -52,7 +52,7 @@ class SqliteStorage:
         return self._thread.submit(self._open).result()
 
     def set_aside(self, reason: str) -> Opened:
-        return self._thread.submit(self._replace, f"{self._path}: {reason}", "foreign").result()
+        return self._thread.submit(self._replace, f"{self._path}: {reason}", FOREIGN).result()
 
     def uptime(self) -> float:
         return uptime()
@@ -63,10 +63,8 @@ class SqliteStorage:
         query = f"SELECT key, time, CAST(data AS BLOB), checksum FROM {table} WHERE key > ? ORDER BY key"
         with self._errors(), closing(self._reader.execute(query, (after,))) as found:
             for key, time, data, checksum in found:
-                row = Row(key, time, data)
-                rows.append(
-                    row if data and _checksum(row) == checksum else Row(key, uptime() + self._clock_offset, b"")
-                )
+                is_intact = data and node_log.checksum(key, time, data) == checksum
+                rows.append(Row(key, time, data) if is_intact else Row(key, uptime() + self._clock_offset, b""))
                 max_bytes -= len(rows[-1].data) + ROW_OVERHEAD
                 if max_bytes <= 0:
                     break
@@ -105,15 +103,13 @@ class SqliteStorage:
             if not error.is_damage:
                 raise
             self._was_damaged = True
-            return self._replace(str(error), "damaged")
+            return self._replace(str(error), DAMAGED)
 
-    def _replace(self, problem: str, extension: str) -> Opened:
-        print_status(f"{problem}; moving it to {self._path}.{extension}, and starting an empty log")
+    def _replace(self, problem: str, kind: str) -> Opened:
         with self._errors():
             self._disconnect()
-            for suffix in ("-shm", "-wal", ""):
-                with suppress(FileNotFoundError):
-                    os.replace(f"{self._path}{suffix}", f"{self._path}.{extension}{suffix}")
+            kept = set_aside(self._path, kind)
+            print_status(f"{problem}; moved it to {kept}, and starting an empty log")
             return self._connect()
 
     def _connect(self) -> Opened:
@@ -154,7 +150,7 @@ class SqliteStorage:
                 for change in changes:
                     if isinstance(change, Put):
                         row = change.row
-                        values = row.key, row.time, _checksum(row), row.data
+                        values = row.key, row.time, node_log.checksum(row.key, row.time, row.data), row.data
                         writer.execute(f"REPLACE INTO {change.table} VALUES (?, ?, ?, ?)", values)
                     else:
                         span = change.first, change.last
@@ -175,8 +171,3 @@ class SqliteStorage:
         except (sqlite3.Error, OSError) as error:
             primary_code = getattr(error, "sqlite_errorcode", 0) & 0xFF
             raise StorageError(f"{self._path}: {error}", primary_code in DAMAGE_CODES) from None
-
-
-def _checksum(row: Row) -> int:
-    """Return a row's CRC. SQLite checks the structure of a file, but not the content."""
-    return zlib.crc32(row.data, zlib.crc32(f"{row.key} {row.time}".encode()))

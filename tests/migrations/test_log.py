@@ -6,12 +6,11 @@ from functools import partial
 import pytest
 
 from roamcast import Client
-from roamcast.migrations.node_log import FORMAT
+from roamcast.migrations.node_log import FORMAT, checksum
 from roamcast.node import wire
 from roamcast.node.base import stored_event
 from roamcast.node.broker.broker import Broker
 from roamcast.node.host.keys import keyfile, roster
-from roamcast.node.host.sqlite_storage import _checksum
 from roamcast.node.recovery.carry.persistence import COPIES_BYTES
 from roamcast.node.storage import Row
 from tests.migrations.databases import query
@@ -84,7 +83,7 @@ def test_the_rows_for_other_publishers_which_a_single_node_lacks_are_unchanged()
 def test_a_later_format_is_refused_and_left_untouched(nodes, tmp_path):
     unpack(archives("log")[-1], tmp_path)
     header = Row(1, 0.0, struct.pack("!HI", FORMAT.version + 1, 1) + b"more")
-    query(tmp_path / log.DATABASE, "UPDATE header SET data = ?, checksum = ?", header.data, _checksum(header))
+    query(tmp_path / log.DATABASE, "UPDATE header SET data = ?, checksum = ?", header.data, checksum(*header))
     before = {path: path.read_bytes() for path in tmp_path.iterdir()}
     result = roamcast(*nodes("1", 2).command()[4:])
     [message] = result.stderr.splitlines()

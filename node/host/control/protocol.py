@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import json
+import re
 from collections.abc import Mapping
 from typing import Any
 
@@ -102,6 +103,11 @@ def check_request(request: Mapping[str, Any]) -> None:
     for name in _REQUIRED[str(operation)]:
         if name not in request:
             raise ProtocolError(f'"{operation}" expects "{name}" to be {keys[name].type_name}')
+
+
+def is_unknown_request(error: str) -> bool:
+    """Return whether an error of `check_request` says that the node does not know a request, or one of its keys."""
+    return re.match(r'"do" must be one of |"\w+" takes no ', error) is not None
 
 
 def encode_attributes(attributes: Mapping[str, object]) -> dict[str, object]:

@@ -35,12 +35,13 @@ def owner(data: bytes) -> int | None:
     return int(_HEADER.unpack(data)[1]) if len(data) == _HEADER.size else None
 
 
-def refuse_newer(path: Path) -> None:
-    """Raise NewerFormatError for the database of a later version. One that is missing or unreadable passes."""
+def read_owner(path: Path) -> int | None:
+    """Return the node that a database names, or None if it is missing or unreadable. Raises NewerFormatError."""
     with suppress(sqlite3.Error, OSError):  # the node's storage reports these
         if path.exists():
             with closing(sqlite3.connect(path)) as database:
-                _read_header(database, path)
+                return _read_header(database, path)[1]
+    return None
 
 
 def upgrade(database: sqlite3.Connection, path: Path) -> None:
@@ -51,7 +52,7 @@ def upgrade(database: sqlite3.Connection, path: Path) -> None:
         version, node = 0, _last_publisher(database)
     if node is not None and version < FORMAT.version:
         data = header(node)
-        database.execute("REPLACE INTO header VALUES (1, 0.0, ?, ?)", (_checksum(1, 0.0, data), data))
+        database.execute("REPLACE INTO header VALUES (1, 0.0, ?, ?)", (checksum(1, 0.0, data), data))
 
 
 def _read_header(database: sqlite3.Connection, path: Path) -> tuple[int, int | None]:
@@ -72,11 +73,12 @@ def _last_publisher(database: sqlite3.Connection) -> int | None:
 def _last_intact_row(database: sqlite3.Connection, table: str) -> bytes | None:
     query = f"SELECT key, time, CAST(data AS BLOB), checksum FROM {table} ORDER BY key DESC"
     with closing(database.execute(query)) as rows:
-        for key, time, data, checksum in rows:
-            if data and _checksum(key, time, data) == checksum:
+        for key, time, data, stored in rows:
+            if data and checksum(key, time, data) == stored:
                 return bytes(data)
     return None
 
 
-def _checksum(key: int, time: float, data: bytes) -> int:
+def checksum(key: int, time: float, data: bytes) -> int:
+    """Return a row's CRC. SQLite checks the structure of a file, but not the content."""
     return zlib.crc32(data, zlib.crc32(f"{key} {time}".encode()))

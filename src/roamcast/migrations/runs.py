@@ -134,7 +134,8 @@ class _RecordStep(NamedTuple):
         kind = record["kind"] = self.kinds.get(record["kind"], record["kind"])
         record = _with_keys(record, self.fields.get(kind, {}))
         for (*lists, field), names in self.values.get(kind, ()):
-            for item in record[lists[0]] if lists else [record]:
+            items = record[lists[0]] if lists else [record]
+            for item in items:
                 item[field] = names.get(item[field], item[field])
         return record
 

@@ -10,11 +10,14 @@ import pytest
 import trio
 
 from roamcast import Client
+from roamcast.migrations import node_log
 from roamcast.node.client.errors import NotStoredError
 from roamcast.node.host import boot, sqlite_storage
 from roamcast.node.host.reactor import CallbackGroup
+from roamcast.node.host.set_aside import DAMAGED, set_aside
 from tests.node.support.host.field_hosts import PATIENCE, until
-from tests.node.support.host.loopback_node import node, nodes
+from tests.node.support.host.loopback_node import node, nodes, roamcast
+from tests.support.stored import archives, unpack
 
 __all__ = ["node", "nodes"]  # fixtures
 
@@ -168,3 +171,31 @@ def test_sqlite_is_set_to_sync_each_commit(tmp_path):
         return level
 
     assert trio.run(setting) == 2  # FULL
+
+
+def test_a_corrected_id_gets_its_log_back(nodes, tmp_path):
+    node = nodes("1", 1)
+    sent = publish_for_an_absent_subscriber(node, tmp_path)
+    node.end(signal.SIGKILL)
+    for wrong_id in (11, 12):
+        mistyped = nodes("1", wrong_id)
+        mistyped.start()
+        mistyped.ready()
+        mistyped.end()
+    assert read_after_a_restart(node, tmp_path) == (sent, [])
+    assert sorted(map(node_log.read_owner, tmp_path.glob("*.foreign.?"))) == [11, 12]
+
+
+def test_a_database_that_was_set_aside_is_never_overwritten(tmp_path):
+    database = tmp_path / "[1].events.db"
+    for number in range(12):
+        database.write_text(str(number))
+        set_aside(database, DAMAGED)
+    assert sorted(int(path.read_text()) for path in tmp_path.iterdir()) == list(range(12))
+
+
+def test_the_log_in_place_of_the_state_is_refused_without_advice_to_remove_it(node, tmp_path):
+    unpack(archives("log")[-1], tmp_path)
+    done = roamcast(*node.command("--state", tmp_path / "1.state.events.db")[4:])
+    assert (done.returncode, "not a node's state" in done.stderr) == (2, True)
+    assert "remove" not in done.stderr.replace(str(tmp_path), "")

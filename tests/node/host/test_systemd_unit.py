@@ -66,7 +66,7 @@ def test_the_unit_sets_the_radio_up_and_runs_this_node(tmp_path):
     ]
     assert all(Path(program).is_file() for program, _ in starts)
     assert "$" not in shown.replace("$MAINPID", "")
-    assert "RestartForceExitStatus=SIGHUP" in shown.splitlines(), "a reload would stop a node without a key file"
+    assert "RestartForceExitStatus=SIGHUP" in shown.splitlines(), "a reload would stop a node that is starting"
 
 
 @pytest.mark.needs("systemd-analyze")
