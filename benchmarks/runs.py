@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
-from roamcast.experiments.reproduction import simulators
+from roamcast.experiments.reproduction import result_files, simulators
 from roamcast.experiments.reproduction.runner import pending_runs
 from roamcast.experiments.studies import engine, store
 
@@ -19,12 +19,12 @@ def measure_all(runs: list[dict[str, object]], folder: Path) -> list[Metrics]:
         return folder / f"{store.key(run)}.json"
 
     def metrics(run: dict[str, object]) -> Metrics:
-        result = store.read(file(run))
+        result = result_files.read(file(run))
         if "failed" in result:
             sys.exit(f"{file(run)}: {result['failed']}")
         return result["numbers"]
 
     folder.mkdir(parents=True, exist_ok=True)
     pending, _ = pending_runs(folder, runs)
-    engine.run_all(simulators.execute, pending, lambda run, result: store.write(file(run), result))
+    engine.run_all(simulators.execute, pending, lambda run, result: result_files.write(file(run), result))
     return [metrics(run) for run in runs]

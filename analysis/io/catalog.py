@@ -14,8 +14,9 @@ from roamcast.analysis.errors import AnalysisError, file_errors
 from roamcast.analysis.io import earlier_runs, membership, study_table
 from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path, expand
 from roamcast.analysis.io.membership import Member
+from roamcast.analysis.io.run import REPORT_FILE
 from roamcast.analysis.io.schema import TABLES
-from roamcast.analysis.io.warehouse import REPORT_FILE, RunTables, Warehouse, is_record_kind, is_warehouse
+from roamcast.analysis.io.warehouse import RunTables, Warehouse, is_record_kind, is_warehouse
 from roamcast.analysis.io.warehouse import table_names as warehouse_tables
 from roamcast.diagnostics import Diagnostic
 from roamcast.migrations import tables as migrations

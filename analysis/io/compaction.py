@@ -10,7 +10,6 @@ The columns of RUN_TABLES depend on all runs, so each of these tables is one fil
 
 from __future__ import annotations
 
-import hashlib
 import io
 import os
 import secrets
@@ -32,16 +31,16 @@ from roamcast.analysis.io.warehouse import (
     ALL_RUNS_FILE,
     BATCH_ROWS,
     RUN_ID,
-    SCHEMA_VERSION,
     RunTables,
     Warehouse,
     common_schema,
     conform,
     is_warehouse,
+    json_digest,
     table_folder,
     table_names,
 )
-from roamcast.migrations.tables import is_earlier
+from roamcast.migrations import tables as migrations
 from roamcast.util.stages import stage
 
 MAX_GENERATIONS = 4  # up to this number, extending a study rewrites none of its earlier runs
@@ -55,10 +54,11 @@ def updating(warehouse: Warehouse) -> Iterator[None]:
     This waits for any other command that changes the warehouse. Other tools cannot read it until a compaction succeeds.
     Raises OSError, NewerFormatError, or AnalysisError for a warehouse of an earlier format.
     """
-    if (version := warehouse.version()) < SCHEMA_VERSION:
+    current = migrations.TABLES.version
+    if (version := warehouse.version()) < current:
         raise AnalysisError(
             f"{warehouse.root}: has version {version} of the format of tables, and this Roamcast writes version "
-            f"{SCHEMA_VERSION}, so it is left as it is; give a new warehouse, and add this one to the paths to copy it"
+            f"{current}, so it is left as it is; give a new warehouse, and add this one to the paths to copy it"
         )
 
     def finish() -> None:
@@ -110,7 +110,7 @@ def _merge(warehouse: Warehouse) -> None:
     tables = [table for table, folder in folders.items() if table in TABLES or unfinished.contents(folder)]
     tables = [table for table in tables if table not in RUN_TABLES]
     # Runs that were copied from an earlier format keep all their columns, and every file needs the same ones.
-    earlier = [run for run in warehouse.partitions() if is_earlier(run.marker() or {})]
+    earlier = [run for run in warehouse.partitions() if migrations.is_earlier(run.marker() or {})]
     schemas = {table: common_schema(earlier, table) for table in tables}
     try:
         digest = _digest(schemas)
@@ -132,7 +132,7 @@ def _digest(schemas: Mapping[str, pa.Schema]) -> str:
     """Return a text that changes with the columns of any table, but not when a kind of record gets its first rows."""
     current = {table: arrow_schema(table) for table in (*TABLES, *records.schemas())}
     columns = sorted((table, str(list(schema))) for table, schema in (current | dict(schemas)).items())
-    return hashlib.sha256(str(columns).encode()).hexdigest()[:16]
+    return json_digest(columns)[:16]
 
 
 def _runs_to_merge(warehouse: Warehouse, schema_digest: str) -> list[RunTables]:

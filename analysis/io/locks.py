@@ -53,10 +53,10 @@ def _acquire(root: Path) -> IO[bytes]:
         root.mkdir(parents=True, exist_ok=True)
         file = (root / LOCK_FILE).open("a+b")
         try:
-            if not _flock(file.fileno(), fcntl.LOCK_EX | fcntl.LOCK_NB):
+            if not flock(file.fileno(), fcntl.LOCK_EX | fcntl.LOCK_NB):
                 with default_progress():
                     PROGRESS.info("%s: waiting for another command that changes it ...", root)
-                _flock(file.fileno(), fcntl.LOCK_EX)
+                flock(file.fileno(), fcntl.LOCK_EX)
         except BaseException:
             file.close()
             raise
@@ -72,13 +72,13 @@ def _lock_folder(root: AnyPath, operation: int) -> Iterator[None]:
         return
     descriptor = os.open(root, os.O_RDONLY | os.O_DIRECTORY)
     try:
-        _flock(descriptor, operation)
+        flock(descriptor, operation)
         yield
     finally:
         os.close(descriptor)
 
 
-def _flock(descriptor: int, operation: int) -> bool:
+def flock(descriptor: int, operation: int) -> bool:
     """Apply an operation of flock(2), and return False if another process is in its way."""
     try:
         fcntl.flock(descriptor, operation)

@@ -19,6 +19,8 @@ from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path
 from roamcast.migrations.formats import NewerFormatError
 from roamcast.migrations.runs import RunUpgrade
 
+SUMMARY_FILE = "summary.json"  # in the run directory
+REPORT_FILE = "report.html"
 _RECORD_FILE = re.compile(r"(0|[1-9][0-9]*)\.jsonl")
 
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 from roamcast.analysis.io.filesystem import AnyPath, remove_tree
 
@@ -50,9 +49,5 @@ def _unmark(folder: AnyPath) -> None:
 
 
 def _for_each(folders: Sequence[AnyPath], action: Callable[[AnyPath], None]) -> None:
-    if isinstance(folders[0], Path):
-        for folder in folders:
-            action(folder)
-        return
     with ThreadPoolExecutor(PARALLEL_REQUESTS) as pool:
         list(pool.map(action, folders))

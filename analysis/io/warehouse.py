@@ -29,9 +29,10 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 
 from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.io import locks, records, unfinished
+from roamcast.analysis.io import earlier_results, locks, records, unfinished
 from roamcast.analysis.io.comments import store_comments, table_comments
 from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path, remove, remove_tree, write_atomic
+from roamcast.analysis.io.run import REPORT_FILE, SUMMARY_FILE, Run
 from roamcast.analysis.io.schema import TABLES, arrow_schema
 from roamcast.analysis.io.study_table import RUN_DIRECTORIES, STUDY_FILE, WAREHOUSE
 from roamcast.migrations import table_rows
@@ -43,17 +44,12 @@ from roamcast.util.metric_plugins import METRIC_PLUGINS
 if TYPE_CHECKING:
     import pandas as pd
 
-    from roamcast.analysis.io.run import Run
-
-SCHEMA_VERSION = migrations.TABLES.version
 BATCH_ROWS = 50_000
 COMMITS = "_commits"
 SWEEP = "sweep"  # the entry of a commit marker in which a sweep notes how it made the run
 FORMAT_FILE = "_format"
 FRAMES = "frames"  # a table with a marker of its own (captures/store.py)
 ALL_RUNS_FILE = "all.parquet"
-SUMMARY_FILE = "summary.json"  # in the run directory
-REPORT_FILE = "report.html"
 # Each file repeats its partition's key, so that Spark can read files of several warehouses at once. Arrow infers this
 # type from the folder names, and refuses a column of another.
 RUN_ID = pa.field("run_id", pa.dictionary(pa.int32(), pa.string()))
@@ -85,7 +81,7 @@ class Warehouse:
             version = int(path.read_bytes())
         except FileNotFoundError:  # then its runs tell
             markers = filter(None, (tables.marker() for tables in self.partitions()))
-            return min(map(migrations.version_of, markers), default=SCHEMA_VERSION)
+            return min(map(migrations.version_of, markers), default=migrations.TABLES.version)
         except ValueError:
             raise AnalysisError(f"{path}: has no version number; remove this file") from None
         migrations.TABLES.refuse_newer(version, self.root)
@@ -93,7 +89,7 @@ class Warehouse:
 
     def begin_update(self) -> None:
         """Keep other tools from reading the tables until `end_update`. Raises OSError."""
-        write_atomic(self.root / FORMAT_FILE, f"{SCHEMA_VERSION}\n")
+        write_atomic(self.root / FORMAT_FILE, f"{migrations.TABLES.version}\n")
         unfinished.mark(self._folders())
 
     def end_update(self) -> None:
@@ -202,7 +198,7 @@ class RunTables:
 
     def schema(self, table: str) -> pa.Schema:
         """Return the table's columns without `run_id`, followed by any that only an earlier version stored."""
-        schema = arrow_schema(table) if is_current_table(table) else pa.schema([])
+        schema = _current_schema(table)
         sources, marker = self.locate(table)
         if not sources or not migrations.is_earlier(marker):
             return schema
@@ -257,7 +253,8 @@ class RunTables:
     def commit(self, **metadata: Any) -> None:
         """Make the run visible to readers. `metadata` is stored in the marker as JSON."""
         remove_tree(self.staging)
-        write_atomic(self._marker_path, json.dumps({"schema_version": SCHEMA_VERSION, **metadata}, default=str))
+        marker = {"schema_version": migrations.TABLES.version, **metadata}
+        write_atomic(self._marker_path, json.dumps(marker, default=str))
 
     def marker(self) -> dict[str, Any] | None:
         """Return the content of the commit marker, or None if the run is not committed. Raises NewerFormatError."""
@@ -311,6 +308,11 @@ def is_current_table(table: str) -> bool:
     return table in TABLES or table in records.schemas()
 
 
+def _current_schema(table: str) -> pa.Schema:
+    """Return the columns that this version writes, which are none for a retired table."""
+    return arrow_schema(table) if is_current_table(table) else pa.schema([])
+
+
 def table_names(roots: Iterable[AnyPath]) -> list[str]:
     """Return all tables and kinds of records, followed by those that only earlier versions stored in the warehouses."""
     stored = []
@@ -322,8 +324,7 @@ def table_names(roots: Iterable[AnyPath]) -> list[str]:
 
 def common_schema(partitions: Sequence[RunTables], table: str) -> pa.Schema:
     """Return the columns that any of the runs has in a table; see `RunTables.schema`."""
-    current = arrow_schema(table) if is_current_table(table) else pa.schema([])
-    return pa.unify_schemas([current, *(tables.schema(table) for tables in partitions)])
+    return pa.unify_schemas([_current_schema(table), *(tables.schema(table) for tables in partitions)])
 
 
 def is_warehouse(path: PathLike) -> bool:
@@ -336,7 +337,7 @@ def run_id(run: Run) -> str:
     name = re.sub(r"[^A-Za-z0-9._-]+", "_", run.path.resolve().name).lstrip("._")[:100] or "run"
     # The manifest of a finished run has a checksum of each file.
     files = run.manifest.get("files") or [path.stat().st_size for path in run.logs]
-    return f"{name}-{_digest([run.scenario, run.manifest.get('started'), files])[:8]}"
+    return f"{name}-{json_digest([run.scenario, run.manifest.get('started'), files])[:8]}"
 
 
 def run_tables(run: Run) -> RunTables:
@@ -365,6 +366,7 @@ def analysing(run: Run) -> Iterator[None]:
     own = Warehouse(run.tables)
     own.version()  # refuses newer tables
     with locks.exclusive(own.root):
+        earlier_results.keep(run, own.version())
         own.begin_update()
         try:
             yield
@@ -392,13 +394,14 @@ def begin_analysis(run: Run, tables: RunTables) -> str:
 def input_fingerprint(run: Run) -> str:
     """Return a digest of everything that an analysis depends on. Large files count by size and modification time."""
     times = sorted((path.name, path.stat().st_mtime_ns) for path in _input_files(run))
-    return f"{_content_digest(run)}-{_digest(times)[:16]}"
+    return f"{_content_digest(run)}-{json_digest(times)[:16]}"
 
 
 def _content_digest(run: Run) -> str:
     sizes = sorted((path.name, path.stat().st_size) for path in _input_files(run))
     metric_plugins = sorted(map(plugins.source_digest, plugins.discover(METRIC_PLUGINS)))
-    return _digest([SCHEMA_VERSION, _record_schema_digest(), metric_plugins, run.scenario, run.manifest, sizes])
+    version = migrations.TABLES.version
+    return json_digest([version, _record_schema_digest(), metric_plugins, run.scenario, run.manifest, sizes])
 
 
 def _input_files(run: Run) -> list[AnyPath]:
@@ -469,5 +472,6 @@ def _record_schema_digest() -> str:
     return hashlib.sha256((node_schema.FOLDER / "records.toml").read_bytes()).hexdigest()
 
 
-def _digest(value: object) -> str:
+def json_digest(value: object) -> str:
+    """Return the SHA-256 of a value as JSON, in hexadecimal."""
     return hashlib.sha256(json.dumps(value, default=str).encode()).hexdigest()

@@ -15,7 +15,7 @@ from roamcast.analysis.errors import file_errors
 from roamcast.analysis.io import catalog, ingest, runs_table, splits, warehouse
 from roamcast.analysis.io.filesystem import PathLike, write_atomic
 from roamcast.analysis.io.provenance import as_written, input_files, provenance, user_scenario
-from roamcast.analysis.io.run import Run, read
+from roamcast.analysis.io.run import SUMMARY_FILE, Run, read
 from roamcast.analysis.io.schema import RUN_TABLES, arrow_schema
 from roamcast.analysis.io.warehouse import RunTables
 from roamcast.analysis.metrics.result import RunResult
@@ -23,6 +23,7 @@ from roamcast.analysis.network import uptime
 from roamcast.analysis.network.timeline import mark_times
 from roamcast.analysis.pipeline import stages
 from roamcast.analysis.report.text import Summary
+from roamcast.migrations import tables as migrations
 
 
 def analyse_run(
@@ -100,7 +101,7 @@ def commit_result(
 
         write_atomic(tables.report_path(run), html.render(result))
     if tables.owns(run):
-        write_atomic(run.path / warehouse.SUMMARY_FILE, json.dumps(summary, indent=1) + "\n")
+        write_atomic(run.path / SUMMARY_FILE, json.dumps(summary, indent=1) + "\n")
     if not keep_records:
         tables.drop_records()
     tables.commit(**marker)
@@ -111,7 +112,7 @@ def _summary(result: RunResult) -> dict[str, Any]:
     run = result.run
     summary = Summary.of_run(result)
     return {
-        "rules": warehouse.SCHEMA_VERSION,
+        "rules": migrations.TABLES.version,
         "title": summary.title,
         "scenario": run.name,
         "world": run.world,

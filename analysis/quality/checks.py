@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 from roamcast.analysis.definitions.messages import enumerate_briefly, list_names
 from roamcast.analysis.definitions.reasons import WITHOUT_RADIO
 from roamcast.analysis.definitions.registry import SAFETY, UNSAFE
+from roamcast.analysis.io import earlier_results
 from roamcast.analysis.quality.incidents import check_incidents, check_saturation
 from roamcast.analysis.quality.records import check_coverage, check_lines
 from roamcast.analysis.quality.run_files import check_files
@@ -39,6 +40,7 @@ def check_run(result: RunResult) -> list[Diagnostic]:
     records = result.ingest
     diagnostics = [
         *check_files(run),
+        *earlier_results.check(run, result.numbers),
         *check_lines(run, records),
         *check_coverage(result),
         *_check_outsiders(result),

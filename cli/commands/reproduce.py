@@ -133,7 +133,7 @@ def _run_evaluation(name: str, figures: list[str], out: Path, args: Arguments) -
 
 
 def _print_outcome(outcome: Outcome, seconds: float) -> None:
-    from roamcast.experiments.studies.store import Miss
+    from roamcast.experiments.reproduction.result_files import Miss
 
     reasons = {
         Miss.CORRUPT: "of them because their result was damaged",

@@ -8,7 +8,7 @@ from itertools import groupby
 from pathlib import Path
 from typing import NamedTuple
 
-from roamcast.experiments.reproduction import simulators, verdicts
+from roamcast.experiments.reproduction import result_files, simulators, verdicts
 from roamcast.experiments.reproduction.evaluation import Claim, Evaluation, Table
 from roamcast.experiments.reproduction.points import mean
 from roamcast.experiments.reproduction.runs import Runs
@@ -78,8 +78,8 @@ class Findings:
     def _read(self, folder: Path, params: Params) -> None:
         key = store.key(params)
         try:
-            result = store.read(folder / f"{key}.json")
-        except (FileNotFoundError, store.CorruptResult):
+            result = result_files.read(folder / f"{key}.json")
+        except (FileNotFoundError, result_files.CorruptResult):
             result = {"failed": "not there"}
         if "failed" in result:
             description = " ".join(f"{name}={value}" for name, value in params.items())

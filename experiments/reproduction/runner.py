@@ -12,12 +12,13 @@ from pathlib import Path
 from typing import NamedTuple
 
 from roamcast.analysis.errors import AnalysisError
-from roamcast.experiments.reproduction import measured, plots, report, simulators
+from roamcast.experiments.reproduction import measured, plots, report, result_files, simulators
 from roamcast.experiments.reproduction.evaluation import Evaluation
 from roamcast.experiments.reproduction.findings import Findings, write_verdicts
+from roamcast.experiments.reproduction.result_files import Miss
 from roamcast.experiments.studies import engine, store
 from roamcast.experiments.studies.engine import Params, Progress, Result
-from roamcast.experiments.studies.store import Miss, locked_folder
+from roamcast.experiments.studies.store import locked_folder
 from roamcast.util.stages import stage
 
 MAX_SEEDS = 1000  # per point
@@ -45,7 +46,7 @@ def reproduce(
         raise AnalysisError(f"seeds: found {seeds}; give 1 to {MAX_SEEDS}, at least 2 for confidence intervals")
     try:
         with locked_folder(out, "evaluation", evaluation.name, "page"):
-            folder = store.results_folder(out)
+            folder = result_files.results_folder(out)
             pending, misses = pending_runs(folder, evaluation.required_runs(seeds), reuse_old)
             if pending:
                 with stage("runs"):
@@ -77,7 +78,7 @@ def pending_runs(folder: Path, runs: Iterable[Params], reuse_old: bool = False) 
     misses: Counter[Miss] = Counter()
     for params in runs:
         code = None if reuse_old else simulators.backend_for(params).code
-        if isinstance(stored := store.lookup(folder / f"{store.key(params)}.json", code), Miss):
+        if isinstance(stored := result_files.lookup(folder / f"{store.key(params)}.json", code), Miss):
             pending.append(params)
             misses[stored] += 1
     return pending, misses
@@ -91,7 +92,7 @@ def execute(runs: list[Params], folder: Path, progress: Progress = lambda done, 
     def save(params: Params, result: Result) -> None:
         nonlocal finished, failed
         key = store.key(params)
-        store.write(folder / f"{key}.json", result | {"key": key, "stamp": stamp})
+        result_files.write(folder / f"{key}.json", result | {"key": key, "stamp": stamp})
         finished = finished + 1
         failed = failed + ("failed" in result)
         progress(finished, len(runs), failed)

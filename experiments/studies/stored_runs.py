@@ -9,8 +9,10 @@ from typing import Any, NamedTuple
 
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io import catalog, collection, filesystem, membership, study_table
+from roamcast.analysis.io.run import SUMMARY_FILE
 from roamcast.analysis.io.schema import RUN_TABLES
-from roamcast.analysis.io.warehouse import COMMITS, SCHEMA_VERSION, SUMMARY_FILE, SWEEP, Warehouse, is_warehouse
+from roamcast.analysis.io.warehouse import COMMITS, SWEEP, Warehouse, is_warehouse
+from roamcast.migrations import tables as migrations
 from roamcast.node import __version__
 
 
@@ -104,8 +106,9 @@ def refuse_other_release(out: Path) -> None:
     version = warehouse.version() if is_warehouse(warehouse.root) else table_version
     markers = collection.stored_markers(warehouse).values()
     releases = {marker["version"] for marker in markers if SWEEP in marker} - {__version__}
-    if version < SCHEMA_VERSION:
-        found = f"has version {version} of the format of studies, and this Roamcast writes version {SCHEMA_VERSION}"
+    current = migrations.TABLES.version
+    if version < current:
+        found = f"has version {version} of the format of studies, and this Roamcast writes version {current}"
     elif releases:
         found = f"was made by Roamcast {min(releases)}, and this is {__version__}"
     else:

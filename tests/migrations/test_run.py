@@ -16,7 +16,7 @@ from roamcast import topologies
 from roamcast.analysis.captures import decode, pcap
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io.run import read
-from roamcast.analysis.io.warehouse import run_tables
+from roamcast.analysis.io.warehouse import analysing, run_tables
 from roamcast.analysis.io.wire import wire_of
 from roamcast.analysis.live import server
 from roamcast.analysis.live.run import follow_run
@@ -26,6 +26,7 @@ from roamcast.analysis.spark import distributed
 from roamcast.analysis.tracing.captures import captured_transmissions
 from roamcast.emulation import runner
 from roamcast.migrations.runs import RUN, SCHEMA_FILE
+from roamcast.migrations.tables import TABLES
 from roamcast.node.host import settings
 from tests.support import stored
 from tests.support.command import here
@@ -73,6 +74,26 @@ def test_the_ratios_are_those_that_were_stored(sample):
     assert {key: numbers[key] for key in RATIOS} == {key: sample.numbers[key] for key in RATIOS}
     assert not results.warnings
     assert contents(sample.path).items() >= sample.files.items()
+
+
+@pytest.mark.parametrize("archive", ARCHIVES, ids=stored.name_of)
+def test_opening_a_run_keeps_the_results_of_its_release(archive, tmp_path):
+    path = stored.unpack(archive, tmp_path) / "sample"
+    (path / "report.html").write_text("earlier")
+    (path / "tables/outcomes").mkdir(parents=True)
+    (path / "tables/outcomes/part.parquet").write_text("earlier")
+    results = {name: data for name, data in contents(path).items() if name.stem in ("summary", "report", "part")}
+    summary = json.loads((path / "summary.json").read_bytes())
+    version = summary.get("rules", 0)
+    for _ in range(2):
+        with analysing(read(path)):
+            result = analyse_run(path)
+    kept = {folder.name: contents(folder) for folder in path.glob("results-*")}
+    assert kept == ({} if version == TABLES.version else {f"results-v{version}": results})
+    if version == 10:
+        [warning] = [item for item in result.diagnostics if item.code == "earlier-format"]
+        assert "no value for airtime_share" in warning.message
+        assert "results-v10/summary.json" in warning.hint
 
 
 def test_repairs_and_handoffs_have_their_messages(sample):

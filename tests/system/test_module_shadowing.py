@@ -48,10 +48,11 @@ def test_files_in_a_sweep_folder_are_not_imported(tmp_path):
     folder.mkdir()
     poisoned(folder, marker := tmp_path / "ran")
     code = (
-        "from pathlib import Path; from roamcast.experiments.studies import engine, store\n"
+        "from pathlib import Path; from roamcast.experiments.studies import engine\n"
+        "from roamcast.experiments.reproduction import result_files\n"
         "from roamcast.experiments.reproduction import simulators\n"
         "engine.run_all(simulators.execute, [{'dispatchers': 12, 'available': 12, 'seed': 1}], "
-        "lambda given, result: store.write(Path('a.json'), result))"
+        "lambda given, result: result_files.write(Path('a.json'), result))"
     )
     done = subprocess.run(
         [sys.executable, "-P", "-c", code],

@@ -15,7 +15,7 @@ from roamcast.analysis.definitions.reasons import REASONS
 from roamcast.analysis.definitions.registry import SAFETY, Metric, require_metric, with_counters
 from roamcast.analysis.errors import file_errors
 from roamcast.analysis.io.catalog import RunSummary
-from roamcast.analysis.io.warehouse import REPORT_FILE
+from roamcast.analysis.io.run import REPORT_FILE
 from roamcast.analysis.metrics import aggregate
 from roamcast.analysis.report import charts, line_styles, means
 from roamcast.analysis.report.page import format_cell, render_page

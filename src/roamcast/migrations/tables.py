@@ -36,6 +36,11 @@ def version_of(marker: Marker) -> int:
     return int(marker.get("schema_version", TABLES.version))
 
 
+def version_of_summary(summary: Mapping[str, Any]) -> int:
+    """Return the version of the analysis that wrote a run's summary.json."""
+    return int(summary.get("rules", 0))
+
+
 def is_earlier(marker: Marker) -> bool:
     """Return whether a run's tables need a migration."""
     return version_of(marker) < TABLES.version

@@ -11,6 +11,7 @@ from roamcast.analysis.io import warehouse
 from roamcast.analysis.io.run import read
 from roamcast.analysis.io.schema import arrow_schema
 from roamcast.analysis.io.warehouse import Warehouse, begin_analysis, run_id, run_tables
+from roamcast.migrations import tables as migrations
 from tests.analysis.support.ingest import tiny_run
 
 UPTIME = pd.DataFrame({"node": [3], "up": [0.0], "down": [9.0], "in_window": [True]})
@@ -79,7 +80,8 @@ def test_changed_analysis_code_makes_tables_stale(tmp_path, monkeypatch, change)
     path = tiny_run(tmp_path / "run")
     tables = commit_empty(path)
     if change == "schema":
-        monkeypatch.setattr(warehouse, "SCHEMA_VERSION", 0)
+        later = migrations.TABLES._replace(version=migrations.TABLES.version + 1)
+        monkeypatch.setattr(migrations, "TABLES", later)
     else:
         monkeypatch.setattr(warehouse.plugins, "source_digest", str.upper)
     assert not tables.is_current(read(path))

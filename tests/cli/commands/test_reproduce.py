@@ -8,8 +8,7 @@ from dataclasses import replace
 import pytest
 
 from roamcast.cli.commands.reproduce import PAPERS
-from roamcast.experiments.reproduction import measured, pages, papers
-from roamcast.experiments.studies import store
+from roamcast.experiments.reproduction import measured, pages, papers, result_files
 from tests.support.command import here
 from tests.support.evaluations import ARITHMETIC, run_arithmetic, run_in_process, tiny
 
@@ -139,7 +138,7 @@ def test_results_of_other_code_are_reused_with_a_warning_or_replaced(tmp_path, a
     command = ("reproduce", "planned", "--out", "out")
     here(*command, cwd=tmp_path)
     path = next(tmp_path.glob("out/results/*.json"))
-    store.write(path, store.read(path) | {"code": "older"})
+    result_files.write(path, result_files.read(path) | {"code": "older"})
     reused = here(*command, "--reuse-old", cwd=tmp_path).stdout
     assert re.match(r"0 runs in \d+ s\nwarning: 1 of 6 results come from a different version of the code\n", reused)
     assert re.match(r"1 runs in \d+ s, 1 because the code has changed\nagrees", here(*command, cwd=tmp_path).stdout)

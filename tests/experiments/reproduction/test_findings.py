@@ -7,6 +7,7 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
+from roamcast.experiments.reproduction import result_files
 from roamcast.experiments.reproduction.evaluation import Claim, Table
 from roamcast.experiments.reproduction.findings import Findings, Judgment, count_verdicts, write_verdicts
 from roamcast.experiments.reproduction.simulators import OVERLAY
@@ -17,7 +18,7 @@ from tests.support.evaluations import ARITHMETIC
 
 def save(folder, params, **changes):
     result = {"cost": params["base"] + params["seed"], "cpu": 1000.0, "code": OVERLAY.code}
-    store.write(folder / f"{store.key(params)}.json", result | changes)
+    result_files.write(folder / f"{store.key(params)}.json", result | changes)
 
 
 @pytest.fixture

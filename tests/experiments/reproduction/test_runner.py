@@ -16,6 +16,7 @@ from pathlib import Path
 import pytest
 
 from roamcast.analysis import AnalysisError
+from roamcast.experiments.reproduction import result_files
 from roamcast.experiments.reproduction.runner import MAX_SEEDS, pending_runs, reproduce
 from roamcast.experiments.reproduction.simulators import OVERLAY
 from roamcast.experiments.studies import store
@@ -30,7 +31,7 @@ def found_page(out: Path) -> str:
 @pytest.mark.expensive
 def test_a_resumed_sweep_repeats_runs_with_damaged_results(tmp_path):
     first = reproduce(tiny(), tmp_path, seeds=2)
-    assert first.executed == {store.Miss.ABSENT: 8}
+    assert first.executed == {result_files.Miss.ABSENT: 8}
     assert "left 0 wrong entries" in found_page(tmp_path)
     files = sorted((tmp_path / "results").iterdir())
     assert len(files) == 8
@@ -46,20 +47,23 @@ def test_a_resumed_sweep_repeats_runs_with_damaged_results(tmp_path):
     files[4].write_bytes(before[files[5].name])  # intact, but from another run
     for path, body in ((files[6], ""), (files[7], "[1]")):  # an empty file, and JSON that is not a result
         digest = hashlib.sha256(body.encode()).hexdigest()
-        path.write_text(f"{store.FORMAT} {digest}\n{body}\n" if body else "")
+        path.write_text(f"{result_files.FORMAT} {digest}\n{body}\n" if body else "")
     (tmp_path / "results" / ".0123.part").write_text("left by a killed process")
     again = reproduce(tiny(), tmp_path, seeds=2)
-    assert again.executed == {store.Miss.ABSENT: 1, store.Miss.CORRUPT: 5}
+    assert again.executed == {result_files.Miss.ABSENT: 1, result_files.Miss.CORRUPT: 5}
     assert again.findings.charts[0][1] == points  # the same to the last bit
     assert files[3].stat().st_mtime_ns == kept
     assert sorted((tmp_path / "results").iterdir()) == files
 
-    store.write(files[3], store.read(files[3]) | {"code": "older"})
+    result_files.write(files[3], result_files.read(files[3]) | {"code": "older"})
     assert reproduce(tiny(), tmp_path, seeds=2, reuse_old=True).findings.other_code == 1
     assert "1 of 8 results come from a different version of the code" in found_page(tmp_path)
 
     more = reproduce(tiny(), tmp_path, seeds=3)
-    assert (more.executed, more.findings.other_code) == ({store.Miss.ABSENT: 4, store.Miss.OTHER_CODE: 1}, 0)
+    assert (more.executed, more.findings.other_code) == (
+        {result_files.Miss.ABSENT: 4, result_files.Miss.OTHER_CODE: 1},
+        0,
+    )
     with (tmp_path / "figure-14.csv").open() as file:
         rows = list(csv.DictReader(file))
     assert {(row["series"], row["x"]) for row in rows} == {(p, r) for p in ("strawman", "informed") for r in ("3", "6")}
@@ -76,7 +80,7 @@ def test_a_run_that_fails_is_missing_and_is_tried_again(tmp_path, monkeypatch):
     assert "degree: found 2; expected 3 or more" in outcome.findings.missing[0]
     assert {judgment.verdict for judgment in outcome.findings.judgments} == {"unmeasured"}
     assert "4 runs are missing" in found_page(tmp_path)
-    assert reproduce(tiny(degree=2), tmp_path, seeds=1).executed == {store.Miss.FAILED: 4}
+    assert reproduce(tiny(degree=2), tmp_path, seeds=1).executed == {result_files.Miss.FAILED: 4}
 
 
 @pytest.mark.expensive
@@ -85,7 +89,7 @@ def test_unwritable_results_end_the_sweep_with_a_one_line_error(tmp_path, monkey
     (tmp_path / "results").mkdir()
     for one in tiny().required_runs(1):
         (tmp_path / "results" / f"{store.key(one)}.json").mkdir()
-    monkeypatch.setattr(store, "lookup", lambda path, code: store.Miss.ABSENT)
+    monkeypatch.setattr(result_files, "lookup", lambda path, code: result_files.Miss.ABSENT)
     with pytest.raises(AnalysisError, match=r"\.json: cannot be written: it is a folder; .*; finished runs are kept"):
         reproduce(tiny(), tmp_path, seeds=1)
     assert all(path.is_dir() for path in (tmp_path / "results").iterdir())
@@ -111,7 +115,7 @@ def test_a_folder_belongs_to_one_evaluation_and_one_process_at_a_time(tmp_path):
 def test_an_old_result_without_a_quantity_gives_a_one_line_error(tmp_path):
     (tmp_path / "results").mkdir()
     for given in tiny().required_runs(1):
-        store.write(tmp_path / "results" / f"{store.key(given)}.json", {"parameters": given, "code": "old"})
+        result_files.write(tmp_path / "results" / f"{store.key(given)}.json", {"parameters": given, "code": "old"})
     with pytest.raises(AnalysisError, match="another version of the code lacks 'sent'; run again without --reuse-old"):
         reproduce(tiny(), tmp_path, seeds=1, reuse_old=True)
 
@@ -142,9 +146,9 @@ reproduce(tiny(publish=40.0), __import__("pathlib").Path({str(out)!r}), seeds=30
             os.killpg(process.pid, signal.SIGKILL)
     done = list(out.glob("results/*.json"))
     assert 2 <= len(done) < 120
-    assert all("failed" not in store.read(path) for path in done)
+    assert all("failed" not in result_files.read(path) for path in done)
     todo, misses = pending_runs(out / "results", tiny(publish=40.0).required_runs(30))
-    assert len(todo) == misses[store.Miss.ABSENT] == 120 - len(done)
+    assert len(todo) == misses[result_files.Miss.ABSENT] == 120 - len(done)
 
 
 def test_unknown_figures_and_invalid_seeds_are_reported(tmp_path):
@@ -160,7 +164,7 @@ def test_unknown_figures_and_invalid_seeds_are_reported(tmp_path):
 def test_results_of_other_code_are_reused_only_on_request(tmp_path, reuse_old, repeated_seeds):
     stored = {1: {"code": OVERLAY.code}, 2: {"code": "older"}, 3: {"code": OVERLAY.code, "failed": "out of memory"}}
     for seed, result in stored.items():
-        store.write(tmp_path / f"{store.key({'seed': seed})}.json", result)
+        result_files.write(tmp_path / f"{store.key({'seed': seed})}.json", result)
     pending, _ = pending_runs(tmp_path, [{"seed": seed} for seed in (1, 2, 3, 4)], reuse_old)
     assert [params["seed"] for params in pending] == repeated_seeds
 
@@ -174,11 +178,11 @@ def test_progress_counts_the_finished_and_the_failed_runs(tmp_path, monkeypatch)
 
 def test_a_second_start_executes_only_the_failed_and_the_additional_runs(tmp_path, monkeypatch):
     run_arithmetic(monkeypatch, failing_seeds=[1])
-    assert reproduce(ARITHMETIC, tmp_path, seeds=2).executed == {store.Miss.ABSENT: 4}
+    assert reproduce(ARITHMETIC, tmp_path, seeds=2).executed == {result_files.Miss.ABSENT: 4}
     assert "2 runs are missing" in found_page(tmp_path)
 
     run_arithmetic(monkeypatch)
-    assert reproduce(ARITHMETIC, tmp_path).executed == {store.Miss.FAILED: 2, store.Miss.ABSENT: 2}
+    assert reproduce(ARITHMETIC, tmp_path).executed == {result_files.Miss.FAILED: 2, result_files.Miss.ABSENT: 2}
     assert "Claims: 1 agrees, 1 unsure, 2 differs" in found_page(tmp_path)
     with (tmp_path / "verdicts.csv").open() as file:
         assert [row["mean"] for row in csv.DictReader(file)] == ["12", "12", "52", "52"]
