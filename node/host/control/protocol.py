@@ -106,8 +106,8 @@ def check_request(request: Mapping[str, Any]) -> None:
 
 
 def is_unknown_request(error: str) -> bool:
-    """Return whether an error of `check_request` says that the node does not know a request, or one of its keys."""
-    return re.match(r'"do" must be one of |"\w+" takes no ', error) is not None
+    """Return whether a node of any release has refused a request, or one of its keys, as unknown."""
+    return re.match(r'"do" (must be|is) one of |"\w+" takes no ', error) is not None
 
 
 def encode_attributes(attributes: Mapping[str, object]) -> dict[str, object]:

@@ -108,7 +108,7 @@ def test_a_folder_belongs_to_one_evaluation_and_one_process_at_a_time(tmp_path):
     ):
         reproduce(tiny(), out, seeds=1)
     (tmp_path / "file").touch()
-    with pytest.raises(AnalysisError, match="file/results: cannot be created: Not a directory; give another `out=`"):
+    with pytest.raises(AnalysisError, match="file: cannot be created: File exists; give another `out=`"):
         reproduce(tiny(), tmp_path / "file", seeds=1)
 
 
