@@ -3,7 +3,7 @@
 #     vagrant up && vagrant ssh -c 'sudo roamcast run park-12 --world mininet'
 #
 # Use it with VirtualBox, libvirt or QEMU. If a step fails, `vagrant provision` picks up from there.
-# docs/how-to/emulate/vagrant.md says which steps have never run.
+# docs/how-to/emulate/mininet.md says which steps have never run.
 
 # Mininet-WiFi 2.7 as of 2025-11-19. Its last tag (2.4.3) dates from 2020 and needs an older Python.
 MININET_WIFI = "eaa5accbddee4f43d5743fabf6748ef5d4d75608".freeze

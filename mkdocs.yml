@@ -56,21 +56,16 @@ nav:
       - Emulation:
           - how-to/emulate/mininet.md
           - how-to/emulate/access-points.md
-          - how-to/emulate/vagrant.md
           - how-to/emulate/netns.md
           - how-to/emulate/real-devices.md
-          - how-to/emulate/virtual-time.md
           - how-to/emulate/middleware.md
       - Real hosts:
           - how-to/deploy/real-radios.md
           - how-to/deploy/clients.md
           - how-to/deploy/mqtt.md
           - how-to/deploy/status.md
-          - how-to/deploy/live-map.md
           - how-to/deploy/without-cables.md
           - how-to/deploy/replay-a-walk.md
-          - how-to/deploy/desk-replay.md
-          - how-to/deploy/gateway.md
           - how-to/deploy/fixed-networks.md
       - Analysis:
           - how-to/analyse/analysis.md
@@ -84,6 +79,7 @@ nav:
           - concepts/recovery.md
           - concepts/adaptive.md
           - concepts/shortest-path.md
+          - concepts/mpl.md
           - concepts/baselines.md
           - concepts/congestion.md
           - concepts/guarantees.md
@@ -101,8 +97,7 @@ nav:
       - results/dynamic-topology.md
       - results/studies.md
       - results/tree.md
-      - results/radio.md
-      - results/ns2.md
+      - results/validation.md
       - results/worlds.md
       - results/performance.md
   - Reference:
@@ -119,7 +114,6 @@ nav:
       - reference/formats/index.md
       - reference/formats/simulators.md
       - reference/formats/gps.md
-      - reference/formats/tables.md
       - reference/formats/contacts.md
       - reference/formats/links.md
       - reference/run-directory.md
@@ -137,18 +131,14 @@ nav:
       - development/testing.md
       - development/extending.md
   - Appendix:
-      - Overview: appendix.md
       - Protocols of single papers:
-          - concepts/mpl.md
           - concepts/mesh.md
           - concepts/exchange.md
-          - concepts/optimization.md
           - concepts/stabilization.md
       - Evaluations of single papers:
           - results/epidemic.md
           - results/exchange.md
           - results/self-stabilizing.md
-          - results/errata.md
       - Design notes:
           - development/recovery-budget.md
           - development/durable-subscriptions.md

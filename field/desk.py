@@ -1,4 +1,4 @@
-"""How well the real nodes of a desk replay kept in step (docs/how-to/deploy/desk-replay.md)."""
+"""How well the real nodes of a desk replay kept in step (docs/how-to/deploy/replay-a-walk.md)."""
 
 from __future__ import annotations
 

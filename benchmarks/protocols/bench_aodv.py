@@ -2,7 +2,7 @@
 
     python -m benchmarks.protocols.bench_aodv [--write]
 
---write puts the table into docs/concepts/baselines.md, which also gives the settings in ns-3.
+--write puts the table into docs/results/validation.md, which also gives the settings in ns-3.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from benchmarks import measured
 from roamcast.analysis.pipeline.driver import analyse_run
 from tests.support import runs
 
-PAGE = measured.ROOT / "docs/concepts/baselines.md"
+PAGE = measured.ROOT / "docs/results/validation.md"
 COMMAND = "benchmarks/protocols/bench_aodv.py --write"
 SCENARIO = measured.ROOT / "topologies/envelope/flows.toml"
 SEEDS = (1, 2, 3)

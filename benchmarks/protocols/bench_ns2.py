@@ -2,7 +2,7 @@
 
     python -m benchmarks.protocols.bench_ns2 CASE [--seeds N ...] [--set KEY=VALUE ...] [--tcl COMMAND ...] [--write]
 
---set changes our side, and --tcl that of ns-2. --write puts the table into docs/results/ns2.md.
+--set changes our side, and --tcl that of ns-2. --write puts the table into docs/results/validation.md.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from roamcast import mobility, topologies
 from roamcast.cli.arguments import assignments
 from roamcast.experiments.studies.backends import measure_scenario
 
-PAGE = measured.ROOT / "docs/results/ns2.md"
+PAGE = measured.ROOT / "docs/results/validation.md"
 SCRIPT = Path(__file__).with_name("aodv.tcl")
 TEXTBOOK = measured.ROOT / "topologies/ns2-defaults.toml"
 SEEDS = (1, 2, 3, 4, 5)

@@ -2,7 +2,7 @@
 
     python -m benchmarks.protocols.bench_olsr [--seeds N ...] [--write]
 
---write puts the table into docs/concepts/baselines.md, which also gives the settings.
+--write puts the table into docs/results/validation.md, which also gives the settings.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from benchmarks import measured
 from roamcast import mobility, topologies
 from roamcast.emulation.observe import observe
 
-PAGE = measured.ROOT / "docs/concepts/baselines.md"
+PAGE = measured.ROOT / "docs/results/validation.md"
 COMMAND = "benchmarks/protocols/bench_olsr.py --write"
 SOURCE = Path(__file__).with_name("olsr.cc")
 LIBRARIES = ("core", "network", "internet", "mobility", "wifi", "olsr")

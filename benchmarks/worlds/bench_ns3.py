@@ -2,7 +2,7 @@
 
     python -m benchmarks.worlds.bench_ns3 [--write]
 
---write puts the table into docs/results/radio.md.
+--write puts the table into docs/results/validation.md.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ import argparse
 from benchmarks import measured
 from tests.support.medium.ns3_reference import ROWS, Row
 
-PAGE = measured.ROOT / "docs/results/radio.md"
+PAGE = measured.ROOT / "docs/results/validation.md"
 COMMAND = "benchmarks/worlds/bench_ns3.py --write"
 HEAD = "| model | experiment | ns-3 | ours |\n|---|---|---|---|\n"
 

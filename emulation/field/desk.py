@@ -1,4 +1,4 @@
-"""The contact schedules of a desk replay: whom each real node may hear, and when (docs/how-to/deploy/desk-replay.md).
+"""The schedules of a desk replay: whom each real node may hear, and when (docs/how-to/deploy/replay-a-walk.md).
 
 The simulator's radio follows the scenario's movement once, so that the devices need only the result.
 """

@@ -1,6 +1,6 @@
 """The guest: a second Linux kernel, run by an ordinary user, that has 802.11 radios and a virtual clock.
 
-It sees this machine's files read-only and has no network to the outside (docs/how-to/emulate/virtual-time.md).
+It sees this machine's files read-only and has no network to the outside (docs/how-to/emulate/netns.md).
 
 packages    Debian packages: download, checksum, unpack
 uml         how to compile and boot the kernel

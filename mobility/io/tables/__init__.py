@@ -1,4 +1,4 @@
-"""Tables with one position per row, as CSV (RFC 4180) or Parquet: docs/reference/formats/tables.md."""
+"""Tables with one position per row, as CSV (RFC 4180) or Parquet: docs/reference/formats/index.md."""
 
 from __future__ import annotations
 

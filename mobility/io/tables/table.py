@@ -1,6 +1,6 @@
 """The one reader of users' tables: CSV and similar text, Parquet, or a JSON list of objects.
 
-It finds the header, checks the rows, and reports what it skips: docs/reference/formats/tables.md.
+It finds the header, checks the rows, and reports what it skips: docs/reference/formats/index.md.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 virgillito-event-routing-reconfiguration, sections 4.2 to 5.2. A DREQ follows the routing tables to the first better
 neighbor. PREP or NREP comes back the same way, and the planned exchange does the rest. We depart from the paper in
-four ways (docs/concepts/optimization.md):
+four ways (docs/concepts/exchange.md):
 
 - The threshold is the associativity with the present neighbor, as the prose of 4.5 says. The printed formula,
   AS(X, Z_k) - a_sk, finds nobody when a_sk is 0, which is the case in the paper's own example.

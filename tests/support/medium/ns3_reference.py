@@ -1,4 +1,4 @@
-"""Small 802.11a experiments on our medium, with the results of ns-3.37. docs/results/radio.md describes the set-up."""
+"""Small 802.11a experiments on our medium, with the results of ns-3.37. docs/results/validation.md has the set-up."""
 
 from __future__ import annotations
 
