@@ -339,7 +339,12 @@ class LossClassifier:
         broker = self._broker_of(host)
         if broker in self._trace.seen:
             return BROKER_KEPT if broker != host else NOT_DELIVERED, (None, None)
-        return self._mesh.cause(broker)
+        cause, hop = self._mesh.cause(broker)
+        # A holder that dropped the event from its queue on the tree has nothing to send after leaving the tree.
+        is_dropped = any(reason == "congestion" for _, reason in self._trace.dropped.values())
+        if cause[0] == "not_forwarded" and is_dropped:
+            return DROPS["congestion"], hop
+        return cause, hop
 
     def _broker_of(self, host: int) -> int:
         """Return the broker to which a roaming client was attached, or else the host itself."""

@@ -339,3 +339,8 @@ def test_among_the_hosts_that_have_yet_to_leave_it_the_event_is_followed_through
     assert "stale_route: a host on the way had no matching subscription (1, 2)" in cause(
         **mixed, event_received=[(10, 1)]
     )
+
+
+def test_an_event_that_was_dropped_before_the_tree_was_left_is_lost_to_congestion():
+    assert cause(**TREELESS, **dropped("link_lost")).startswith("not_forwarded")
+    assert cause(**TREELESS, **dropped("congestion")).startswith("congestion")
