@@ -13,6 +13,7 @@ from roamcast.cli.errors import UserError
 MAX_QUOTED = 60  # characters of input in an error message
 BARE_VALUE = "value"  # the attribute for a line that has only a value
 NUMBER = re.compile(r"[+-]?([0-9]+\.?[0-9]*|\.[0-9]+)([eE][+-]?[0-9]+)?")
+PADDED = re.compile(r"\+|-?0[0-9]")  # the beginning of a number that JSON refuses
 TRUTH_VALUES = {"true": True, "false": False}
 
 Attributes = dict[str, object]
@@ -40,6 +41,8 @@ def parse_line(data: bytes, common: Attributes) -> Attributes:
         attributes = _parse_json(line)
     elif NUMBER.fullmatch(line):
         attributes = {BARE_VALUE: _parse_number(line)}
+    elif NUMBER.fullmatch(line.replace(",", ".", 1)):
+        raise UserError(f"{line}: a comma has several meanings; write one number with a point")
     elif line.lower() in TRUTH_VALUES:
         attributes = {BARE_VALUE: TRUTH_VALUES[line.lower()]}
     else:
@@ -95,7 +98,7 @@ def _parse_json(line: str) -> Attributes:
 
 def _is_number_or_bool(text: str) -> bool:
     try:
-        return isinstance(json.loads(text, parse_constant=str), int | float)
+        return isinstance(json.loads(text.removeprefix("+"), parse_constant=str), int | float)
     except (ValueError, RecursionError):
         return False
 
@@ -130,6 +133,8 @@ def _parse_value(word: str, name: str, text: str) -> object:
     """Parse the `text` after := in `word`."""
     from roamcast.node.schema.strict_parsing import unique_keys
 
+    if PADDED.match(text) and NUMBER.fullmatch(text):
+        return _parse_number(text)
     as_text = f"{_shorten(name)}={_shorten(text)}"
     try:
         value = json.loads(text, parse_float=lambda number: _parse_float(word, number), object_pairs_hook=unique_keys)

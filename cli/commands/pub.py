@@ -12,10 +12,11 @@ from contextlib import nullcontext, suppress
 from typing import TYPE_CHECKING
 
 from roamcast.cli.attributes import Attributes, parse_attributes, parse_line, warn_about_numeric_text
-from roamcast.cli.console import info, warn
+from roamcast.cli.console import OutputError, info, warn
 from roamcast.cli.errors import USAGE_ERROR, UserError
 from roamcast.cli.hosts import add_node_options, control_of, describe_client_error, run_has_ended
 from roamcast.cli.location import LocationArguments, add_location_options, apply_location
+from roamcast.errors import RoamcastError
 
 if TYPE_CHECKING:
     from roamcast.node.client import Client
@@ -116,6 +117,8 @@ def run(args: Arguments) -> int:
     payload = _read_payload(args)
     control = control_of(args)
     waits = args.lines and args.reconnect  # a sensor may start before its node, and outlasts that node's updates
+    if args.lines:
+        _check_options(args)
     if waits:
         _enlarge_pipe()
     try:
@@ -128,6 +131,21 @@ def run(args: Arguments) -> int:
             return 0
     except ClientError as error:
         raise UserError(describe_client_error(args, error)) from None
+
+
+def _check_options(args: Arguments) -> None:
+    """Refuse options for which the node would refuse every line. Raises UserError."""
+    from roamcast.node.filters.location.attributes import destination_attributes
+    from roamcast.node.wire.options import EventOptions
+
+    retain = args.retain if args.retain_key is None else args.retain_key
+    if args.max_hops is not None and (retain or args.clear):
+        raise UserError("max_hops: an event with a hop limit cannot be retained; leave out one of the two")
+    try:
+        EventOptions(args.lifetime, retain, args.clear).check()
+        destination_attributes(args.area, args.radius, args.max_hops)
+    except (ValueError, RoamcastError) as error:
+        raise UserError(str(error)) from None
 
 
 def _enlarge_pipe() -> None:
@@ -143,7 +161,10 @@ def _publish_lines(client: Client, common: Attributes, payload: bytes, args: Arg
     from roamcast.node.client.errors import RefusedError
 
     skipped = 0
-    for number, line in enumerate(sys.stdin.buffer, 1):
+    # Some serial sensors end their lines with CR alone. Latin-1 keeps the bytes, which `parse_line` decodes.
+    lines = open(sys.stdin.fileno(), encoding="latin-1", closefd=False)  # noqa: SIM115
+    for number, text in enumerate(lines, 1):
+        line = text.encode("latin-1")
         if not line.removeprefix(BOM_UTF8).strip():
             continue
         try:
@@ -151,6 +172,8 @@ def _publish_lines(client: Client, common: Attributes, payload: bytes, args: Arg
         except (UserError, RefusedError) as error:
             skipped += 1
             info(f"line {number}: {error} (skipped, {skipped:,} in all)")
+        except OutputError as error:  # the event is published, and later ids are discarded
+            warn(error)
     return USAGE_ERROR if skipped else 0
 
 

@@ -123,6 +123,7 @@ class Bridge:
         self._pause_test = PauseTest()
         self._echoes = Echoes()
         self._storm_ticks = 0
+        self._circling_topic: str | None = None
         self._batch: list[tuple[Received, float]] = []  # events that are not yet forwarded, and their times (s)
         self._clocks = RemoteClocks()
         self._reorder_buffer: ReorderBuffer[tuple[Received, float]] = ReorderBuffer()
@@ -291,7 +292,7 @@ class Bridge:
             await trio.sleep(TICK)
             for state in self._presence.take_changes(trio.current_time()):
                 self._connection.publish(state)
-            await self._check_echoes()
+            await self._check_for_loop()
             burst += self._messages - messages
             if self._messages - messages >= BURST or self._outbox.length:
                 continue
@@ -316,19 +317,26 @@ class Bridge:
 
     # ---- loops -----------------------------------------------------------------------------------------------------
     def _watch_for_loop(self, message: Message) -> None:
-        """Raise DaemonError once the message has proven to circle."""
         now = trio.current_time()
         self._echoes.on_message(message, now)
         if pause := self._pause_test.on_message(message, now, can_pause=self._outbox.length < SHORT_BACKLOG):
             self._outbox.pause(pause)
         if self._pause_test.has_found_loop:
-            raise self._loop_error(message.topic)
+            self._pause_test.has_found_loop = False
+            self._circling_topic = message.topic
+            self._outbox.pause(TICK)  # until `_check_for_loop`
 
-    async def _check_echoes(self) -> None:
-        """Raise DaemonError after a storm of echoes. Without an uplink, two sites only send the same messages."""
+    async def _check_for_loop(self) -> None:
+        """Raise DaemonError if a message seems to circle, and the broker has an uplink by which it can.
+
+        Without one, two sites only send the same messages, or a client repeats a request after each reply.
+        """
+        topic, self._circling_topic = self._circling_topic, None
         self._storm_ticks = self._storm_ticks + 1 if self._echoes.take_count() >= ECHO_STORM else 0
-        if self._storm_ticks == STORM_TICKS and await self._value_connection.read([UPLINKS]):
-            raise self._loop_error(self._echoes.topic)
+        if self._storm_ticks == STORM_TICKS:
+            topic = self._echoes.topic
+        if topic is not None and await self._value_connection.read([UPLINKS]):
+            raise self._loop_error(topic)
 
     def _loop_error(self, topic: str) -> DaemonError:
         return DaemonError(
@@ -339,15 +347,19 @@ class Bridge:
 
     # ---- the mesh --------------------------------------------------------------------------------------------------
     async def _wait_for_node(self, create_client: Callable[[], AsyncClient]) -> AsyncClient:
+        has_waited = False
         while True:
             client = create_client()
             try:
                 with trio.move_on_after(CONNECT_TIMEOUT):
                     await client.connect()
+                    if has_waited:
+                        self._warn("connected to the node")
                     return client
                 self._warn(f"waiting for the node: none answers at {self._control or 'the default socket'}")
             except ClientError as error:
                 self._warn(f"waiting for the node: {error}")
+            has_waited = True
             await trio.sleep(RETRY_DELAY)
 
     async def _keep_publishing(self) -> None:

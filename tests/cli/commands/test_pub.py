@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import subprocess
+import sys
+
+import pytest
 
 from roamcast.node.client import Client
 from tests.node.support.host.field_hosts import PATIENCE
 from tests.node.support.host.loopback_node import node, nodes
-from tests.support.command import here, start
+from tests.support.command import ENVIRONMENT, here, start
 
 __all__ = ["node", "nodes"]  # fixtures
 
@@ -54,3 +57,22 @@ def test_without_reconnecting_the_pipe_ends_with_its_node(node, tmp_path):
         _, errors = pub.communicate("2\n3\n", timeout=PATIENCE)
     assert pub.returncode == 2
     assert errors.endswith("the node went away\n")
+
+
+@pytest.mark.extended
+def test_lines_that_end_with_cr_are_published_although_the_output_is_full(node):
+    node.start()
+    node.ready()
+    command = [sys.executable, "-P", "-m", "roamcast.cli", "pub", "-l", "--control", node.socket]
+    with Client(node.socket) as reader, open("/dev/full", "w") as full:
+        reader.subscribe("*")
+        done = subprocess.run(command, env=ENVIRONMENT, input=b"1\r2\r3\r", stdout=full, stderr=subprocess.PIPE)
+        assert [reader.receive(PATIENCE).attributes["value"] for _ in range(3)] == [1, 2, 3]
+    assert done.stderr.count(b"cannot write the output") == 1
+
+
+@pytest.mark.parametrize("options", ["--lifetime -1", "--max-hops 0", "--max-hops 1 -r"])
+def test_an_option_that_no_line_can_have_is_refused_at_once(tmp_path, options):
+    done = here("pub", "-l", "--no-reconnect", "--control", "none", *options.split(), cwd=tmp_path, stdin="1\n")
+    assert done.returncode == 2
+    assert options.split()[0][2:].replace("-", "_") in done.stderr

@@ -1,8 +1,10 @@
 """Bridges between sites, with real Mosquitto: uplinks, prefixes, changed topics and large retained stores."""
 
+import queue
 import time
 
 import pytest
+from paho.mqtt import client as paho
 
 from tests.node.support.host.loopback_node import node, nodes
 from tests.node.support.host.mosquitto_site import QUIET, WAIT, sites, until
@@ -27,6 +29,30 @@ def test_a_message_that_loses_its_mark_stops_the_bridge(sites):
     link_brokers(a, b, "mqttv311")
     assert a.programs["bridge"].wait(WAIT) == 2
     assert "farm/valve: stopped a loop" in a.output("bridge")
+
+
+def test_a_client_that_asks_again_after_each_reply_is_no_loop(sites):
+    a, b = sites
+    a.start_broker()
+    b.start_broker()
+    a.start_bridge("--out", "farm/#")
+    b.start_bridge("--in", "farm/#")
+    arrivals = queue.Queue()
+    poller, pump = (paho.Client(paho.CallbackAPIVersion.VERSION2) for _ in range(2))
+    pump.on_message = lambda *_: arrivals.put(None)
+    pump.on_subscribe = lambda *_: arrivals.put(None)
+    for client, site in ((poller, a), (pump, b)):
+        client.connect("127.0.0.1", site.port)
+        client.loop_start()
+    pump.subscribe("farm/get", 1)
+    arrivals.get(timeout=WAIT)
+    for _ in range(25):
+        poller.publish("farm/get", "read", 1)
+        arrivals.get(timeout=10)
+        time.sleep(0.2)
+    for client in (poller, pump):
+        client.disconnect()
+    assert a.programs["bridge"].poll() is None
 
 
 def test_a_message_that_keeps_its_mark_comes_once_by_each_path(sites):
