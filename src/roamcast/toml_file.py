@@ -76,6 +76,10 @@ def _hint(text: str, problem: str) -> str:
         character = line[int(place[2]) - 1 :][:1]
         if line.startswith("```"):
             return " (remove the code fence)"
+        if re.match(r"(?i)(true|false)\b", line[int(place[2]) - 1 :]):
+            return " (write true and false in lower case)"
+        if "\\" in line and re.match("Invalid hex value|Unescaped", problem):
+            return " (put text with backslashes in single quotes, such as 'C:\\traces')"
         if not character.isascii():
             return f" (the character there is {unicodedata.name(character, 'unknown')}; type it again in ASCII)"
     return " (text needs quotes)" if problem.startswith("Invalid value") else ""

@@ -3,7 +3,8 @@
 A row is one of these:
 
     time, node, state       a change or a sample of the state, such as "60 ann down"
-    node, down, up          an outage, or a session if `up` is the earlier time; `duration` may replace the later one
+    node, down, up          an outage, or a session if `up` is the earlier time in all rows;
+                            `duration` may replace the later one
     node, start, end        a period, which `state` calls up or down; `duration` may replace `end`
 
 Without a state, periods could be either. They are sessions if each host has one from time 0 and the table has no other
@@ -90,8 +91,6 @@ class Availability(NamedTuple):
 
 def _select(index: dict[str, int], headings: Sequence[str]) -> dict[str, int]:
     """Return the columns of the first shape that fits."""
-    if "date" in index and "time" not in index and not index.keys() & {"start", "down"}:
-        index["time"] = index.pop("date")
     if "up" in index and "down" not in index and "time" in index:  # a flag
         index.setdefault("state", index["up"])
     for shape in _SHAPES:
@@ -168,10 +167,9 @@ def _read_periods(table: Table) -> tuple[Times, list[tuple[Period, bool]]]:
         are_up = [_is_up(table.path, line, state) for line, state in zip(table.lines, columns["state"].cells)]
     else:
         are_up = [first != "down"] * len(starts)
-    if second in ("down", "up"):  # whichever is earlier begins the period
-        is_reversed = ~(starts <= ends) & (ends < math.inf)
-        starts, ends = np.where(is_reversed, (ends, np.nan_to_num(starts, nan=math.inf)), (starts, ends))
-        are_up = (is_reversed != (first == "up")).tolist()
+    if second in ("down", "up") and not (starts < ends).any() and (ends < math.inf).all():  # the second begins them all
+        starts, ends = ends, np.nan_to_num(starts, nan=math.inf)
+        are_up = [second == "up"] * len(starts)
     require(columns[first], starts)
     for row in np.flatnonzero(ends < starts).tolist():
         raise TraceError(

@@ -11,6 +11,7 @@ from dateutil import parser
 NUMERIC_DATE = re.compile(r"(\d\d?)[-/](\d\d?)[-/]\d\d")  # such as 01/02/2026, which has two readings
 _YEAR_LAST = re.compile(r"\d\d?([-/.])\d\d?\1\d\d")
 _MINUTES = re.compile(r"(?<=\d)(?<![-+]\d\d):([0-5]\d)(?::([0-5]\d|60)(?:[.,:](\d+))?)?")  # but not those of a zone
+_FILE_NAME_CLOCK = re.compile(r"(?<=\d)[ T_](\d\d)[-.](\d\d)[-.](\d\d)")  # dateutil takes 10-00-10 for a zone
 _NO_YEAR = datetime(1, 1, 1)  # dateutil completes a date from this
 
 
@@ -19,6 +20,8 @@ def unix_time(text: str, day_first: bool) -> float:
 
     `day_first` is for dates such as 01/02/2026. Dates with points always begin with the day.
     """
+    if ":" not in text:
+        text = _FILE_NAME_CLOCK.sub(r" \1:\2:\3", text)
     # dateutil is slow, so it reads each hour only once.
     if not (clock := _MINUTES.search(text)):
         return _hour(text, day_first)

@@ -10,6 +10,7 @@ from roamcast.mobility.io.options import METERS, SECONDS
 # Headings are compared in lower case and without punctuation. Of several in one table, the earliest here wins.
 TIME_HEADINGS = (
     "timestamp datetime time t ts unixtime unixtimestamp epoch epochtime utc basedatetime fixtime recordedat "
+    "measuredat loggedat createdat "
     "localtime simtime elapsedtime secondselapsed seconds frame frameid framenumber"
 )
 DATE_HEADINGS = "date localdate"
@@ -17,7 +18,7 @@ HOST_HEADINGS = (
     "node nodeid host hostid device deviceid user userid vehicle vehicleid individuallocalidentifier "
     "taglocalidentifier mmsi icao24 taxiid busid carid person personid participant animalid agent agentid tagid "
     "robot robotid drone droneid uav uavid phone phoneid hostname nodename "
-    "tracker trackerid imei devicename uid trackid trajectoryid trajid tripid id name"
+    "tracker trackerid imei devicename sensor sensorid mac macaddress uid trackid trajectoryid trajid tripid id name"
 )
 DEGREES = {"deg": 1.0, "e7": 1e-7, "semicircles": 180 / 2**31}
 HEMISPHERE = "N/S|E/W"  # after the heading of a coordinate, or as the heading of the next column

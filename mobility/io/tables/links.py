@@ -15,6 +15,7 @@ import numpy as np
 from roamcast.mobility.io.base import Capabilities, Format, Match, Source
 from roamcast.mobility.io.link_rows import LinkRows, host_name
 from roamcast.mobility.io.options import TABLE_OPTIONS
+from roamcast.mobility.io.tables.column import MISSING
 from roamcast.mobility.io.tables.headings import DATE_HEADINGS, TIME_HEADINGS, roles_by_heading, unit_in
 from roamcast.mobility.io.tables.table import Kind, Table, in_base_unit, read_table, require
 from roamcast.mobility.io.tables.times import TimeReader
@@ -51,8 +52,6 @@ SILENCE_FACTOR = 5
 
 
 def _select(index: dict[str, int], headings: Sequence[str]) -> dict[str, int]:
-    if "time" not in index and "date" in index:
-        index["time"] = index.pop("date")
     if "loss" in index and unit_in(headings[index["loss"]]) == "dB":
         index["path_loss"] = index.pop("loss")
     return index if index.keys() >= {"sender", "receiver"} and index.keys() & _VALUES else {}
@@ -122,7 +121,8 @@ class _Reader:
     def _measurements(self) -> Iterator[_Measurement]:
         table = self._table
         columns = table.columns
-        names = {cell: host_name(cell) for cell in {*columns["sender"].cells, *columns["receiver"].cells}}
+        cells = {*columns["sender"].cells, *columns["receiver"].cells}
+        names = {cell: "" if cell in MISSING else host_name(cell) for cell in cells}
         links = [(names[a], names[b]) for a, b in zip(columns["sender"].cells, columns["receiver"].cells)]
         channels = columns["channel"].cells if "channel" in columns else [""] * len(links)
         times = np.zeros(len(links))

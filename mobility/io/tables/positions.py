@@ -41,7 +41,10 @@ _ROLES = headings.roles_by_heading(
     }
 )
 _COLUMNS_HINT = 'name them in order, such as columns = "node,time,x,y" or "time,-,lat,lon" (- skips one)'
+_NO_FIX = ("none", "no fix", "0", "f", "false", "no", "invalid")
+_MIN_EXTENT = 0.5  # m; a smaller trace with many decimals may have degrees
 _UNTIMED = "untimed points skipped"
+_TWO_READINGS = 'it can be read in two ways, so use coordinates = "degrees" for longitude and latitude, or "meters"'
 _HEMISPHERES = {"lon": "EW", "lat": "NS"}  # positive, negative
 _ROME_TAXIS = re.compile(r"\d+;\d{4}-\d\d-\d\d [\d:.]+[-+]\d\d;POINT\(")  # CRAWDAD roma/taxi
 
@@ -50,8 +53,6 @@ def _select(index: dict[str, int], cells: Sequence[str], in_meters: bool = False
     """Keep one way of giving the position. Degrees take precedence."""
     choices = [("x", "y"), ("lon", "lat")] if in_meters else [("lon", "lat"), ("x", "y")]
     position = next((roles for roles in (*choices, ("latlon",), ("point",)) if index.keys() >= set(roles)), None)
-    if "time" not in index and "date" in index:
-        index["time"] = index.pop("date")
     if position is None or not index.keys() & {"time", "node"}:
         return {}
     selected = {role: index[role] for role in (*position, "time", "date", "node", "z", "fix") if role in index}
@@ -182,14 +183,14 @@ def _labels_points(table: Table) -> bool:
         return False
     labels = list(filter(None, columns["node"].cells))
     times = set(columns["time"].cells)
-    return len(set(labels)) == len(labels) and len(times) > max(2, len(table.lines) / 2)
+    return len(set(labels)) == len(labels) and len(times) > 2
 
 
 def _lacks_fix(table: Table) -> np.ndarray:
     """Return whether the receiver has marked each row as having no fix."""
     if "fix" not in table.columns or table.source.options.no_fix:
         return np.zeros(len(table.lines), dtype=bool)
-    return np.array([cell.lower() in ("none", "no fix") for cell in table.columns["fix"].cells], dtype=bool)
+    return np.array([cell.lower() in _NO_FIX for cell in table.columns["fix"].cells], dtype=bool)
 
 
 def _marks_absence(table: Table, degrees: bool) -> np.ndarray:
@@ -215,12 +216,24 @@ def _points(table: Table) -> tuple[np.ndarray, bool]:
             raise table.error(f"found both degrees and meters for the columns; {_COLUMNS_HINT}")
         for axis, role in enumerate(axes):
             points[:, axis] = _degrees(table, role, ("lon", "lat")[axis]) if degrees else _meters(table, columns[role])
+        if not (degrees or options.coordinates or options.length_unit or columns["x"].unit):
+            _refuse_possible_degrees(columns["x"], points[:, :2])
         is_missing = np.isnan(points[:, :2])
         for row in np.flatnonzero(is_missing[:, 0] != is_missing[:, 1]).tolist():
             raise columns[axes[is_missing[row].argmax()]].error_in(row, "expected a number")
     if "z" in columns:
         points[:, 2] = _meters(table, columns["z"].without("mM"))  # MTK loggers write "98.4 m"
     return points, degrees
+
+
+def _refuse_possible_degrees(column: Column, points: np.ndarray) -> None:
+    """Refuse x and y that look like longitude and latitude, which GIS programs export under these headings."""
+    points = points[~np.isnan(points).any(axis=1)]
+    if len(points) < 2 or not 0 < np.ptp(points, axis=0).max() < _MIN_EXTENT:
+        return
+    is_on_earth = (np.abs(points) <= (180, 90)).all() and np.abs(points[:, 1]).min() > 1
+    if is_on_earth and (points != points.round(2)).any():
+        raise column.error(column.given[0], _TWO_READINGS)
 
 
 def _meters(table: Table, column: Column) -> np.ndarray:
@@ -271,6 +284,5 @@ def _are_degrees(table: Table, column: Column, points: np.ndarray) -> bool:
     is_precise = (points != points.round(2)).any()
     is_small = (np.ptp(points, axis=0) < 1).all()
     if is_precise != is_small:
-        readings = 'coordinates = "degrees" for longitude and latitude, or "meters"'
-        raise column.error(column.given[0], f"the points can be read in two ways, so use {readings}")
+        raise column.error(column.given[0], _TWO_READINGS)
     return bool(is_precise)

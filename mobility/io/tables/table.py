@@ -31,7 +31,7 @@ FREE_TEXT = "*"  # as the last heading, it takes any number of cells
 _HOST_ROLES = ("node", "host", "sender", "receiver", "a", "b")
 _MAX_LISTED = 4  # unused columns in the summary
 _VALUE = re.compile(r"^[-+.]?\d|\d:\d\d|^POINT\b")
-_TOTALS = re.compile(r'(?i)\W*(grand total|totals?|sum|summe|gesamt|average)\b:?"?[,;\t|]')
+_TOTALS = re.compile(r'(?i)\W*(grand total|totals?|sum|summe|gesamt)\b:?"?[,;\t|]')
 _DAY = re.compile(r"\d{1,4}([-/.])\d\d?\1\d{1,4}")
 _CLOCK = re.compile(r"\d\d?:\d\d")
 
@@ -48,12 +48,16 @@ class Kind:
     infer: Callable[[Sequence[str]], list[str]] = lambda cells: []  # the headings of a table with this row, if evident
     may_break_off: bool = False  # its last row may be incomplete, as after a logger's flat battery
     has_unused_columns: bool = False  # by the definition of its format, so they need no mention
+    may_have_totals: bool = True  # false if a row's first cell may be any word
     max_rows: int = MAX_SAMPLES
     mismatch: type[TraceError] = TraceError  # raised for a table of another shape
 
     def assign(self, headings: Sequence[str]) -> dict[str, int]:
         """Return the column of each role in use, or nothing if these are not the headings of such a table."""
-        return self.select(find_roles(headings, self.roles), headings)
+        index = find_roles(headings, self.roles)
+        if "date" in index and not index.keys() & {"time", "start", "down"}:  # no column has times of day for it
+            index["time"] = index.pop("date")
+        return self.select(index, headings)
 
     def is_header(self, cells: Sequence[str]) -> bool:
         return bool(self.assign(cells))
@@ -163,7 +167,11 @@ def _json_rows(path: Path) -> Rows:
         raise TraceError(path, None, "found a list with other values than objects; give one object per row")
     keys = list(dict.fromkeys(key for item in objects for key in item))
     yield 0, keys
-    yield from enumerate(([str(item.get(key, "")).replace("\0", "") for key in keys] for item in objects), 1)
+    yield from enumerate(([_json_text(item.get(key)) for key in keys] for item in objects), 1)
+
+
+def _json_text(value: object) -> str:
+    return "" if value is None else str(value).replace("\0", "")
 
 
 def _text_rows(table: Table, lines: list[str], kind: Kind) -> Rows:
@@ -184,7 +192,8 @@ def _text_rows(table: Table, lines: list[str], kind: Kind) -> Rows:
         table.separator = delimited.choose_separator(list(head.values()))
         _uncomment_header(lines, min(head, default=0), table.separator, kind)
     _take_comments(table, lines)
-    _drop_totals(table, lines)
+    if kind.may_have_totals:
+        _drop_totals(table, lines)
     lines[:start] = [""] * start
     rows = delimited.split(table.path, lines, table.separator)
     if table.separator == " " and any(_DAY.search(line) for line in head.values()):
@@ -203,7 +212,13 @@ def _uncomment_header(lines: list[str], first_row: int, separator: str, kind: Ki
 
 def _take_comments(table: Table, lines: list[str]) -> None:
     """Move the comments to the table. Where no other row begins with a number, #1 is the name of a host."""
-    comments = {index: line.strip() for index, line in enumerate(lines) if "#" in line and delimited.is_comment(line)}
+    comments = {}
+    is_in_cell = False  # of several lines
+    for index, line in enumerate(lines):
+        if "#" in line and not is_in_cell and delimited.is_comment(line):
+            comments[index] = line.strip()
+        elif '"' in line and line.count('"') % 2:
+            is_in_cell = not is_in_cell
     has_numbered_rows = bool(comments) and any(line[:1].isdigit() for line in lines)
     for index, text in comments.items():
         is_row = table.separator != " " and text.count(table.separator) >= 2 and not text.startswith("# ")

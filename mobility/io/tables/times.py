@@ -20,6 +20,8 @@ MIN_UNIX_TIME = 1e8  # s; a later time is taken for a date (this is in 1973)
 DAY = SECONDS["d"]
 CLOCK = re.compile(r"(\d+):\d\d(:\d\d)?")
 _COMPACT_DATE = re.compile(r"(19|20)\d\d(0[1-9]|1[0-2])[0-3]\d([0-2]\d([0-5]\d([0-5]\d(\d\d\d|\.\d+)?)?)?)?")
+_ZONE_IN_HEADING = re.compile(r"(?:UTC|GMT)([-+](?:1[0-4]|0?\d)(?::[0-5]\d)?)\b")
+_ZONE = re.compile(r":.*(Z|UTC|GMT|[-+]\d\d)")
 _DURATION = re.compile(
     r"(\d+ days?,? )?\d+:\d\d:\d\d(\.\d+)?|P(?=.*\d)(\d+D)?(T(\d+H)?(\d+M)?(\d+(\.\d+)?S)?)?"
     r"|(\d+(\.\d+)? ?(days?|hours?|minutes?|seconds?|min|sec|[mun]s|[dhms]) ?)+"
@@ -36,6 +38,7 @@ class Times(NamedTuple):
     seconds: np.ndarray  # since 1970 if they have dates; NaN where a cell is missing
     is_clock: bool = False  # they are times of day without a date
     unit: str | None = None  # of the cells, if these are numbers
+    is_unix: bool = False  # the unit follows from their size alone
 
     @property
     def is_dated(self) -> bool:
@@ -67,6 +70,10 @@ class TimeReader:
         column = table.columns[role]
         has_dates = starts.is_dated or "date" in table.columns
         is_time_of_day = role != "duration" and has_dates and any(map(CLOCK.match, column.given[:1]))
+        has_own_unit = column.unit or not any(map(is_numeric, column.given[:1]))
+        if role == "duration" and starts.is_unix and not has_own_unit:
+            readings = f'time_unit = "{starts.unit}", as for the start, or the heading {column.heading}_s'
+            raise column.error(column.given[0], f"the durations can be read in two ways, so use {readings}")
         times = self._read(table, column, "h" if is_time_of_day else table.source.options.time_unit or starts.unit)
         if role == "duration":
             return np.asarray(starts.seconds + times.seconds)
@@ -102,10 +109,14 @@ class TimeReader:
         if is_typed and unit in (None, "d") and _are_serial_dates(column, numbers, unit):
             source.assume("times read as a spreadsheet's dates")
             return Times(np.round((numbers - _SERIAL_1970) * DAY, 2), unit="d")
+        if is_typed and not unit and (seconds := _from_hhmmss(numbers)) is not None:
+            source.assume("times read as hhmmss")
+            return Times(seconds, is_clock=True)
+        is_stated = unit is not None
         unit = unit or infer_time_unit(np.fmax.reduce(numbers, initial=0.0))
         if unit != "s":
             source.assume(f"times in {unit}")
-        return Times(in_base_unit(column, numbers, SECONDS[unit]), unit=unit)
+        return Times(in_base_unit(column, numbers, SECONDS[unit]), unit=unit, is_unix=not is_stated and unit != "s")
 
     def _clock_times(self, table: Table, column: Column, unit: str | None) -> Times:
         """Read times of day, or durations in the same notation."""
@@ -125,7 +136,11 @@ class TimeReader:
         if self._day_first is None and any(map(dates.NUMERIC_DATE.match, column.given)):
             self._day_first = self._choose_order(table, column)
             table.source.assume(f"dates read as {'day/month' if self._day_first else 'month/day'}/year")
-        return _each(column, lambda cell: dates.unix_time(cell, bool(self._day_first)), "2026-05-03 06:15:50+02:00")
+        seconds = _each(column, lambda cell: dates.unix_time(cell, bool(self._day_first)), "2026-05-03 06:15:50+02:00")
+        zone = _ZONE_IN_HEADING.search(column.heading)
+        if zone and not _ZONE.search(column.given[0]):
+            seconds += dates.unix_time(f"1970-01-01 00:00{zone[1]}", False)
+        return seconds
 
     def _choose_order(self, table: Table, column: Column) -> bool:
         """Return whether 01/02/2026 is in February.
@@ -213,6 +228,19 @@ def _are_serial_dates(column: Column, numbers: np.ndarray, unit: str | None) -> 
     raise column.error(column.given[0], f"the times can be read in two ways, so use {readings}")
 
 
+def _from_hhmmss(numbers: np.ndarray) -> np.ndarray | None:
+    """Return numbers such as GPS's 105959 and 110000 as s since midnight, if only this makes their steps even."""
+    if not len(numbers) or not ((numbers >= 10_000) & (numbers < 240_000)).all():
+        return None
+    hours, rest = np.divmod(numbers, 10_000)
+    minutes, seconds = np.divmod(rest, 100)
+    clock = np.round(3600 * hours + 60 * minutes + seconds, 6)
+    if max(minutes.max(), seconds.max()) >= 60 or len(np.unique(numbers)) < 3:
+        return None
+    spread_of_clock, spread_of_numbers = (np.ptp(np.diff(np.unique(times))) for times in (clock, numbers))
+    return clock if 4 * spread_of_clock < spread_of_numbers else None
+
+
 def _durations(column: Column) -> np.ndarray:
     """Read durations such as 25:00:00, `1 day, 2:00:00`, `5 min` and PT90S."""
     import pandas as pd  # slow to import
@@ -240,6 +268,10 @@ def _pass_midnight(seconds: np.ndarray, series: Sequence[Hashable]) -> np.ndarra
                 times[row] = latest[clock] = time + DAY * max(days, 0)
         return np.array(times)
 
+    steps = np.diff(seconds)
+    short_steps = steps[np.abs(steps) < DAY / 2]
+    if (short_steps < 0).any() and not (short_steps > 0).any() and (steps > DAY / 2).any():  # the newest come first
+        return _pass_midnight(seconds[::-1], series[::-1])[::-1]
     turns = 1 + sum(one != other for one, other in zip(series, series[1:]))
     if turns > len(set(series)):
         shared = unwrap([None] * len(series))

@@ -49,8 +49,11 @@ class Replay(NamedTuple):
                     yield HostFault(at=end, host=host, action="crash" if rng.random() < crash_share else "stop")
 
 
-def read(churn: Churn, naming: Naming, hosts: Sequence[int]) -> Replay:
-    """Read churn.trace for those `hosts` that it covers. Raises TraceError."""
+def read(churn: Churn, naming: Naming, hosts: Sequence[int], movement: tuple[float, float]) -> Replay:
+    """Read churn.trace for those `hosts` that it covers. Raises TraceError.
+
+    movement: the run's start and end (s) in the times of the movement's trace. Dates that overlap them are aligned.
+    """
     assert churn.trace is not None
     path = Path(churn.trace)
     try:
@@ -59,6 +62,9 @@ def read(churn: Churn, naming: Naming, hosts: Sequence[int]) -> Replay:
         stamp = 0
     trace = _read_cached(path, churn.for_table(), stamp)
     start = churn.start + (trace.first if trace.is_dated and churn.start < MIN_UNIX_TIME else 0.0)
+    begins, ends = movement
+    if not churn.start and begins >= MIN_UNIX_TIME and trace.first < ends and begins < trace.last:
+        start = begins
     if churn.assign == "order":
         return Replay(trace, dict(zip(hosts, trace.sessions.values())), start, churn.time_scale)
     by_id = {_host(path, trace.lines[name], name, naming): sessions for name, sessions in trace.sessions.items()}

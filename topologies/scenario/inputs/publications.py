@@ -180,8 +180,6 @@ def _parse_json_row(line: int, text: str) -> _JsonRow:
 
 def _select(index: dict[str, int], cells: Sequence[str]) -> dict[str, int]:
     """Return the time, the host, and each other column with a heading, whose role is its number."""
-    if "time" not in index and "date" in index:
-        index["time"] = index.pop("date")
     if not index.keys() >= {"time", "host"}:
         return {}
     others = [column for column, cell in enumerate(cells) if column not in index.values() and cell not in ("", SKIPPED)]
@@ -199,6 +197,7 @@ _KIND = Kind(
     select=_select,
     missing="named time and host",
     hint=f"expected a header such as {_EXAMPLE}",
+    may_have_totals=False,
     max_rows=MAX_ROWS,
 )
 

@@ -7,7 +7,6 @@ from collections.abc import Iterator
 
 from roamcast.mobility import TraceError
 from roamcast.topologies.scenario.errors import Finding, InputError
-from roamcast.topologies.scenario.inputs import churn_trace
 from roamcast.topologies.scenario.scenario import Scenario
 from roamcast.topologies.scenario.schema.churn import Churn
 from roamcast.topologies.scenario.schema.faults import scripted_hosts
@@ -40,7 +39,7 @@ def check(scenario: Scenario) -> Iterator[Finding]:
 
 def _check_trace(scenario: Scenario, churn: Churn) -> Iterator[Finding]:
     try:
-        replay = churn_trace.read(churn, scenario.naming, scenario.churning_hosts)
+        replay = scenario.churn_replay()
     except TraceError as error:
         reworded = InputError.of_file(error, "churn")
         yield "churn.trace", reworded.found, reworded.hint

@@ -54,7 +54,12 @@ def test_an_outage_is_read_in_every_layout(read, text):
 
 @pytest.mark.parametrize(
     "text",
-    ["10 7 up\n20 7 down\n30 7 up", "host,session_start,session_end\n7,30,\n7,10,20", "node,up,down\n7,10,20\n7,30,NA"],
+    [
+        "node,down,up\n7,20,10\n7,,30",
+        "10 7 up\n20 7 down\n30 7 up",
+        "host,session_start,session_end\n7,30,\n7,10,20",
+        "node,up,down\n7,10,20\n7,30,NA",
+    ],
 )
 def test_a_host_is_down_before_its_first_session_and_its_last_may_be_open(read, text):
     assert read(text) == {"7": [(10, 20), (30, inf)]}
@@ -152,6 +157,9 @@ def test_parquet_and_gzip_are_recognized_by_content(read):
         ("0 1 up\nsoon 1 down", ':2: found "soon" in the column "time"; expected a number'),
         ("node,down,up\nann,10,5,20,5", ":2: found 5 columns; expected 3"),
         ("node,up,down\nann,07:00,20:00", ':2: .* "h" for hours and minutes, or "min" for minutes and seconds'),
+        ("node,down,up\nann,10,20\nann,50,40", ":3: found a period that ends before it starts"),
+        ("node,down,up\nann,10,20\nann,50,0", ":3: found a period that ends before it starts"),
+        ("node,down,duration\nann,1709280060000,30", ':2: .* time_unit = "ms", .* or the heading duration_s'),
         ("0 1 up\n5 1", ":2: found 2 columns; expected 3"),
         ("0 1 1\n5 1 0", ':1: found no columns for a host and its times; .*columns = "time,node,state"'),
         ("host,down,up\nann,,", ':2: found ""'),

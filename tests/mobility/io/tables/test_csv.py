@@ -221,3 +221,14 @@ def test_a_folder_has_one_file_per_host_and_the_sweep_digest_covers_them(tmp_pat
     _file(tmp_path, "t,x,y 0,0,0", "n2.txt")
     with pytest.raises(TraceError, match='host "n2" a second time'):
         mobility.read(tmp_path)
+
+
+def test_degrees_under_x_and_y_are_not_taken_for_meters(tmp_path):
+    text = "X,Y,name\n11.5753,48.1371,a\n11.5921,48.1402,b"
+    assert 'coordinates = "degrees"' in refusal(tmp_path, text)
+    assert read(tmp_path, text, coordinates="degrees").origin is not None
+
+
+def test_the_row_ids_of_a_database_are_no_hosts_and_its_invalid_fixes_are_skipped(tmp_path):
+    rows = ["id,time,sensor_id,x,y,valid", "1,0,a,0,0,t", "2,0,b,5,0,t", "3,9,a,1,0,t", "4,9,b,99,0,f"]
+    assert times_by_host(read(tmp_path, "\n".join(rows))) == {"a": [0, 9], "b": [0]}

@@ -91,3 +91,21 @@ def test_a_host_that_first_appears_after_midnight_is_on_the_next_day(tmp_path):
 def test_the_blocks_of_two_hosts_are_on_the_same_day(tmp_path):
     text = "node,time,x,y\na,07:00:00,0,0\na,20:00:00,0,0\nb,07:00:10,0,0"
     assert times_by_host(read(tmp_path, text)) == {"a": [0, 13 * 3600], "b": [10]}
+
+
+@pytest.mark.parametrize(
+    ("times", "duration"),
+    [
+        (["2026-05-01 10-00-10", "2026-05-01_10-01-30"], 80),
+        (["105958.00", "105959.00", "110000.00", "110001.00"], 3),
+        (["100000", "100010", "100020"], 20),
+        (["00:00:20", "00:00:10", "23:59:50"], 30),
+    ],
+)
+def test_the_clocks_of_loggers_are_read(tmp_path, times, duration):
+    assert read(tmp_path, track(times), time_zero="first").duration == duration
+
+
+@pytest.mark.parametrize("time", ["2026-05-01 12:00:00", "2026-05-01 10:00:00Z"])
+def test_the_zone_in_a_heading_counts_for_dates_without_one(tmp_path, time):
+    assert iso(tmp_path, read(tmp_path, track([time], "time (UTC+2)")).time_offset) == "2026-05-01T10:00:00Z"

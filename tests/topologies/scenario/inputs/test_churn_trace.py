@@ -5,6 +5,8 @@ from datetime import datetime
 
 import pytest
 
+from roamcast import topologies
+from roamcast.emulation import runner
 from roamcast.topologies.scenario.errors import ScenarioError
 from roamcast.topologies.scenario.summary import churn_trace_summary
 from tests.support.inputs.scenarios import chain, codes
@@ -82,3 +84,14 @@ def test_missing_columns_files_and_means_are_named(load):
         chain({"churn.trace": "none.csv"})
     with pytest.raises(ScenarioError, match="churn.downtime: found nothing"):
         chain({"churn.uptime": 5})
+
+
+@pytest.mark.parametrize(("day", "down"), [("01", (30, 40)), ("09", (0, 10))])
+def test_dates_that_overlap_those_of_the_movement_are_aligned_with_them(tmp_path, day, down):
+    walk = [f"{host},2026-05-01T10:0{minute}:00Z,{minute},0" for host in "ab" for minute in (0, 1)]
+    (tmp_path / "walk.csv").write_text("\n".join(["node,time,x,y", *walk]))
+    (tmp_path / "down.csv").write_text(f"node,down,up\nb,2026-05-{day}T10:00:30Z,2026-05-{day}T10:00:40Z")
+    (tmp_path / "x.toml").write_text('mobility.trace = "walk.csv"\nchurn.trace = "down.csv"')
+    scenario = topologies.load(tmp_path / "x.toml")
+    again = topologies.load(runner.run(scenario, tmp_path / "run") / "scenario.toml")
+    assert scenario.downtime() == again.downtime() == {1: [down]}

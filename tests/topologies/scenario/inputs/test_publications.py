@@ -186,3 +186,8 @@ def test_a_malformed_json_line_is_refused(tmp_path, line, message):
     (path := tmp_path / "log.jsonl").write_text('{"time": 1, "host": 0, "event": {"time": "noon"}}\n' + line)
     with pytest.raises(InputError, match=message):
         publications.read(path, Naming(None, 2))
+
+
+def test_quoted_text_and_the_last_row_stay_as_they_are(tmp_path):
+    rows = logged(tmp_path, 'note,time,host\n"said ""hi"" , ok\n# heading",1,0\ntotal,2,0').logged_publications()
+    assert [row.event["note"] for row in rows] == ['said "hi" , ok\n# heading', "total"]
