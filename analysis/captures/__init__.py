@@ -3,8 +3,8 @@
 - Decoding, without Spark: `files` finds captures, and `scan` divides them among tasks; `pcap` and `pcapng` read
   packets; `headers`, `airtime` and `datagrams` decode them; `decode` builds the table `frames`,
   and `signal` the table `signals`.
-- Aggregation: `spark.capture_tables` defines DataFrames over `spark.pcap_source`, with `links` as the kernel per
-  sender. `spark.capture_jobs` runs them, and `store` keeps the frames as Parquet.
+- Aggregation: `reduction` is the kernel per bucket of frames, and `links` that per sender. `spark.capture_tables`
+  defines DataFrames over their rows, `spark.capture_jobs` runs them, and `store` keeps the frames as Parquet.
 - Results: `summary` holds the collected tables, `checks` derives warnings, and `text` formats both
   for `spark.capture_commands`.
 """

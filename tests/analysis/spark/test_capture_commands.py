@@ -15,7 +15,7 @@ from roamcast import topologies
 from roamcast.analysis.captures import checks, store
 from roamcast.analysis.captures.pcap import FILE_HEADER
 from roamcast.analysis.io.warehouse import Warehouse
-from roamcast.analysis.spark import capture_commands, capture_tables
+from roamcast.analysis.spark import capture_commands, capture_tables, pcap_source
 from roamcast.emulation import runner
 from roamcast.emulation.addresses import ipv4
 from tests.analysis.support import captures as build
@@ -138,7 +138,8 @@ def test_frames_are_stored_until_a_capture_changes(ingested, folder, tmp_path):
 
 
 @pytest.mark.expensive
-def test_the_airtime_view_equals_the_full_analysis(spark, folder, output):
+def test_the_airtime_view_equals_the_full_analysis(spark, folder, output, monkeypatch):
+    monkeypatch.setattr(pcap_source, "BUCKET_BYTES", 30_000)  # the command had one bucket for each run
     ids = {
         captures.run.path.name: captures.run_id
         for captures in capture_commands.find_capture_sets([folder / run for run in RUNS])

@@ -6,11 +6,13 @@ import struct
 from ipaddress import ip_address
 
 import pytest
+from pandas.testing import assert_frame_equal
 
 from roamcast.analysis.captures import text
 from roamcast.analysis.captures.checks import check_captures
 from roamcast.analysis.captures.files import CaptureSet, list_captures
 from roamcast.analysis.captures.pcap import FILE_HEADER
+from roamcast.analysis.spark import pcap_source
 from roamcast.analysis.spark.capture_jobs import summarize
 from roamcast.node import wire
 from roamcast.node.schema.ieee80211 import Phy
@@ -220,6 +222,16 @@ def test_one_sniffer_gives_every_table(summaries, rows):
     assert rows("walk", "events", "event transmissions reached acknowledged received") == [("0.1.1", 2, [1], 1, 0)]
     assert rows("walk", "airtime", "type messages") == [("HELLO", 14), ("EVENT", 3), ("ACK", 1)]
     assert rows("walk", "malformed", "capture what rows") == [("a", "epoch", 1)]
+
+
+def test_the_tables_do_not_depend_on_the_buckets(spark, summaries, monkeypatch):
+    cases = ("walk", "three links", "report and sniffer", "foreign by hosts", "foreign by sniffers")
+    monkeypatch.setattr(pcap_source, "BUCKET_BYTES", 50)
+    for case, divided in zip(cases, summarize(spark, [summaries[case].captures for case in cases]), strict=True):
+        assert divided.counts == summaries[case].counts
+        for name, table in divided.tables.items():
+            whole = summaries[case].tables[name]
+            assert_frame_equal(text.sort_table(name, table).to_pandas(), text.sort_table(name, whole).to_pandas())
 
 
 def test_counter_gaps_are_losses_only_in_a_promiscuous_capture(rows):
