@@ -5,11 +5,17 @@ A library that is interrupted while it loads may raise any exception. This modul
 
 from __future__ import annotations
 
+import atexit
+import gc
 import os
 import sys
 
 from roamcast.cli import signals
 from roamcast.cli.errors import Restart
+from roamcast.util.garbage_collection import collect_rarely
+
+# These commands compute a result and end. Much of their time goes into importing libraries.
+BATCH_COMMANDS = ("run", "check", "sweep", "analyse", "compare", "plot", "sql", "trace", "explain", "capture")
 
 
 def main() -> int:
@@ -18,6 +24,8 @@ def main() -> int:
         return 2
     try:
         signals.install()
+        if sys.argv[1:] and sys.argv[1] in BATCH_COMMANDS:
+            _tune_for_batch()
         from roamcast.util import sudo
 
         with sudo.owned_by_user():
@@ -36,6 +44,12 @@ def main() -> int:
         return 130
     finally:
         signals.acknowledge()
+
+
+def _tune_for_batch() -> None:
+    collect_rarely()
+    atexit.register(gc.freeze)  # spares the last collection
+    os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")  # or each import of NumPy and SciPy spins on every core
 
 
 if __name__ == "__main__":
