@@ -180,10 +180,11 @@ def _check_counts(expected: int, beyond_bound: int, republished: int) -> Iterato
 def _check_deliveries(result: RunResult) -> Iterator[Diagnostic]:
     if repeated := result.totals["repeats_after_restart"]:
         message = (
-            f"{repeated:,} duplicate deliveries came after their host had restarted: a node does not "
-            "remember its deliveries across a restart"
+            f"{repeated:,} duplicate deliveries came after their host had restarted: a node can forget its "
+            "latest deliveries in a crash"
         )
-        yield Diagnostic("safety-violation", "", message)
+        hint = 'list them with `roamcast sql RUN "SELECT event, node FROM outcomes WHERE times > 1"`'
+        yield Diagnostic("safety-violation", "", message, hint)
     # A client that unsubscribes when an event arrives, or when none does, biases the sample of pairs.
     excluded = result.totals["left"]
     served = result.totals["left_served"]

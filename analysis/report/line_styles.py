@@ -79,13 +79,14 @@ def shared_style(runs: Sequence[RunSummary], styles: RunStyles) -> LineStyle | N
 def distinguish(lines: Mapping[str, LineStyle | None]) -> dict[str, LineStyle]:
     """Return a style for each line of a figure, given its `shared_style`.
 
-    Lines of one protocol differ in marker and dashes. A figure that does not compare protocols uses PALETTE.
+    Lines of one protocol differ in marker and dashes. A figure that is mostly about one protocol uses PALETTE.
     """
     known = {label: style for label, style in lines.items() if style is not None}
     protocols = len(set(known.values()))
     if protocols == len(lines):
         return known
-    if protocols == 1 or len(known) < len(lines):
+    most_lines = max(Counter(known.values()).values(), default=0)  # of one protocol
+    if 2 * most_lines > len(lines) + 1 or protocols == 1 or len(known) < len(lines):
         return {label: PALETTE[index % len(PALETTE)] for index, label in enumerate(lines)}
     earlier: Counter[LineStyle] = Counter()
     styles = {}

@@ -39,3 +39,8 @@ def test_the_root_returns_when_no_fault_has_it_down(start, back):
 @pytest.mark.parametrize(("leaders", "root"), [({}, None), ({1: 0, 2: 0}, None), ({1: 1, 2: 7, 7: 7}, 7)])
 def test_only_a_running_leader_is_a_root(leaders, root):
     assert largest_root(leaders) == root
+
+
+def test_the_fault_of_a_single_host_may_have_a_duration_too():
+    faults = [{"at": 10, "action": "crash", "host": 2, "duration": 4}, {"at": 20, "action": "stop", "host": 2}]
+    assert changes(faults) == [(10, 2, "crash"), (14, 2, "up"), (20, 2, "stop")]

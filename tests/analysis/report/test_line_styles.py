@@ -5,7 +5,7 @@ import re
 import pytest
 
 from roamcast.analysis import Results
-from roamcast.analysis.report.line_styles import PROTOCOLS
+from roamcast.analysis.report.line_styles import PROTOCOLS, distinguish
 from tests.analysis.support.summaries import pause_study, samples
 
 
@@ -38,3 +38,9 @@ def test_the_comparison_page_has_the_colors_of_the_figures(tmp_path):
     results = Results(pause_study()).where(range=100)
     results.compare("label").save(tmp_path / "page.html")
     assert set(re.findall(r"stroke: (#\w+)", (tmp_path / "page.html").read_text())) == set(colors(results))
+
+
+def test_the_variants_of_one_protocol_in_an_ablation_differ_in_color():
+    tree, other = PROTOCOLS["timed"], PROTOCOLS["path"]
+    styles = distinguish({"all on": tree, "no repair": tree, "no handoff": tree, "other": other})
+    assert len({style.color for style in styles.values()}) == 4

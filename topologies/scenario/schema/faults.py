@@ -6,13 +6,13 @@ import math
 from collections.abc import Iterable
 from typing import Annotated, Literal
 
-from pydantic import Discriminator, Field, Tag
+from pydantic import BeforeValidator, Discriminator, Field, Tag
 
 from roamcast.topologies.scenario.schema.base import AsTuple, Host, Hosts, NotNegative, Positive, Section, Share
 
 
 class HostFault(Section):
-    """[[faults]] with `host`: a host changes its state."""
+    """[[faults]] with `host`: a host changes its state. A "stop" or a "crash" may have a `duration` (s)."""
 
     at: NotNegative = Field(description="s: time of the fault")
     host: Host = Field(description="the affected host, by id or name")
@@ -109,6 +109,22 @@ def _tag(table: object) -> str | None:
     return "<link>" if "link" in table and "host" not in table else "<host>"
 
 
+def _with_returns(tables: object) -> object:
+    """Replace the `duration` of a host's stop or crash by a later start. The other faults keep their indexes."""
+    if not isinstance(tables, list):
+        return tables
+    faults = []
+    returns = []
+    for table in tables:
+        match table:
+            case {"host": host, "action": "stop" | "crash", "at": int() | float(), "duration": int() | float()}:
+                if (duration := table["duration"]) > 0:
+                    table = {key: value for key, value in table.items() if key != "duration"}
+                    returns.append({"host": host, "action": "start", "at": table["at"] + duration})
+        faults.append(table)
+    return faults + returns
+
+
 Fault = Annotated[
     Annotated[HostFault, Tag("<host>")]
     | Annotated[Outage, Tag("<root>")]
@@ -116,4 +132,4 @@ Fault = Annotated[
     | Annotated[Corruption, Tag("<what>")],
     Discriminator(_tag),
 ]
-Faults = Annotated[tuple[Fault, ...], AsTuple]
+Faults = Annotated[tuple[Fault, ...], AsTuple, BeforeValidator(_with_returns)]
