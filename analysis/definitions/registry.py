@@ -264,10 +264,10 @@ METRICS: list[Metric] = [
     Metric("return_ratio", "Churn", "ratio after a return", "share", HIGHER,
            of(Returns, lambda f: share(f.first_delivered, f.first_pairs)),
            "of the events published in a host's first second back", shown="known", compared=True),
-    Metric("latency_all_median", "Churn", "latency over all pairs, median", "seconds", LOWER,
+    Metric("latency_all_median", "Churn", "latency, all pairs, median", "seconds", LOWER,
            of(AllDelays, lambda f: percentile(f.latency, 50)), "includes subscribers whose host was down",
            shown="known", compared=True),
-    *(Metric(f"latency_all_p{percent}", "Churn", f"latency over all pairs, {percent}th perc.", "seconds", LOWER,
+    *(Metric(f"latency_all_p{percent}", "Churn", f"latency, all pairs, {percent}th perc.", "seconds", LOWER,
              of(AllDelays, partial(_latency, percent)), "the same time, at this percentile", shown="known",
              compared=True, plain=True) for percent in (95, 99)),
 

@@ -84,7 +84,9 @@ def verdicts(table: dict[str, object], folder: Path) -> tuple[list[str], str]:
         node = topologies.load(folder / "x.toml").node
         beacons = {"force_beacons": False} if node.strategy in WITHOUT_BEACONS else {}
         seeds = {"seeds": "10.0.0.1"} if node.tree == "fixed" else {}
-        assert NodeConfig(**node.model_dump()) == NodeConfig(**table | beacons | seeds)
+        implied = config.implied_defaults(table, config.TREE_STUDY_KEYS)  # a scenario that tunes the tree keeps it
+        kept = {"strategy": implied["strategy"]} if "flush" in table and "strategy" in implied else {}
+        assert NodeConfig(**node.model_dump()) == NodeConfig(**kept | table | beacons | seeds)
         problems = []
     except topologies.ScenarioError as error:
         problems = [problem.removeprefix(f"{folder}/x.toml: ") for problem in error.problems]
@@ -130,16 +132,20 @@ def is_compatible(
         and (strategy != "adaptive" or tree == "maodv")
         and (tree == "colored") == (strategy == "colored")
         and (strategy != "colored" or bool(others.get("diameter")))
-        and (tables or strategy == "adaptive" or reconcile not in ("notified", "informed", "path"))
+        and (tables or strategy == "adaptive" or reconcile in ("strawman", "timed"))
         and (
             forwarding == "identity"
             or strategy in ("adaptive", "subscription", "hierarchical", "leased", "wrapped", "colored")
         )
         and (forwarding != "flooding" or strategy == "leased")
-        and (forwarding in ("identity", "covering") or (recovery == "none" and reconcile in ("strawman", "timed")))
+        and (
+            forwarding in ("identity", "covering")
+            or (recovery == "none" and reconcile in ("none", "strawman", "timed"))
+        )
         and (tables or recovery == "none")
         and (advertisements == "off" or tables or strategy == "wrapped")
-        and (advertisements == "off" or (recovery == "none" and reconcile not in ("informed", "path")))
+        and (advertisements == "off" or (recovery == "none" and reconcile not in ("none", "informed", "path")))
+        and (not exchanges or reconcile != "none")
         and (not exchanges or tree != "fixed")
         and (not exchanges or (tables and forwarding != "merging" and advertisements == "off"))
     )

@@ -174,7 +174,7 @@ def test_spark_reads_the_records_and_the_frames_of_all_releases(spark, tmp_path)
     oldest = read(paths[0])
     distributed.analyse_large_run(spark, oldest, run_tables(oldest))
     results = roamcast.analyse(paths, spark=spark)
-    assert [warning.code for warning in results.warnings] == ["mixed-runs"]
+    assert {warning.code for warning in results.warnings} == {"earlier-format", "mixed-runs"}
     assert sorted(row.ratio for row in results.sql("SELECT ratio FROM runs").collect()) == ratios
     query = "SELECT count(DISTINCT run_id) FROM {}"
     for source in ("device_attached", "frames WHERE messages[0].type = 'ATTACH'"):

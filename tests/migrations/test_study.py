@@ -163,7 +163,7 @@ def test_a_sweep_or_an_analysis_into_it_is_refused_with_a_way_that_works(archive
             roamcast.analyse(fresh, stored / "warehouse")
     both = roamcast.load([stored / "study", fresh])
     assert list(both.delivery()["runs"]) == [2] * 4
-    assert "packet delivery" in str(both.compare())
+    assert {"packet", "delivery"} <= set(str(both.compare()).split())  # the heading may wrap
     assert both.charts()
 
 

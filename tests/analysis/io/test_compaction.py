@@ -170,6 +170,7 @@ def test_a_kill_at_any_step_loses_nothing_and_gives_no_wrong_count(warehouse, tm
     compact(warehouse)
     states = []
     seen = set()
+    one_at_a_time = threading.RLock()
 
     def copy_before(function):
         def step(*arguments, **options):
@@ -180,7 +181,11 @@ def test_a_kill_at_any_step_loses_nothing_and_gives_no_wrong_count(warehouse, tm
                 states.append(Warehouse(shutil.copytree(warehouse.root, tmp_path / str(len(states)), ignore=ignored)))
             return function(*arguments, **options)
 
-        return step
+        def step_alone(*arguments, **options):  # the marks are set by several threads
+            with one_at_a_time:
+                return step(*arguments, **options)
+
+        return step_alone
 
     with monkeypatch.context() as patch:
         for name in ("fsync", "replace", "unlink", "rmdir"):

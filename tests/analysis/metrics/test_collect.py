@@ -100,7 +100,7 @@ def test_delivery_and_bound_match_a_plain_python_recount(analysed):
             if p - grace < 0:
                 continue  # nobody was subscribed so early
             if not up:
-                counts["node_down"] += 1
+                counts["node_down"] += node != source
             elif node == source:
                 counts["local"] += 1
             else:

@@ -53,7 +53,7 @@ def test_attempts_count_once_by_their_outcome_at_the_initiator(tmp_path):
     )
     assert result.links.lost == {"exchanged": 1, "silent": 1}
     assert result.links.broken == 1
-    assert result.disruptions["outage_seconds"].isna().all()
+    assert result.disruptions.dropna(subset="outage_seconds")["broke"].tolist() == [19]  # the exchange is no outage
     assert result.numbers["ordering_abandoned"] == 1
 
 

@@ -107,7 +107,7 @@ def test_churn_adds_rows_to_the_brief_table_and_keeps_latency_and_bytes():
         "link churn",
         "wait after a return",
         "ratio after a return",
-        "latency over all pairs, 95th perc.",
+        "latency, all pairs, 95th perc.",
     }
     assert calm - churning == {"delivered in time"}
 

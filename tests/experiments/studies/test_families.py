@@ -80,4 +80,6 @@ def test_serve_shows_the_report(folder, served, page):
         finally:
             server.shutdown()
     assert page in index
-    assert report == (folder / "studies/speed/report.html").read_bytes()
+    back_link = '<a id="back" href="/">← all runs</a>'.encode()
+    assert (back_link in report) == bool(page)
+    assert report.replace(back_link, b"") == (folder / "studies/speed/report.html").read_bytes()

@@ -346,6 +346,7 @@ def test_every_message_of_recovery_has_a_size():
     unused = {"RoutedFragment", "Patterns", "PatternDigest"}  # the overlay has neither fragments nor covering
     unused |= {"BackfillOffer", "EventRequest", "Late"}  # nor backfill
     unused |= {"Heartbeat", "LogRequest", "LogReply", "PublisherSearch", "PublisherFound"}  # nor durable subscriptions
+    unused |= {"DurableFilters"}
     unused |= {"Contact", "CarryOffer", "EventRequest"}  # nor carrying
     unused |= {"MplSummary", "MplRequest"}  # these need a radio
     assert recovering - unused | {"TaggedEvent"} == {kind.__name__ for kind in COUNTED}

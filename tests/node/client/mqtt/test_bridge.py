@@ -361,6 +361,8 @@ async def test_a_gap_notice_needs_no_later_event_and_survives_a_restart_of_the_b
 @virtual_time
 async def test_a_gap_notice_reaches_the_log_and_the_broker_even_across_a_restart():
     async with mesh() as (a, b):
+        a.write("t", "first", retain=False)
+        await trio.sleep(5)
         b.leave()
         b.broker.crash()
         await trio.sleep(12)
@@ -373,7 +375,8 @@ async def test_a_gap_notice_reaches_the_log_and_the_broker_even_across_a_restart
         b.stop_bridge()
         b.start()
         await trio.sleep(5)
-    notice, message = b.broker.seen
+    first, notice, message = b.broker.seen
+    assert first.payload == b"first"
     gap = json.loads(notice.payload)
     assert notice.topic == "roamcast/bridge/0/gap"
     assert gap.pop("after").startswith("0.1.")
