@@ -10,6 +10,7 @@ from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
 from roamcast.analysis.pipeline.driver import analyse_run
+from roamcast.analysis.report.text import format_cost
 from roamcast.analysis.sequences.diagram import Arrow
 from tests.analysis.support import simulated
 from tests.analysis.support.browser import LAPTOP, chromium, clock, drawn_lines, is_in_view, set_viewport
@@ -111,7 +112,7 @@ def test_a_row_of_the_table_shows_its_diagram_together_with_the_map(browser, sho
     assert all(is_in_view(browser, part) for part in ("#map", ".timeline", "#sequence", "#selection .buttons"))
     assert find(browser, "#sequence").size["height"] > 300
     assert clock(browser) == pytest.approx(row["broke"], abs=0.06)
-    assert f"{row['lost_pairs']} lost, {row['delayed_pairs']} delayed" in find(browser, "#selection").text
+    assert format_cost(row) in find(browser, "#selection").text
 
     ActionChains(browser).send_keys(Keys.ESCAPE).perform()
     assert selected(browser) is None

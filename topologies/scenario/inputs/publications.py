@@ -24,7 +24,7 @@ from typing import NamedTuple
 from pydantic import Field, ValidationError
 
 from roamcast.mobility import TraceError
-from roamcast.mobility.io.base import Source
+from roamcast.mobility.io.base import Head, Source
 from roamcast.mobility.io.tables import delimited, headings
 from roamcast.mobility.io.tables.column import Column, is_numeric
 from roamcast.mobility.io.tables.table import SKIPPED, Kind, Table, read_table, require
@@ -118,6 +118,7 @@ def _read(
     stamp: object,
 ) -> Log:
     naming = Naming(*hosts)
+    Head(path)  # refuses what is no readable file
     if ns2_traffic.is_traffic_file(path):
         raise InputError(f"{show(path.name)}, an ns-2 traffic file", "give it as workload.flows")
     source = Source(path, (path,), options.for_table())
