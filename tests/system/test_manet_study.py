@@ -144,7 +144,7 @@ def test_a_churn_run_leads_with_the_protocol_the_churn_and_both_ratios(churn_run
     assert summary.setup == ["strategy subscription (the tree alone)", "512 B payload", "churn 30 s up, 5 s down"]
     labels = [label for _, label, _, _ in summary.brief_rows()]
     assert labels[:4] == ["host churn", "link churn", "wait after a return", "ratio after a return"]
-    assert labels[4:6] == ["packet delivery ratio", "ratio, all subscribers"]
+    assert labels[4:7] == ["latency, all pairs, 95th perc.", "packet delivery ratio", "ratio, all subscribers"]
     assert {"mean end-to-end delay", "95th percentile", "bytes per delivery"} < set(labels)
     top = html.render(churn_run).partition("<h1>")[2].partition("</section>")[0]
     for text in (*summary.setup, "Host churn", f"{100 * summary['ratio']:.1f}", f"{100 * summary['ratio_all']:.1f}"):
