@@ -22,9 +22,8 @@ SCENARIO = measured.ROOT / "topologies/envelope/flows.toml"
 SEEDS = (1, 2, 3)
 # Percentages that ns-3.37 delivered with the movement of each seed, in one run each.
 NS3 = {
-    "ns-3": (89.6, 73.3, 88.1),
-    "ns-3, a second script": (86.4, 81.9, 88.4),
-    "the same, with permanent ARP entries": (94.3, 89.0, 91.5),
+    "ns-3": (86.4, 81.9, 88.4),
+    "ns-3 with permanent ARP entries": (94.3, 89.0, 91.5),
 }
 
 

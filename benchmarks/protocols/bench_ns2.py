@@ -49,17 +49,14 @@ BROCH = {
     "radio.data_rate": 2e6,
 }
 OVERLOAD = BROCH | {"run.duration": 70, "workload.flows": {"count": 25}}
-OUR_DEFAULTS = {"radio.carrier_sense_range": None, "radio.reference_loss": 40.1, "node.aodv_ttl_start": 1}
 TWO_MEGABITS = "Mac/802_11 set dataRate_ 2Mb"
 NO_RTS = "Mac/802_11 set RTSThreshold_ 3000"
-SHORT_SENSE = "Phy/WirelessPhy set CSThresh_ [Phy/WirelessPhy set RXThresh_]"
 CASES = {
     "textbook": Case(TEXTBOOK, {}, ()),
     "fixed-files": Case(measured.ROOT / "tests/data/scenarios/carrier-sense.toml", {}, ()),
     "broch": Case(TEXTBOOK, BROCH, (TWO_MEGABITS,)),
     "overload": Case(TEXTBOOK, OVERLOAD, (TWO_MEGABITS,)),
     "overload-no-rts": Case(TEXTBOOK, OVERLOAD, (TWO_MEGABITS, NO_RTS)),
-    "short-sense": Case(TEXTBOOK, BROCH | OUR_DEFAULTS, (TWO_MEGABITS, NO_RTS, SHORT_SENSE)),
 }
 
 FLOW = """

@@ -1,7 +1,7 @@
 """Delivery of park-30 in network namespaces and in `sim`, with the same seeds, movement and workload.
 
 Run by name: python -m benchmarks.worlds.bench_netns_delivery [--write | --seeds N]
-The namespaces run in real time: 5 seeds take 26 minutes, on a machine that does nothing else. A run that calls itself
+The namespaces run in real time: 3 seeds take 16 minutes, on a machine that does nothing else. A run that calls itself
 invalid counts as such in the table. With --write the table takes its place in docs/results/worlds.md.
 """
 
@@ -87,7 +87,7 @@ def main() -> None:
     parser = argparse.ArgumentParser()
     which = parser.add_mutually_exclusive_group()
     which.add_argument("--write", action="store_true")
-    which.add_argument("--seeds", type=int, default=5, help="fewer than the page has")
+    which.add_argument("--seeds", type=int, default=3, help="fewer than the page has")
     args = parser.parse_args()
     stamp = measured.stamp()
     text = measured.with_provenance(f"{HEAD}\n{table(args.seeds)}\n", stamp)

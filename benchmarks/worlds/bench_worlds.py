@@ -1,6 +1,6 @@
-"""The same scenarios in sim, hwsim and mininet: the shipped study, its tree seed by seed, and two other radios.
+"""The same scenarios in sim, hwsim and mininet: the shipped study, and two other radios.
 
-Run by name: python -m benchmarks.worlds.bench_worlds {protocols | tree | radios} [--write]
+Run by name: python -m benchmarks.worlds.bench_worlds {protocols | radios} [--write]
 It needs the guest and Mininet-WiFi. The sweeps go to studies/, and resume if they are interrupted.
 """
 
@@ -91,26 +91,9 @@ def table(results: SweepResults) -> str:
     return "".join(f"| {' | '.join(row)} |\n" for row in rows)
 
 
-def table_by_seed(results: SweepResults) -> str:
-    """Return the delivery of each seed in sim and in mininet, and whether the run warned of waiting in wmediumd."""
-    runs = {(row.seed, row.values["run.world"]): row for row in results.outcome.table.rows}
-    rows = []
-    differences = []
-    for seed in sorted({seed for seed, _ in runs}):
-        simulated = 100 * runs[seed, "sim"].numbers["ratio"]
-        emulated = 100 * runs[seed, "mininet"].numbers["ratio"]
-        warned = "[shared-queue]" in runs[seed, "mininet"].notes
-        differences.append(emulated - simulated)
-        rows.append([seed, f"{simulated:.1f}", f"{emulated:.1f}", f"{differences[-1]:+.1f}", "yes" if warned else "no"])
-    heading = ["seed", "delivered in `sim`, %", "in `mininet`, %", "difference, points", "warning `shared-queue`"]
-    absolute = fmean(map(abs, differences))
-    means = f"The mean difference is {fmean(differences):+.1f} points, and the mean absolute difference {absolute:.1f}."
-    return f"{measured.table(heading, rows)}\n{means}\n"
-
-
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("part", choices=("protocols", "tree", "radios"))
+    parser.add_argument("part", choices=("protocols", "radios"))
     parser.add_argument("--write", action="store_true")
     args = parser.parse_args()
     stamp = measured.stamp(load=False)
@@ -123,10 +106,6 @@ def main() -> None:
             charts = results.charts("ratio", x="churn.uptime", panels="node.strategy")
             path.write_bytes(figures.export(charts, path.with_suffix(""))[path])
         text += table(results)
-    elif args.part == "tree":
-        grid = {"run.world": ["sim", "mininet"]}
-        results = sweep("worlds", settings=[{"label": "tree"}], grid=grid, seeds="1-5")
-        text += table_by_seed(results)
     else:
         results = sweep("worlds-radios", settings=RADIOS, grid={"run.world": WORLDS}, seeds="1")
         text += table(results)
