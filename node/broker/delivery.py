@@ -44,14 +44,13 @@ class EventDelivery:
         self._sessions = sessions
         self._store = store
         self._signatures = signatures
+        self._carrier: Carrier | None = None
         self._retained: RetainedValues | None = None
 
     def use_carrier(self, carrier: Carrier) -> None:
         """Serve the carrier's retained values and carried events from now on."""
+        self._carrier = carrier
         self._retained = carrier.retained
-        self._clients.next_revision = carrier.retained.next_revision
-        self._sessions.on_subscribed = self.schedule_retained
-        self._sessions.on_served = partial(self._deliver_carried, carrier)
 
     def subscribers(self, attributes: Attributes) -> list[str]:
         """Return the local clients and the devices' hops that are now subscribed to such an event."""
@@ -119,11 +118,14 @@ class EventDelivery:
         for event in retained.evicted(filters):
             self._clients.report_eviction(client, event)
 
-    def _deliver_carried(self, carrier: Carrier, session: Session, waited: bool) -> None:
+    def deliver_carried(self, session: Session, waited: bool) -> None:
         """Send carried events to a device that has just attached. The device drops those that it has seen.
 
         After a prompt handoff, the device comes from this partition and has nearly all. Under load, that must suffice.
         """
+        carrier = self._carrier
+        if carrier is None:
+            return
         if session.previous_brokers and not waited and carrier.is_loaded():
             return
         room = self._config.client_buffer // 2 - session.buffer.bytes  # the other half is for fresh events

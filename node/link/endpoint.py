@@ -53,10 +53,12 @@ class Endpoint(KeyedNode):
         decode: Decode,
         keys: Keyring | None = None,
         is_established: Callable[[NodeId], bool] = lambda node: False,
+        on_overheard_solicit: Callable[[], None] | None = None,
     ) -> None:
         """`keys` defaults to the key derived from `config.secret`. With keys, a node must never reuse an epoch.
 
-        `is_established(node)` returns whether replies to that node are exempt from the rate limit.
+        `is_established(node)` returns whether replies to that node are exempt from the rate limit. A device passes
+        `on_overheard_solicit`, which is called instead of accepting another device's SOLICIT.
         """
         if config.time_scale != 1:
             config, env = scaled_config(config), ScaledEnvironment(env, config.time_scale)
@@ -65,7 +67,7 @@ class Endpoint(KeyedNode):
         self.traffic = Traffic(config, env)
         self.fallback = RateFallback(config, env)
         self.running = False
-        self.on_overheard_solicit: Callable[[], None] | None = None  # set by a device
+        self._on_overheard_solicit = on_overheard_solicit
         self._decode = decode
         self._cache = decode if isinstance(decode, wire.DecodeCache) else None  # in the simulator
         self._challenges = None if self.keys is None else Challenges(self, self.keys.sending_key, HandshakeBudget(self))
@@ -113,10 +115,10 @@ class Endpoint(KeyedNode):
         sender = decoded.sender
         counter = decoded.counter
         messages = decoded.messages
-        if self.on_overheard_solicit is not None and type(messages[0]) is wire.Solicit:
+        if self._on_overheard_solicit is not None and type(messages[0]) is wire.Solicit:
             # Devices have no business with each other. Verifying the sender would cost a handshake per pair.
             self.traffic.received.count(messages, len(datagram))
-            self.on_overheard_solicit()
+            self._on_overheard_solicit()
             return None
         if self._challenges is not None:
             admitted = self._challenges.admit(decoded, source, wire.is_unicast(datagram))

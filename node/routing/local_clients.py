@@ -88,7 +88,11 @@ class LocalClients:
         routing: Router,
         advertiser: Advertiser | None = None,
         signer: Signatures | None = None,
+        restart_filter: RestartFilter | None = None,
+        log_event: Callable[[wire.Event], wire.Event] = lambda event: event,
+        next_revision: Callable[[str], int] = lambda key: 0,
     ) -> None:
+        """`log_event` stores a publication and returns the event to route. `next_revision` numbers a retained value."""
         self._local = endpoint.local
         self._env = endpoint.env
         self._config = endpoint.config
@@ -104,9 +108,9 @@ class LocalClients:
         self._delivered = SeenEvents(self._env.now, endpoint.config.signatures, endpoint.limiter)
         self._quota = capacity.FilterQuota(capacity.CLIENT_FILTERS)
         self._sequence = 0
-        self.restart_filter: RestartFilter | None = None
-        self.next_revision: Callable[[str], int] = lambda key: 0  # of a retained value
-        self.log_event: Callable[[wire.Event], wire.Event] = lambda event: event  # returns the event to route
+        self._restart_filter = restart_filter
+        self._log_event = log_event
+        self._next_revision = next_revision
 
     def __contains__(self, client: str) -> bool:
         return client in self._clients
@@ -266,7 +270,7 @@ class LocalClients:
                 raise RequestError(f"max_hops: {reason}")
         event_id = EventId(*self._local, self._sequence + 1)
         event = wire.Event(*event_id, self._env.now() * self._time_scale, 0, checked, payload, b"", options.encode())
-        event = self.log_event(event)
+        event = self._log_event(event)
         self._sequence += 1
         self._env.record(
             "published",
@@ -295,7 +299,7 @@ class LocalClients:
                 options.check()  # the default key may be too long
         except ValueError as error:
             raise RequestError(str(error)) from None
-        return options._replace(revision=self.next_revision(options.key)) if options.key else options
+        return options._replace(revision=self._next_revision(options.key)) if options.key else options
 
     def was_subscribed(self, client: str, attributes: Attributes, published_at: float) -> bool:
         """Return whether a matching subscription of the client existed at `published_at` (s), in the event's area."""
@@ -343,7 +347,7 @@ class LocalClients:
         if state.durable is not None and not is_best_effort(event) and state.durable.offer(event, published_at):
             return True
         estimate = self._env.now() if published_at is None else published_at
-        if self.restart_filter is not None and self.restart_filter.precedes_start(event, estimate):
+        if self._restart_filter is not None and self._restart_filter.precedes_start(event, estimate):
             if not options_of(event).is_value:
                 return self._withhold(client, event, "restart")
         if published_at is not None and not options_of(event).is_value:
@@ -358,8 +362,8 @@ class LocalClients:
         dated = math.inf if published_at is None else published_at
         if not self._delivered.add_if_new(*key_of(event), dated, state.number) and not known_new:
             return False
-        if self.restart_filter is not None:
-            self.restart_filter.note_delivery(event, estimate)
+        if self._restart_filter is not None:
+            self._restart_filter.note_delivery(event, estimate)
         is_late = overtaken or published_at is not None
         callback = state.on_late_event if is_late else state.on_event
         if callback(event) is False:

@@ -108,8 +108,12 @@ class Neighbors(Neighborhood):
         listener: NeighborListener,
         monitor: CongestionMonitor,
         attached: Callable[[Peer], bool] = lambda peer: False,
+        is_idle: Callable[[], bool] = lambda: False,
     ) -> None:
-        """`attached(peer)` returns whether the peer is a device with a channel to this node."""
+        """`attached(peer)` returns whether the peer is a device with a channel to this node.
+
+        `is_idle()` returns whether no protocol needs to learn quickly of a broken link.
+        """
         super().__init__()
         self._endpoint = endpoint
         self._env = endpoint.env
@@ -120,6 +124,7 @@ class Neighbors(Neighborhood):
         self._local = endpoint.local
         self._listener = listener
         self._attached = attached
+        self._is_idle = is_idle
         self._monitor = monitor
         self._table: dict[NodeId, Neighbor] = {}
         self._binding = Binding(endpoint, lambda entry: entry.two_way or attached(entry.peer))
@@ -139,7 +144,6 @@ class Neighbors(Neighborhood):
         self._window_mask = (1 << min(self._config.hello_window, BEACON_HISTORY)) - 1
         self.beacon_extensions: list[Extension] = []  # return messages for each beacon
         self.periodic_extensions: list[Extension] = []  # likewise every `hello_interval`, even if no beacon is due
-        self.is_idle: Callable[[], bool] = lambda: False  # whether no protocol needs to learn quickly of a broken link
         self.hop_handlers = {
             wire.Hello: self._on_hello,
             wire.News: self._on_delta,
@@ -324,7 +328,7 @@ class Neighbors(Neighborhood):
 
     # ---- sending beacons --------------------------------------------------------------------
     def _on_beacon_timer(self) -> None:
-        due = self._backoff.tick(self.is_idle()) or self._early_beacons > 0
+        due = self._backoff.tick(self._is_idle()) or self._early_beacons > 0
         if self._early_beacons:
             self._early_beacons -= 1
         spacing = (TRIGGER_DELAY if self._early_beacons else self._backoff.step) * self._interval

@@ -98,8 +98,15 @@ class ChannelManager(Component):
     """Runs the channels of a node. The position and count queries return 0 for a link that is not open."""
 
     def __init__(
-        self, endpoint: Radio, neighbors: Neighborhood, listener: LinkListener, monitor: CongestionMonitor
+        self,
+        endpoint: Radio,
+        neighbors: Neighborhood,
+        listener: LinkListener,
+        monitor: CongestionMonitor,
+        on_lost_unicast: Callable[[NodeId], None] = lambda node: None,
+        on_overheard: Callable[[NodeId, wire.Message], None] | None = None,
     ) -> None:
+        """`on_lost_unicast` gets the destination. `on_overheard` gets the sender and content of DATA for others."""
         super().__init__()
         self._endpoint = endpoint
         self._env = endpoint.env
@@ -113,8 +120,8 @@ class ChannelManager(Component):
         self._resets: BoundedDict[tuple[NodeId, int], float] = BoundedDict(MAX_RECENT_RESETS)
         self._monitor = monitor
         self._bundler = Bundler(endpoint, self._links.values(), monitor, self._set_retransmit_timer)
-        self.on_overheard: Callable[[NodeId, wire.Message], None] | None = None  # gets the sender and others' DATA
-        self.on_timeout: Callable[[NodeId], None] = lambda node: None  # gets the destination of a lost unicast
+        self._on_lost_unicast = on_lost_unicast
+        self._on_overheard = on_overheard
         self._pacer = Pacer(monitor)
         self._paced: dict[Channel, None] = {}  # waiting for the pacer's timer
         self._aggregate_bytes = aggregate_bytes(self._config.data_rate)
@@ -470,8 +477,8 @@ class ChannelManager(Component):
                     self._reordering.submit(self._deliver_buffered(channel), channel)
             self._schedule_ack(channel)
             return
-        if self.on_overheard is not None and type(message) is wire.Data:
-            self.on_overheard(sender.node, message.message)
+        if self._on_overheard is not None and type(message) is wire.Data:
+            self._on_overheard(sender.node, message.message)
 
     def _on_once(self, sender: Peer, message: wire.Once) -> None:
         for node, link_token in message.recipients:
@@ -585,7 +592,7 @@ class ChannelManager(Component):
         if now - channel.progress_at >= self._config.rto_min - 1e-9:
             was_unicast = oldest.tries > 1 or not oldest.broadcast
             if was_unicast and self._monitor.timeout(now) < self._config.rto_min:
-                self.on_timeout(channel.peer)
+                self._on_lost_unicast(channel.peer)
             channel.owner.link_unanswered(channel.link, oldest.sent_at)
 
     def _grace(self, channel: Channel) -> float:

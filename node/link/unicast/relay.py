@@ -88,7 +88,14 @@ class _SentMessage:
 class Relay(Component):
     """Sends and receives RELAY messages."""
 
-    def __init__(self, endpoint: Radio, neighbors: Neighborhood, monitor: CongestionMonitor) -> None:
+    def __init__(
+        self,
+        endpoint: Radio,
+        neighbors: Neighborhood,
+        monitor: CongestionMonitor,
+        on_lost_unicast: Callable[[NodeId], None] = lambda node: None,
+    ) -> None:
+        """`on_lost_unicast` gets the destination of each try whose timeout is not explained by queueing."""
         super().__init__()
         self._monitor = monitor
         self._endpoint = endpoint
@@ -96,7 +103,7 @@ class Relay(Component):
         self._neighbors = neighbors
         self._handlers: HopHandlers = {}
         self._on_unhandled: Handler | None = None
-        self.on_timeout: Callable[[NodeId], None] = lambda node: None
+        self._on_lost_unicast = on_lost_unicast
         self._number = 0
         self._in_flight: dict[int, _SentMessage] = {}
         self._finished: BoundedDict[tuple[NodeId, int], float] = BoundedDict(MAX_IN_FLIGHT)  # time of the last try
@@ -213,7 +220,7 @@ class Relay(Component):
         self._sample_unicast(sent, math.inf)
         # Where all beacons arrive, the first timeouts are usually due to queueing.
         if sent.tries > (1 if self._neighbors.etx(sent.destination) > 1 else len(ACK_TIMEOUTS)):
-            self.on_timeout(sent.destination)
+            self._on_lost_unicast(sent.destination)
         heard_at = self._neighbors.heard_at(sent.destination)
         if heard_at > sent.first_sent_at and type(sent.envelope.message) is wire.Probe:
             self._remove(sent)  # any datagram is a sign of life

@@ -111,7 +111,7 @@ def test_under_load_a_prompt_handoff_replaces_the_carried_events(payload, waited
     session.hop = "device-7"
     session.filters[b""] = parse("n exists")
     session.previous_brokers = ((1, 1, 0),)
-    broker.sessions.on_served(session, waited)
+    broker.session_served(session, waited)
     assert bool(session.buffer.bytes) == is_sent
 
 

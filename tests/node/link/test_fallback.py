@@ -102,5 +102,5 @@ def test_only_a_neighbor_whose_beacons_arrive_gets_copies(departed):
     if departed:
         world.brokers[1].neighbors.stop()
     world.run(0.7)
-    world.brokers[0].relay.on_timeout(1)
+    world.brokers[0].relay._on_lost_unicast(1)
     assert (world.brokers[0].endpoint.fallback.marker(1, ACK) is None) == departed

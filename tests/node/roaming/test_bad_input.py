@@ -392,5 +392,5 @@ def test_broker_messages_from_a_device_are_dropped():
 def test_sessions_draw_no_random_numbers_without_devices():
     endpoint = SimpleNamespace(local=Peer(0, 1), config=NodeConfig(), env=SimpleNamespace(random=Random(1)))
     before = endpoint.env.random.getstate()
-    sessions.Sessions(endpoint, None, None, None, None, None, None)
+    sessions.Sessions(endpoint, None, None, None, None, None, None, None)
     assert endpoint.env.random.getstate() == before

@@ -91,8 +91,18 @@ class Host:
         self.beacon_digests: list[tuple] = []  # digests for the beacons
         self.on_message: Callable[[LinkId, wire.Message], None] = lambda link, message: None
         self.monitor = CongestionMonitor(self.config.data_rate)
-        self.neighbors = Neighbors(self, self, self.monitor)
-        self.links = ChannelManager(self, self.neighbors, self, self.monitor)
+        self.is_idle = False
+        self.lost_unicasts: list[NodeId] = []
+        self.overheard: list[tuple[NodeId, wire.Message]] = []
+        self.neighbors = Neighbors(self, self, self.monitor, is_idle=lambda: self.is_idle)
+        self.links = ChannelManager(
+            self,
+            self.neighbors,
+            self,
+            self.monitor,
+            self.lost_unicasts.append,
+            lambda *data: self.overheard.append(data),
+        )
         self.handlers = {**self.neighbors.hop_handlers, **self.links.hop_handlers}
         air.hosts[node] = self
 

@@ -109,9 +109,19 @@ class LoneSessions(IdealChannels):
         self.tree_links = {neighbor: LinkId.between(BROKER, neighbor, 1) for neighbor in (1, 2)}
         self.two_way = dict.fromkeys(self.tree_links)
         self.subscribed = set()  # (hop, hash)
-        self.sessions = Sessions(self, self, self, self, self, None, None)
+        self.sessions = Sessions(self, self, self, self, self, None, None, self)
         self.drain = SessionDrain(self, self, self, None, self.synchronized_links, self.sessions, None)
         self._attach_sequences = count(1)
+
+    # ---- the broker
+    def greeting(self):
+        return []
+
+    def session_subscribed(self, session, filters):
+        pass
+
+    def session_served(self, session, waited):
+        pass
 
     # ---- the routing, the tree and the neighbors
     def subscribe_all(self, hop, filters):

@@ -13,7 +13,7 @@ from tests.node.support.lossy_air import Air, Host
 def cell(air: Air, *nodes: int, idle: bool = False, **config) -> list[Host]:
     hosts = [Host(air, node, hello_interval=0.5, **config) for node in nodes]
     for host in hosts:
-        host.neighbors.is_idle = lambda: idle
+        host.is_idle = idle
         host.neighbors.start()
     return hosts
 
@@ -77,7 +77,7 @@ def test_a_break_is_noticed_quickly_once_the_link_is_needed(needed_at):
     air = Air()
     observer, leaver = cell(air, 1, 2, idle=True)
     air.run(needed_at)
-    leaver.neighbors.is_idle = lambda: False
+    leaver.is_idle = False
     air.run(needed_at + 0.6)
     leaver.neighbors.stop()
     air.run(needed_at + 1.25)

@@ -179,10 +179,8 @@ def test_bystanders_turn_a_broadcast_into_unicasts(bystanders, destinations):
 
 def test_data_for_other_nodes_is_only_overheard():
     host = opened()
-    overheard = []
-    host.links.on_overheard = lambda *arguments: overheard.append(arguments)
     host.receive(2, data(5, node=3), data(0), wire.ChannelFragment(((3, 7, 6),), True, b""))
-    assert (overheard, host.received) == ([(2, event(5))], {LINK: [event(0)]})
+    assert (host.overheard, host.received) == ([(2, event(5))], {LINK: [event(0)]})
 
 
 @pytest.mark.parametrize(
@@ -226,13 +224,11 @@ def test_an_unknown_link_is_reset_five_times_a_second():
 )
 def test_timeouts_reach_the_owner_and_for_unicasts_on_an_idle_channel_the_rate_fallback(links, round_trip, fallbacks):
     host = opened()
-    timeouts = []
-    host.links.on_timeout = timeouts.append
     host.monitor.round_trip = lambda now: round_trip
     host.links.send(links, event(0))
     host.wait(1.25)
     assert [since for link, since in host.unanswered if link == LINK] == [10, 10.3]
-    assert timeouts.count(2) == fallbacks
+    assert host.lost_unicasts.count(2) == fallbacks
 
 
 def test_a_tail_loss_probe_is_no_sign_of_a_departed_peer():

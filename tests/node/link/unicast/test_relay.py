@@ -260,7 +260,7 @@ def lone_relay(beacons=(1, 2, 3), **config):
     host = LoneHost(**config)
     host.wait(10)
     host.hello(2, *beacons)
-    relay = Relay(host, host.neighbors, host.monitor)
+    relay = Relay(host, host.neighbors, host.monitor, host.lost_unicasts.append)
     host.handlers |= relay.hop_handlers
     return host, relay
 
@@ -268,14 +268,12 @@ def lone_relay(beacons=(1, 2, 3), **config):
 @pytest.mark.parametrize(("beacons", "fallbacks"), [((1, 2, 3), 0), ((1, 2, 4), 4)])
 def test_five_tries_wait_for_the_round_trip_and_start_the_rate_fallback_on_a_lossy_link(beacons, fallbacks):
     host, relay = lone_relay(beacons)
-    timeouts = []
-    relay.on_timeout = timeouts.append
     host.monitor.timeout = lambda now: 0.05
     relay.send(2, LEAVE)
     assert (relay.has_in_flight(2), relay.has_in_flight(3)) == (True, False)
     host.wait(0.49)
     assert host.times(wire.Relay) == [10, 10.085, 10.185, 10.285, 10.385]
-    assert (timeouts, relay.has_in_flight(2)) == ([2] * fallbacks, False)
+    assert (host.lost_unicasts, relay.has_in_flight(2)) == ([2] * fallbacks, False)
 
 
 @pytest.mark.parametrize(

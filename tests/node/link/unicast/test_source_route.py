@@ -30,11 +30,12 @@ def core():
         relayed=[],
         drops=[],
         arrived=[],
+        recovery_sizes=[],
     )
     node_stub.send = lambda node, message, failed: node_stub.relayed.append((node, message, failed))
     node_stub.dropped = node_stub.drops.append
     node_stub.routed_message = lambda route, message: node_stub.arrived.append((route, message))
-    node_stub.source_router = SourceRouter(node_stub, node_stub, node_stub)
+    node_stub.source_router = SourceRouter(node_stub, node_stub, node_stub, node_stub.recovery_sizes.append)
     return node_stub
 
 
@@ -130,24 +131,21 @@ def test_a_message_can_be_passed_on_along_a_longer_route(core):
 
 
 def test_only_the_forwarded_messages_of_recovery_are_reported_with_their_size(core):
-    sizes = []
-    core.source_router.on_recovery = sizes.append
     for message in (MESSAGE, wire.RoutedFragment(1, 0, 2, bytes(500))):
         core.source_router.relay_handlers[wire.Routed](Peer(1, 1), wire.Routed((1, LOCAL, 9), message))
-    assert sizes == [len(wire.encode_message(core.relayed[1][1]))]
+    assert core.recovery_sizes == [len(wire.encode_message(core.relayed[1][1]))]
 
 
-def lone_router():
+def lone_router(**callbacks):
     """Return host 1, whose neighbor 2 never answers, and its source router."""
     host = LoneHost()
     host.hello(2, 1, 2, 3)
-    return host, SourceRouter(host, Relay(host, host.neighbors, host.monitor), host)
+    return host, SourceRouter(host, Relay(host, host.neighbors, host.monitor), host, **callbacks)
 
 
 def test_a_reply_in_fragments_is_reported_once_as_recovery():
-    host, router = lone_router()
     sizes = []
-    router.on_recovery = sizes.append
+    host, router = lone_router(on_recovery=sizes.append)
     router.send((1, 2), LONG)
     host.wait(0.01)
     assert sizes == [len(wire.encode_message(LONG))]
