@@ -98,3 +98,38 @@ def test_the_first_record_after_a_suspend_is_a_clock_record(tmp_path, monkeypatc
         (0.25, None),
         (0.5, None),
     ]
+
+
+def warnings_about(capsys, *records):
+    """Return the lines that a daemon prints for these pairs of kind and fields."""
+
+    async def incarnation(radio):
+        env = HostEnvironment(Settings(node=1), radio, 1)
+        env.logs_neighbors = True
+        for kind, fields in records:
+            env.record(kind, **fields)
+
+    with closing(UdpTransport(Settings(1, "lo", broadcast="127.255.255.255", port=0))) as radio:
+        trio.run(incarnation, radio)
+    return capsys.readouterr().err.splitlines()
+
+
+@pytest.mark.parametrize(
+    ("kind", "fields", "text", "lines"),
+    [
+        ("neighbor_up", {"neighbor": 4}, "neighbor 4 is up", 2),
+        ("neighbor_down", {"neighbor": 4, "reason": "one_way"}, "4 is down: it no longer hears this node", 2),
+        ("settings_differ", {"key": "k", "ours": 1, "theirs": 2, "neighbor": 4}, "1 here but 2 at neighbor 4", 1),
+        ("traffic", {"dropped": [{"reason": "unauthenticated", "datagrams": 1}]}, "have no group key", 1),
+        ("traffic", {"dropped": [{"reason": "short", "datagrams": 1}]}, "", 0),
+        ("event_rejected", {"event": "5.1.1", "received_from": 4, "reason": "r"}, "of node 5, from node 4", 1),
+        ("event_evicted", {"key": "door"}, "dropped the retained value 'door'", 2),
+        ("event_evicted", {}, "", 0),
+        ("storage_failed", {"error": "full"}, "full; the node keeps forwarding", 2),
+        ("event_dropped", {"reason": "overflow"}, "raise node.channel_queue", 1),
+        ("event_dropped", {"reason": "congestion"}, "raise node.queue_delay", 1),
+        ("seed_unreachable", {"address": "a", "attempts": 3}, "seed a does not answer (attempt 3)", 2),
+    ],
+)
+def test_a_repeated_record_warns_once_unless_each_case_is_news(capsys, kind, fields, text, lines):
+    assert [text in line for line in warnings_about(capsys, (kind, fields), (kind, fields))] == [True] * lines

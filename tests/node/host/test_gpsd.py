@@ -126,3 +126,10 @@ def test_a_receiver_without_a_fix_is_no_problem(tmp_path, status, level, found):
         check = answering_check(port)
     assert check.level == level
     assert check.found.endswith(found)
+
+
+def test_a_fix_has_meters_east_and_north_of_the_origin_and_the_receivers_time():
+    report = {"class": "TPV", "mode": 2, "lat": 60.001, "lon": 9.999, "time": "2027-01-15T08:00:00.500Z"}
+    fix = parse_fix(json.dumps(report).encode(), (60.0, 10.0))
+    assert fix[:2] == pytest.approx((-55.7, 111.3), abs=0.2)
+    assert fix[2:] == (60.001, 9.999, 1_800_000_000.5)

@@ -518,3 +518,18 @@ async def test_a_waiting_bridge_names_the_socket_at_which_it_waits(tmp_path, mon
     with trio.move_on_after(1):
         await bridge.Bridge(control, tmp_path / "db", BrokerAddress("broker", 1), [], [], log.append).serve()
     assert log == [f"waiting for the node: none answers at {control if is_named else 'the default socket'}"]
+
+
+@trio_test(virtual_time=True)
+async def test_each_site_adds_its_prefix_towards_the_mesh_and_takes_only_its_own_from_there():
+    async with mesh(bridged=False) as (farm, office):
+        farm.start_bridge(prefix="north/")
+        office.start_bridge()
+        await trio.sleep(2)
+        farm.write("pump", "on", retain=False)
+        for topic in ("north/valve", "south/valve", "valve"):
+            office.write(topic, topic, retain=False)
+        await trio.sleep(2)
+        assert [message.topic for message in farm.broker.seen] == ["pump", "valve"]
+        assert farm.seen() == ["on", "north/valve"]
+        assert office.broker.seen[-1].topic == "north/pump"

@@ -116,3 +116,47 @@ def test_a_value_that_the_broker_already_holds_gets_its_record_back(replica):
         replica.values.reconcile({"t": value._replace(mark="1.1.1")}, first_contact=False)
         assert replica.records[-1].payload.startswith(value.mark.encode())
         assert not replica.published
+
+
+def test_a_version_holds_the_wall_clock_in_ms_and_the_writer_and_grows_if_that_clock_steps_back(replica):
+    wall_clock = iter([1.8e9, 1.7e9])
+    replica.values = RetainedValues(WRITERS + NODE, replica, lambda: replica.time, lambda: next(wall_clock))
+    replica.connect()
+    versions = [divmod(replica.write(text).version, WRITERS) for text in "ab"]
+    assert versions == [(1_800_000_000_000, NODE), (1_800_000_000_001, NODE)]
+
+
+@pytest.mark.parametrize(("age", "published", "offered"), [(9.9, [b"remote"], []), (10.1, [], [b"local"])])
+def test_the_age_decides_whether_a_higher_version_was_written_after_the_local_value(replica, age, published, offered):
+    replica.write("local")
+    replica.values.from_mesh(replica.remote("remote", clock_offset=3600), age, stored=False)
+    assert [message.payload for message in replica.published] == published
+    assert [message.payload for message in replica.offered] == offered
+
+
+def test_an_expired_value_does_not_outrank_a_lower_version(replica):
+    replica.values.from_mesh(replica.remote("brief", 3600, expires_at=replica.time + 15), 0.0, stored=False)
+    replica.values.from_mesh(replica.remote("next"), 0.0, stored=False)
+    assert [message.payload for message in replica.published] == [b"brief", b"next"]
+
+
+@pytest.mark.parametrize("stored", [False, True])
+def test_a_stored_deletion_of_a_value_that_no_subscriber_has_seen_is_only_recorded(replica, stored):
+    replica.values.from_mesh(replica.remote(""), 0.0, stored)
+    assert (len(replica.records), len(replica.published)) == ((1, 0) if stored else (0, 1))
+
+
+def test_the_value_of_a_topic_that_only_comes_in_never_goes_out(replica):
+    replica.is_outbound = lambda topic: False
+    replica.values.from_broker(Message("t", b"written", True))
+    replica.connect(Message("t", b"written", True), replica.remote("found")._replace(topic="other"))
+    replica.values.offer_missing()
+    assert replica.offered == []
+
+
+def test_the_value_of_a_topic_that_only_goes_out_never_comes_in(replica):
+    replica.is_inbound = lambda topic: False
+    replica.write("local")
+    replica.values.from_mesh(replica.remote("remote"), 0.0, stored=False)
+    replica.connect()
+    assert replica.published == []

@@ -120,3 +120,57 @@ def test_status_with_other_protocols(config):
     world = World(2, devices=0, diameter=2, **config)
     world.run(5.0)
     assert next(format_status(status_of(world, 1))).endswith("up 0:00:05")
+
+
+def test_totals_add_up_counts_and_keep_the_latest_state_of_each_interface():
+    totals = Totals(1)
+    for sent, signal in ((3, -50), (4, -70)):
+        traffic = {"datagrams_sent": sent, "datagrams_received": 10, "dropped": [{"reason": "short", "datagrams": 2}]}
+        totals.add(0.0, "traffic", traffic)
+        for name in ("wlan0", "wlan1"):
+            totals.add(0.0, "interface", {"name": name, "state": "up"})
+            totals.add(0.0, "wifi_state", {"name": name, "cell": "c", "signals": [{"peer": sent, "signal": signal}]})
+        totals.add(0.0, "position", {"x": sent})
+    totals.add(0.0, "interface", {"name": "wlan0", "state": "down"})
+    for number in range(10):
+        totals.add(0.0, "gap", {"number": number})
+    for event in ("1.1.1", "11.1.1", "2.1.1"):
+        totals.add(0.0, "delivered", {"event": event})
+    for kind in ("buffer_dropped", "publication_dropped", "undelivered", "event_dropped"):
+        totals.add(0.0, kind, {"reason": "overflow"})
+    assert +totals.counters == {
+        "datagrams_sent": 7,
+        "datagrams_received": 20,
+        "gaps": 10,
+        "delivered": 3,
+        "delivered_remote": 2,
+    }
+    assert totals.dropped_datagrams == {"short": 4}
+    assert totals.dropped_events == {"device_buffer": 2, "slow_client": 1, "overflow": 1}
+    assert [(row["state"], row["cell"]) for row in totals.interfaces.values()] == [("down", None), ("up", "c")]
+    assert totals.signals == {"wlan0": {4: -70}, "wlan1": {4: -70}}
+    assert totals.position == {"x": 4}
+    assert [gap["number"] for gap in totals.gaps] == list(range(2, 10))
+
+
+@pytest.mark.parametrize("time_scale", [1.0, 4.0])
+def test_status_gives_seconds_of_the_hosts_own_clock_at_any_time_scale(time_scale):
+    world = RadioWorld(2, time_scale=time_scale)
+    world.link(0, 1)
+    world.run(5 * time_scale)
+    world.unlink(0, 1)
+    world.run(0.01)
+    totals = Totals(1)
+    totals.add(3601.0, "node_started", {})
+    totals.add(3602.0, "mode_changed", {"cause": "breaks", "neighbor": None})
+    totals.add(3602.0, "interface", {"name": "wlan0", "state": "up"})
+    totals.add(3602.0, "wifi_state", {"name": "wlan0", "cell": None, "signals": [{"peer": 0, "signal": -66}]})
+    before = node_status(world.brokers[1], totals, 0)
+    world.run(0.1 * time_scale)
+    after = node_status(world.brokers[1], totals, 0)
+    assert (after["time"], after["uptime"], after["left_tree"]["seconds_ago"]) == pytest.approx(
+        (3600 + world.time, world.time - 1, world.time - 2), abs=0.001
+    )
+    [earlier], [later] = before["neighbors"], after["neighbors"]
+    assert later["last_heard"] - earlier["last_heard"] == pytest.approx(0.1 * time_scale, abs=0.002)
+    assert later["signal"] == -66

@@ -1,0 +1,65 @@
+"""The contacts that a real host records, with brokers in virtual time. Beacons follow every 0.5 s."""
+
+import pytest
+
+from roamcast.node.host.contacts import ContactRecorder
+from tests.node.support.radio_world import RadioWorld
+
+
+class RecordedWorld(RadioWorld):
+    """Host 0 records its contacts. It gets only every `period`-th datagram of host 1."""
+
+    def __init__(self, hosts, period=1):
+        super().__init__(hosts, strategy="flood", force_beacons=True)
+        self.recorder = ContactRecorder(self.brokers[0], self.brokers[0].neighbors, self.envs[0], self.config)
+        self.period = period
+        self.arrivals = []  # times of host 1's datagrams
+
+    def arrive(self, sender, receiver, datagram):
+        if sender == 1:
+            self.arrivals.append(self.time)
+        if receiver == 0 and (sender != 1 or len(self.arrivals) % self.period == 0):
+            self.recorder.datagram_received(datagram, None, b"")
+
+    def beacons(self, peer):
+        return [(row["received"], row["sent"]) for row in self.of_kind("beacons_heard") if row["peer"] == peer]
+
+
+def test_each_contact_with_one_host_has_its_own_times_and_counts_no_beacon_of_the_pause():
+    world = RecordedWorld(2)
+    for _ in range(2):
+        world.records.clear()
+        world.arrivals.clear()
+        world.link(0, 1)
+        world.run(4)
+        world.unlink(0, 1)
+        world.run(10)
+        [up], [down] = world.of_kind("contact_up"), world.of_kind("contact_down")
+        assert (up["peer"], down["peer"], down["seconds"]) == (1, 1, pytest.approx(2.25))
+        assert up["t"] == pytest.approx(world.arrivals[0], abs=1e-5)
+        assert down["t"] - down["seconds"] == pytest.approx(world.arrivals[-1], abs=1e-5)
+        rest = len(world.arrivals) - 5
+        assert world.beacons(1) == [(5, 5), (rest, rest)]
+
+
+def test_losses_are_counted_by_peer():
+    world = RecordedWorld(3, period=2)
+    world.link(1, 0, 2)
+    world.run(15)
+    assert (world.beacons(1), world.beacons(2)) == ([(3, 5), (10, 20)], [(5, 5), (20, 20)])
+
+
+def test_a_restart_within_a_contact_is_no_loss():
+    world = RecordedWorld(2)
+    world.link(0, 1)
+    world.run(5)
+    world.crash(1)
+    world.boot(1)
+    world.run(10)
+    assert world.beacons(1) == [(5, 5), (20, 20)]
+
+
+def test_a_rejected_datagram_is_no_contact():
+    world = RecordedWorld(1)
+    assert not world.recorder.datagram_received(b"noise", None, b"")
+    assert world.of_kind("contact_up") == []
