@@ -67,7 +67,7 @@ _STYLE: dict[Any, Any] = {
 }
 
 
-class Chart(NamedTuple):
+class Drawing(NamedTuple):
     """An `svg` element, and the plotted data as `csv`."""
 
     svg: str
@@ -84,7 +84,7 @@ def axis_limit(values: np.ndarray) -> float | None:
 
 def delivery_over_time(
     bins: pd.DataFrame, width: float, window: tuple[float, float], bound_name: str, everyone: pd.DataFrame | None = None
-) -> Chart:
+) -> Drawing:
     """Draw the delivery ratio and the bound, if it has a name, by time of publication, in bins of `width` seconds.
 
     If hosts went down, `everyone` has the `Churn.counts` of each bin.
@@ -105,7 +105,7 @@ def delivery_over_time(
         return _export(axes, f"Delivery ratio and {bound_name or 'bound'} by time of publication", data)
 
 
-def churn(down: pd.DataFrame, losses: pd.DataFrame, names: Mapping[int, str], ended: float) -> Chart:
+def churn(down: pd.DataFrame, losses: pd.DataFrame, names: Mapping[int, str], ended: float) -> Drawing:
     """Draw `Churn.down` and `Churn.losses` until `ended` (s), with a row for each host in `names`, in their order."""
     row_of = {host: row for row, host in enumerate(names)}
     totals = losses.groupby("node")["pairs"].sum()
@@ -138,7 +138,7 @@ def _spans(spans: pd.DataFrame, row_of: Mapping[int, int], half: float, color: s
     return PolyCollection(bars, facecolor=color, linewidth=0, **style)
 
 
-def latency(percentiles: np.ndarray) -> Chart:
+def latency(percentiles: np.ndarray) -> Drawing:
     """Draw the distribution of latency from its percentiles 0 to 100, in seconds."""
     unit, scale = ("s", 1) if percentiles[95] >= 10 else ("ms", 1000)
     values = np.maximum(percentiles, 1e-5) * scale
@@ -161,7 +161,7 @@ def latency(percentiles: np.ndarray) -> Chart:
         return _export(axes, "Cumulative distribution of the latency of delivered events", data)
 
 
-def hops(counts: pd.DataFrame) -> Chart:
+def hops(counts: pd.DataFrame) -> Drawing:
     """Draw the number of deliveries (`expected`) by `hops`."""
     data = {"hops": counts["hops"].astype(int), "deliveries": counts["expected"].astype(int)}
     with _axes("hops", "deliveries") as axes:
@@ -172,7 +172,7 @@ def hops(counts: pd.DataFrame) -> Chart:
         return _export(axes, "Deliveries by number of hops", data)
 
 
-def losses(reasons: pd.DataFrame) -> Chart:
+def losses(reasons: pd.DataFrame) -> Drawing:
     """Draw the number of lost pairs (`expected`) by `reason`."""
     counts = reasons.groupby("reason")["expected"].sum().sort_values(ascending=False)
     with _axes("pairs not delivered in time", rows=[name.replace("_", " ") for name in counts.index]) as axes:
@@ -180,7 +180,7 @@ def losses(reasons: pd.DataFrame) -> Chart:
         return _export(axes, "Pairs not delivered in time, by reason", counts.reset_index(name="pairs"))
 
 
-def overhead(sent: pd.DataFrame) -> Chart:
+def overhead(sent: pd.DataFrame) -> Drawing:
     """Draw the `bytes` by message `type`, given in descending order."""
     top = sent.loc[sent["bytes"] > 0, ["type", "bytes"]].head(MAX_MESSAGE_TYPES).astype({"bytes": int})
     with _axes("sent (kB)", rows=list(top["type"])) as axes:
@@ -188,7 +188,7 @@ def overhead(sent: pd.DataFrame) -> Chart:
         return _export(axes, "Bytes sent in the run by message type", top)
 
 
-def fragments(samples: pd.DataFrame, radio_known: bool) -> Chart:
+def fragments(samples: pd.DataFrame, radio_known: bool) -> Drawing:
     """Draw the numbers of tree `fragments` and radio `partitions` over time `t`."""
     counts = samples.set_index("t")[["fragments", *(["partitions"] if radio_known else [])]].astype(int)
     highest = counts.max(axis=1)
@@ -204,7 +204,7 @@ def fragments(samples: pd.DataFrame, radio_known: bool) -> Chart:
         return _export(axes, "Tree fragments over time", counts.reset_index(names="t_s"))
 
 
-def seeking_times(percentiles: np.ndarray) -> Chart:
+def seeking_times(percentiles: np.ndarray) -> Drawing:
     """Draw the distribution of the time from detecting a lost link to joining, from its percentiles in seconds."""
     with _axes("time since the break was noticed (s)") as axes:
         _plot_shares(axes, percentiles, _QUANTILES, REPAIR)
@@ -216,7 +216,7 @@ def seeking_times(percentiles: np.ndarray) -> Chart:
         return _export(axes, "Cumulative distribution of the seeking time", data)
 
 
-def outages(durations: np.ndarray, survival: np.ndarray) -> Chart:
+def outages(durations: np.ndarray, survival: np.ndarray) -> Drawing:
     """Draw the share of outages that have ended, given ascending durations in seconds and their survival function."""
     with _axes("time with a split tree and a radio path (s)") as axes:
         _plot_shares(axes, np.repeat([0, *durations], 2)[1:], 1 - np.repeat([1, *survival], 2)[:-1], REPAIR)
@@ -229,7 +229,7 @@ def outages(durations: np.ndarray, survival: np.ndarray) -> Chart:
         return _export(axes, "Share of outages that are over, by their duration", data)
 
 
-def loss_by_distance(bins: pd.DataFrame) -> Chart:
+def loss_by_distance(bins: pd.DataFrame) -> Drawing:
     """Draw `LinkLoss.by_distance`."""
     with _axes("distance (m)", "beacons lost") as axes:
         axes.bar(bins["from_m"], bins["loss"], 0.94 * (bins["to_m"] - bins["from_m"]), align="edge", color=LOSS)
@@ -239,7 +239,7 @@ def loss_by_distance(bins: pd.DataFrame) -> Chart:
         return _export(axes, "Beacon loss by distance", bins)
 
 
-def channel_load(series: pd.DataFrame, width: float) -> Chart:
+def channel_load(series: pd.DataFrame, width: float) -> Drawing:
     """Draw the load columns of `channel.channel_series`."""
     lines = {"load_max": ("busiest host", INK), "load_mean": ("mean over hosts", RADIO)}
     data = series[list(lines)]
@@ -252,7 +252,7 @@ def channel_load(series: pd.DataFrame, width: float) -> Chart:
         return _export(axes, "Channel load over time", data.reset_index(names="from_s"))
 
 
-def queueing(series: pd.DataFrame, width: float) -> Chart:
+def queueing(series: pd.DataFrame, width: float) -> Drawing:
     """Draw the waits in `channel.channel_series`, and mark the bins in which queues dropped something."""
     waits = series.filter(like="_wait_s")
     drops = series.filter(like="_drops")
@@ -272,7 +272,7 @@ def queueing(series: pd.DataFrame, width: float) -> Chart:
 
 def delivery_of_runs(
     groups: Mapping[str, Mapping[str, pd.DataFrame]], width: float, styles: Mapping[str, LineStyle]
-) -> Chart:
+) -> Drawing:
     """Draw the delivery ratio over time, thin for each run and thick for each group, from bins by group and run."""
     ratios = {}
     with _axes("published at (s)") as axes:
@@ -293,7 +293,7 @@ def delivery_of_runs(
         return _export(axes, description, _with_unit(data, "ratio", UNITS["share"]))
 
 
-def losses_of_runs(runs: Mapping[str, pd.Series]) -> Chart:
+def losses_of_runs(runs: Mapping[str, pd.Series]) -> Drawing:
     """Draw a dot for each run and loss cause, and their mean, from the lost pairs by run and cause."""
     counts = pd.DataFrame(runs).fillna(0)
     counts = counts.loc[counts.sum(axis=1).sort_values(ascending=False).index].astype(int)
@@ -309,7 +309,7 @@ def losses_of_runs(runs: Mapping[str, pd.Series]) -> Chart:
         return _export(axes, "Pairs not delivered in time, by reason, for each run", data)
 
 
-def metric_against_key(chart: points.Chart) -> Chart:
+def metric_against_key(chart: points.Drawing) -> Drawing:
     """Draw the lines of a chart with their 95 % intervals, as a paper's figure has them."""
     from roamcast.analysis.report import figures
 
@@ -325,7 +325,7 @@ def metric_against_key(chart: points.Chart) -> Chart:
 
 def metric_of_runs(
     metric: Metric, groups: Mapping[str, Mapping[Repetition, float]], styles: Mapping[str, LineStyle]
-) -> Chart:
+) -> Drawing:
     """Draw a dot for each repetition, and each group's mean with its 95 % interval, from the values by group."""
     name = metric.name
     form = metric.form
@@ -371,7 +371,7 @@ def _axes(xlabel: str, ylabel: str = "", rows: Sequence[str] = (), height: float
         yield axes
 
 
-def _export(axes: Axes, description: str, data: pd.DataFrame | Mapping[str, Any]) -> Chart:
+def _export(axes: Axes, description: str, data: pd.DataFrame | Mapping[str, Any]) -> Drawing:
     buffer = io.StringIO()
     FigureCanvasSVG(axes.get_figure(root=True)).print_svg(buffer, metadata={"Date": None})  # type: ignore[no-untyped-call]
     svg = buffer.getvalue().partition("<svg")[2]
@@ -381,7 +381,7 @@ def _export(axes: Axes, description: str, data: pd.DataFrame | Mapping[str, Any]
     svg = re.sub(r'font-family: [^;"]*', "font-family: system-ui, sans-serif", svg)
     prefix = f"f{zlib.crc32(description.encode()):x}-"  # ids must be unique in the page
     svg = re.sub(r'\bid="|url\(#|href="#', rf"\g<0>{prefix}", svg)
-    return Chart(
+    return Drawing(
         f'<svg role="img" aria-label="{html.escape(description)}" class="chart"{svg}',
         csv_export.from_frame(pd.DataFrame(data)),
     )

@@ -81,7 +81,7 @@ class _NotebookFigure(Figure):
 
     def _repr_png_(self) -> bytes:
         with labels.missing_glyphs() as missing:
-            image = _render(self, "png", dpi=160)
+            image = render(self, "png", dpi=160)
         if missing:
             warnings.warn(str(labels.glyph_warning(missing)), stacklevel=2)
         return image
@@ -168,7 +168,7 @@ def export(
 
 def render_images(figure: Figure, stem: Path) -> dict[Path, bytes]:
     """Return the contents of STEM.svg, .pdf and .png (300 dpi). Equal figures give equal bytes."""
-    return {Path(f"{stem}.{suffix}"): _render(figure, suffix) for suffix in ("svg", "pdf", "png")}
+    return {Path(f"{stem}.{suffix}"): render(figure, suffix) for suffix in ("svg", "pdf", "png")}
 
 
 def write_files(files: Mapping[Path, bytes]) -> list[Path]:
@@ -184,7 +184,8 @@ def write_files(files: Mapping[Path, bytes]) -> list[Path]:
     return list(files)
 
 
-def _render(figure: Figure, suffix: str, dpi: int = 300) -> bytes:
+def render(figure: Figure, suffix: str, dpi: int = 300) -> bytes:
+    """Return the content of an "svg", "pdf" or "png" file."""
     undated = {"svg": {"Date": None}, "pdf": {"CreationDate": None}}
     buffer = io.BytesIO()
     with matplotlib.rc_context(STYLE):

@@ -117,7 +117,7 @@ def render(result: RunResult) -> str:
 
 def _draw_charts(
     result: RunResult, churn: Churn | None, channel: pd.DataFrame, width: float
-) -> dict[str, charts.Chart]:
+) -> dict[str, charts.Drawing]:
     """Return the charts for which the run has data, by their name in the template."""
     run = result.run
     breakdown = result.breakdown

@@ -35,7 +35,9 @@ class Curve(NamedTuple):
     line: str = "-"  # a line style of Matplotlib; "--" for our variants, and "" for points with error bars
 
 
-class Chart(NamedTuple):
+class ChartSpec(NamedTuple):
+    """A figure of a paper: its labels, and how to compute its curves."""
+
     figure: str
     title: str
     xlabel: str
@@ -60,12 +62,12 @@ class Evaluation:
     seed_key: str  # the name of the seed parameter, a key of simulators.BACKENDS
     run_time: float  # the approximate CPU seconds of an average run
     claims: tuple[Claim, ...]
-    charts: tuple[Chart, ...] = ()
+    charts: tuple[ChartSpec, ...] = ()
     tables: tuple[Table, ...] = ()
 
     @property
     def figures(self) -> tuple[str, ...]:
-        parts: tuple[Claim | Chart | Table, ...] = (*self.claims, *self.charts, *self.tables)
+        parts: tuple[Claim | ChartSpec | Table, ...] = (*self.claims, *self.charts, *self.tables)
         return tuple(dict.fromkeys(part.figure for part in parts))
 
     def select(self, figures: Collection[str]) -> Evaluation:

@@ -1,9 +1,11 @@
-"""Plots of charts: means over seeds, with 95% confidence intervals as bands or bars."""
+"""Plots of charts: means over seeds, with 95% confidence intervals as bands or bars.
+
+They have the style of report/figures.py. Its `draw` does not suit them, because it shifts lines apart for the sake of
+their error bars, whereas simulated points must lie on their analytical curve.
+"""
 
 from __future__ import annotations
 
-import io
-from contextlib import AbstractContextManager
 from pathlib import Path
 
 import matplotlib
@@ -11,41 +13,21 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from roamcast.experiments.reproduction.evaluation import Chart, Curve
+from roamcast.analysis.report import figures
+from roamcast.experiments.reproduction.evaluation import ChartSpec, Curve
 from roamcast.experiments.reproduction.findings import write_csv
 from roamcast.util.atomic_write import write_atomic
 
-
-def _style() -> AbstractContextManager[None]:
-    return matplotlib.rc_context(
-        {
-            "svg.fonttype": "none",
-            "svg.hashsalt": "roamcast",
-            "font.family": "sans-serif",
-            "font.size": 9,
-            "axes.labelsize": 8,
-            "axes.spines.top": False,
-            "axes.spines.right": False,
-            "axes.grid": True,
-            "grid.color": "#e5e7eb",
-            "axes.axisbelow": True,
-            "legend.frameon": False,
-            "legend.fontsize": 8,
-            "lines.linewidth": 1.5,
-            "lines.markersize": 3.5,
-        }
-    )
+SIZE = (5.6, 3.8)  # inches
 
 
-def draw(chart: Chart, curves: list[Curve], folder: Path) -> Path:
+def draw(chart: ChartSpec, curves: list[Curve], folder: Path) -> Path:
     """Write figure-NAME.svg, .png and .csv, and return the path of the SVG."""
     stem = f"figure-{chart.figure}"
-    with _style():
-        figure = plot(chart, curves)
-        for name, options in (("svg", {"metadata": {"Date": None}}), ("png", {"dpi": 150})):
-            buffer = io.BytesIO()
-            figure.savefig(buffer, format=name, **options)
-            write_atomic(folder / f"{stem}.{name}", buffer.getvalue())
+    figure = plot(chart, curves)
+    with matplotlib.rc_context({"svg.fonttype": "none"}):  # Text stays text, for the pages that show the figure.
+        for suffix in ("svg", "png"):
+            write_atomic(folder / f"{stem}.{suffix}", figures.render(figure, suffix))
     rows = [
         [curve.label, f"{x:g}", *(f"{value:.6g}" for value in point)]
         for curve in curves
@@ -55,10 +37,10 @@ def draw(chart: Chart, curves: list[Curve], folder: Path) -> Path:
     return folder / f"{stem}.svg"
 
 
-def plot(chart: Chart, curves: list[Curve]) -> Figure:
+def plot(chart: ChartSpec, curves: list[Curve]) -> Figure:
     """Return the Matplotlib figure of a chart."""
-    with _style():
-        figure = Figure(figsize=(6.0, 4.2), layout="constrained")
+    with matplotlib.rc_context(figures.STYLE):
+        figure = Figure(figsize=SIZE, layout="constrained")
         axes = figure.subplots()
         curves = [curve for curve in curves if curve.points]
         for curve in curves:
@@ -74,7 +56,7 @@ def plot(chart: Chart, curves: list[Curve]) -> Figure:
         axes.minorticks_off()
         axes.yaxis.set_major_formatter("{x:,g}")
         axes.set(xlabel=chart.xlabel, ylabel=chart.ylabel)
-        axes.set_title(chart.title, fontsize=9, loc="left")
+        axes.set_title(chart.title, loc="left")
         if curves:
             figure.legend(loc="outside lower center", ncols=2)  # below the chart, where it covers nothing
     return figure

@@ -7,7 +7,7 @@ from functools import partial
 from operator import itemgetter
 
 from roamcast.experiments.reproduction import simulators
-from roamcast.experiments.reproduction.evaluation import Chart, Claim, Curve, Evaluation, Table
+from roamcast.experiments.reproduction.evaluation import ChartSpec, Claim, Curve, Evaluation, Table
 from roamcast.experiments.reproduction.papers import dynamic_topology
 from roamcast.experiments.reproduction.points import mean
 from roamcast.experiments.reproduction.runs import Runs
@@ -36,7 +36,7 @@ def tiny(**values):
             Claim("14", "V", "It is dear", partial(check, above(1e6)), "The network is tiny."),
             Claim("15", "V", "It is dearer", partial(check, above(2e6))),
         ),
-        charts=(Chart("14", "Tiny", "rate", "cost", curves),),
+        charts=(ChartSpec("14", "Tiny", "rate", "cost", curves),),
         tables=(Table("14", "Costs", lambda runs: {"slow": cost(runs)}),),
     )
 

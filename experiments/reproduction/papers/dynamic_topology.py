@@ -12,7 +12,7 @@ from itertools import pairwise
 from typing import Any
 
 from roamcast.analysis.report.line_styles import PROTOCOLS as STYLES
-from roamcast.experiments.reproduction.evaluation import Chart, Claim, Curve, Evaluation
+from roamcast.experiments.reproduction.evaluation import ChartSpec, Claim, Curve, Evaluation
 from roamcast.experiments.reproduction.overlay import Parameters
 from roamcast.experiments.reproduction.papers import reconfiguration_cost as cost
 from roamcast.experiments.reproduction.points import Sample, mean, ratio, reduction, total
@@ -237,7 +237,7 @@ CLAIMS = (
     Claim("27", "V-C.5", "A reconfiguration involves fewer dispatchers than with strawman", involves_fewer),
 )
 CHARTS = (
-    Chart(
+    ChartSpec(
         "14",
         "Figure 14: overhead saved and system scale",
         "dispatchers",
@@ -245,14 +245,14 @@ CHARTS = (
         scale_curves,
         xlog=True,
     ),
-    Chart(
+    ChartSpec(
         "12",
         "Figure 12: delivery under timed, with ρ reconfigurations a second from 3 to 7 s",
         "time of publication (s)",
         "delivered (%)",
         delivery_curves,
     ),
-    Chart(
+    ChartSpec(
         "18",
         "Figure 18: cost and rate of reconfigurations",
         "reconfigurations a second",

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from functools import partial
 
-from roamcast.experiments.reproduction.evaluation import Chart, Claim, Curve, Evaluation, Table
+from roamcast.experiments.reproduction.evaluation import ChartSpec, Claim, Curve, Evaluation, Table
 from roamcast.experiments.reproduction.points import Sample, mean, ratio
 from roamcast.experiments.reproduction.runs import Quantity, Runs
 from roamcast.experiments.reproduction.verdicts import Condition, above, below, each, within
@@ -203,7 +203,7 @@ EVALUATION = Evaluation(
     run_time=8.0,
     claims=CLAIMS,
     charts=(
-        Chart(
+        ChartSpec(
             "rate",
             "Delivery and rate of events, with 30 dispatchers that gossip every 0.03 s",
             "events per dispatcher and second",

@@ -12,7 +12,7 @@ from functools import partial
 
 import numpy as np
 
-from roamcast.experiments.reproduction.evaluation import Chart, Claim, Curve, Evaluation
+from roamcast.experiments.reproduction.evaluation import ChartSpec, Claim, Curve, Evaluation
 from roamcast.experiments.reproduction.points import Point, Sample, ratio, reduction, total
 from roamcast.experiments.reproduction.runs import Runs
 from roamcast.experiments.reproduction.thesis.exchanges import SHARES
@@ -123,7 +123,7 @@ EVALUATION = Evaluation(
         ),
     ),
     charts=(
-        Chart(
+        ChartSpec(
             "4.14",
             "Figure 4.14: control messages, one per filter",
             "brokers on the reconfiguration cycle",

@@ -9,7 +9,7 @@ from functools import partial
 
 import numpy as np
 
-from roamcast.experiments.reproduction.evaluation import Chart, Claim, Curve, Evaluation
+from roamcast.experiments.reproduction.evaluation import ChartSpec, Claim, Curve, Evaluation
 from roamcast.experiments.reproduction.points import Sample, ratio, reduction
 from roamcast.experiments.reproduction.runs import Runs
 from roamcast.experiments.reproduction.thesis.meter import BIN
@@ -125,7 +125,7 @@ EVALUATION = Evaluation(
     run_time=20.0,
     claims=CLAIMS,
     charts=(
-        Chart(
+        ChartSpec(
             "5.9",
             "Figure 5.9: total cost, with hotspots of clients",
             "time (ticks)",

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from roamcast.experiments.reproduction.evaluation import Chart, Claim, Curve, Evaluation
+from roamcast.experiments.reproduction.evaluation import ChartSpec, Claim, Curve, Evaluation
 from roamcast.experiments.reproduction.markov import CompleteTree
 from roamcast.experiments.reproduction.points import Point, Sample, mean
 from roamcast.experiments.reproduction.runs import Quantity, Runs
@@ -94,7 +94,7 @@ EVALUATION = Evaluation(
         Claim("3.3", "3.5.3", "The simulation matches the analysis", analysis_matches),
     ),
     charts=(
-        Chart(
+        ChartSpec(
             "3.3",
             "Figure 3.3: event traffic saved and control traffic spent",
             "subscriptions",

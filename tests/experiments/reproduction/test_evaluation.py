@@ -6,10 +6,10 @@ from dataclasses import replace
 
 import pytest
 
-from roamcast.experiments.reproduction.evaluation import Chart, Curve
+from roamcast.experiments.reproduction.evaluation import ChartSpec, Curve
 from tests.support.evaluations import ARITHMETIC
 
-CHART = Chart("3", "Costs", "base", "cost", lambda runs: [Curve("sum", runs.curve(list, {"base": 90}), "red")])
+CHART = ChartSpec("3", "Costs", "base", "cost", lambda runs: [Curve("sum", runs.curve(list, {"base": 90}), "red")])
 EVALUATION = replace(ARITHMETIC, charts=(CHART,))
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from roamcast.analysis import AnalysisError
 from roamcast.experiments.reproduction import measured, pages
-from roamcast.experiments.reproduction.evaluation import Chart
+from roamcast.experiments.reproduction.evaluation import ChartSpec
 from roamcast.experiments.reproduction.findings import Judgment
 from roamcast.experiments.reproduction.papers import dynamic_topology
 from roamcast.experiments.reproduction.runner import reproduce
@@ -100,7 +100,7 @@ def test_the_index_has_a_row_per_claim_and_links_each_disagreement_to_its_page(d
 
 
 def test_the_page_of_an_evaluation_has_its_tables_figures_and_causes(docs, outcome):
-    outcome.findings.charts.append((Chart("3", "Cost and base", "base", "cost", lambda runs: []), []))
+    outcome.findings.charts.append((ChartSpec("3", "Cost and base", "base", "cost", lambda runs: []), []))
     outcome.page.with_name("figure-3.svg").write_text("<svg/>")
     pages.write(docs, [outcome])
     assert block_lines(docs / "sums.md") == [

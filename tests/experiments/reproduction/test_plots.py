@@ -7,11 +7,11 @@ from matplotlib.image import imread
 
 from roamcast.cli.commands.reproduce import PAPERS
 from roamcast.experiments.reproduction import papers, plots
-from roamcast.experiments.reproduction.evaluation import Chart, Curve
+from roamcast.experiments.reproduction.evaluation import ChartSpec, Curve
 from roamcast.experiments.reproduction.points import Point
 from roamcast.experiments.reproduction.runs import Runs
 
-CHART = Chart("7", "Cost and size", "dispatchers", "messages", lambda runs: [])
+CHART = ChartSpec("7", "Cost and size", "dispatchers", "messages", lambda runs: [])
 CURVE = Curve("timed", {50.0: Point(2000, 1500, 2500, 3), 2000.0: Point(4000, 3000, 5000, 2)}, "red")
 
 
