@@ -3,33 +3,18 @@
 from __future__ import annotations
 
 import json
-import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
 from roamcast.analysis.comparison.confidence import CONFIDENCE
 from roamcast.analysis.definitions.registry import Metric, with_counters
-from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.report.export_rows import describe, without_nan
+from roamcast.analysis.report.out_file import write_text
 from roamcast.analysis.report.text import Summary, notes_cell
 from roamcast.util import csv_export
-from roamcast.util.atomic_write import write_atomic
 
 FORMATS = (".json", ".csv", ".html")
-_RESERVED = {  # the files of a run or a study, by the file that marks its folder
-    "scenario.toml": ("manifest.json", "summary.json", "publications.csv", "report.html"),
-    "runs.parquet": ("runs.csv", "columns.csv"),
-}
-
-
-def check_name(path: Path, formats: Sequence[str] = FORMATS) -> None:
-    """Raise AnalysisError unless `path` is a suitable output file."""
-    if path.suffix not in formats:
-        raise AnalysisError(f"{path}: unknown file format; end the name with {' or '.join(formats)}")
-    if not path.parent.is_dir():
-        raise AnalysisError(f"{path}: there is no folder {path.parent}; make it, or choose another")
-    if any(path.name in names and path.with_name(mark).exists() for mark, names in _RESERVED.items()):
-        raise AnalysisError(f"{path}: belongs to the run or study in that folder; choose another name")
 
 
 def write(summaries: Mapping[str, Summary], path: Path) -> None:
@@ -48,24 +33,6 @@ def write(summaries: Mapping[str, Summary], path: Path) -> None:
             seeds = {f"seed {seed}": value for seed, value in row.pop("values").items()}
             rows.append(setting | row | seeds | {"notes": "" if index else notes})
     write_text(path, csv_export.from_frame(pd.DataFrame(rows, dtype=object)))
-
-
-def write_text(path: Path, text: str) -> None:
-    """Replace a file atomically. Raises AnalysisError."""
-    try:
-        write_atomic(path, text)
-    except OSError as error:
-        raise AnalysisError(f"{path}: cannot be written: {error.strerror}") from None
-
-
-def describe(metric: Metric) -> dict[str, Any]:
-    """Return the columns that identify a metric in an exported file."""
-    return {name: getattr(metric, name) or None for name in ("section", "label", "key", "form", "better")}
-
-
-def without_nan(row: Mapping[str, Any]) -> dict[str, Any]:
-    """Replace NaN, which JSON lacks, with None."""
-    return {key: None if isinstance(value, float) and math.isnan(value) else value for key, value in row.items()}
 
 
 def _document(label: str, summary: Summary) -> dict[str, Any]:

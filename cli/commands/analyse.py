@@ -71,12 +71,12 @@ def add_full(parser: argparse.ArgumentParser) -> None:
 
 def run(args: Arguments) -> int:
     from roamcast import analysis
-    from roamcast.analysis.report import means
+    from roamcast.analysis.report import means, out_file
 
     if args.out is not None:
         if not args.out.suffix:
             raise UserError(f"--out {args.out}: give a .json, .csv or .html file; for tables, use --warehouse")
-        means.check_name(args.out)
+        out_file.check_name(args.out, means.FORMATS)
     if args.master or args.remote:
         spark_options.check(args)
     results = analysis.analyse(

@@ -57,11 +57,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
-    from roamcast.analysis.report import means
+    from roamcast.analysis.report import out_file
     from roamcast.analysis.report.studies.comparison import FORMATS
 
     if args.out is not None:
-        means.check_name(args.out, FORMATS)
+        out_file.check_name(args.out, FORMATS)
     report = load(args, args.paths).compare(
         args.by, other=load(args, args.right) if args.right else None, metrics=args.metric
     )

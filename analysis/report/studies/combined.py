@@ -17,7 +17,7 @@ from roamcast.analysis.errors import file_errors
 from roamcast.analysis.io.catalog import RunSummary
 from roamcast.analysis.io.run import REPORT_FILE
 from roamcast.analysis.metrics import aggregate
-from roamcast.analysis.report import charts, line_styles, means
+from roamcast.analysis.report import charts, line_styles, out_file
 from roamcast.analysis.report.page import format_cell, render_page
 from roamcast.analysis.report.studies import worst_disruptions
 from roamcast.analysis.report.studies.comparison_table import Cell
@@ -44,7 +44,7 @@ class Table(NamedTuple):
 class Figure(NamedTuple):
     heading: str
     key: str  # ends the names of its downloads
-    chart: charts.Chart
+    chart: charts.Drawing
     caption: str = ""
 
 
@@ -120,7 +120,7 @@ def write_page(
         has_groups=len(groups) > 1,
         has_files=len({run["files"] for run in runs}) > 1,
     )
-    means.write_text(path, text)
+    out_file.write_text(path, text)
 
 
 def shown_metrics(keys: Iterable[str], groups: Sequence[RunGroup]) -> list[Metric]:
@@ -133,7 +133,7 @@ def _has_down_hosts(groups: Sequence[RunGroup]) -> bool:
     return any(run.metrics.get("node_down", 0) > 0 for group in groups for run in group.runs)
 
 
-def metric_by_group(metric: Metric, groups: Sequence[RunGroup], styles: line_styles.RunStyles) -> charts.Chart:
+def metric_by_group(metric: Metric, groups: Sequence[RunGroup], styles: line_styles.RunStyles) -> charts.Drawing:
     """Draw a metric with a row for each group."""
     values = {group.label: group.values(metric.key) for group in groups}
     return charts.metric_of_runs(metric, values, _group_styles(groups, styles))

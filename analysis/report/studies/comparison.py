@@ -16,7 +16,7 @@ import pandas as pd
 from roamcast.analysis.comparison.compare import Comparison, MetricDifference
 from roamcast.analysis.comparison.confidence import CONFIDENCE, estimate
 from roamcast.analysis.definitions.registry import Metric
-from roamcast.analysis.report import means
+from roamcast.analysis.report import export_rows, means, out_file
 from roamcast.analysis.report.line_styles import RunStyles
 from roamcast.analysis.report.studies import comparison_table
 from roamcast.analysis.report.text import notes_cell
@@ -76,19 +76,19 @@ class ComparisonReport:
 
     def save(self, path: str | Path) -> None:
         """Write a .json, .csv, .tex or .html file. Raises AnalysisError."""
-        means.check_name(path := Path(path), FORMATS)
+        out_file.check_name(path := Path(path), FORMATS)
         if path.suffix == ".html":
             from roamcast.analysis.report.studies import study_report
 
             study_report.write(self.comparisons, self.diagnostics, self.styles, self.failed, path)
         elif path.suffix == ".tex":
-            means.write_text(path, self.to_latex())
+            out_file.write_text(path, self.to_latex())
         elif path.suffix == ".json":
-            means.write_text(path, json.dumps(self._document(), indent=1) + "\n")
+            out_file.write_text(path, json.dumps(self._document(), indent=1) + "\n")
         else:
             table = self.to_pandas().assign(notes="")
             table.loc[0, "notes"] = notes_cell(self.diagnostics)
-            means.write_text(path, csv_export.from_frame(table))
+            out_file.write_text(path, csv_export.from_frame(table))
 
     def _rows(self) -> list[dict[str, Any]]:
         metrics = comparison_table.metrics(self.comparisons)
@@ -109,7 +109,7 @@ class ComparisonReport:
             "correction": "Holm",
             "tested": self.comparisons[0].test_count,
             "valid": self.valid,
-            "table": list(map(means.without_nan, self._rows())),
+            "table": list(map(export_rows.without_nan, self._rows())),
             "comparisons": list(map(_describe, self.comparisons)),
             "notes": list(map(str, self.diagnostics)),
         }
@@ -144,8 +144,8 @@ def _json_value(value: object) -> object:
 
 
 def _record(row: MetricDifference) -> dict[str, Any]:
-    record = means.describe(row.metric)
+    record = export_rows.describe(row.metric)
     for name, side in (("left", row.left), ("right", row.right)):
         record |= {name: side.mean, f"{name}_half": side.half if side.runs > 1 else None, f"{name}_runs": side.runs}
     record |= dict(zip(("difference", "low", "high", "p"), row.difference))
-    return means.without_nan(record | {"p_holm": row.p_holm, "verdict": row.verdict, "runs": row.runs})
+    return export_rows.without_nan(record | {"p_holm": row.p_holm, "verdict": row.verdict, "runs": row.runs})

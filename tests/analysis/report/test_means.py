@@ -8,7 +8,7 @@ import pytest
 
 from roamcast.analysis import AnalysisError
 from roamcast.analysis.definitions.registry import METRICS
-from roamcast.analysis.report import means
+from roamcast.analysis.report import means, out_file
 from roamcast.analysis.report.text import Summary
 
 
@@ -53,4 +53,4 @@ def test_the_csv_file_has_a_column_per_seed(tmp_path, summary):
 @pytest.mark.parametrize("name, message", [("m.txt", "json or .csv"), ("none/m.csv", "no folder")])
 def test_unsuitable_names_are_refused(tmp_path, name, message):
     with pytest.raises(AnalysisError, match=message):
-        means.check_name(tmp_path / name)
+        out_file.check_name(tmp_path / name, means.FORMATS)
