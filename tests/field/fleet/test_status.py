@@ -1,9 +1,13 @@
 """The errors that `fleet status` derives from the nodes' status."""
 
+from dataclasses import replace
+from types import SimpleNamespace
+
 import pytest
 
 from roamcast.field.fleet import status, wheelhouse
 from roamcast.node import __version__
+from tests.field.fleet.scripted import ScriptedConnection, device_state, node_status
 from tests.support.inputs.fleet_file import load
 
 
@@ -40,3 +44,55 @@ def test_another_cell_is_an_error_unless_the_node_hears_the_majority(fleet):
     *majority, stale, split = fleet.devices
     reports = [*map(report, majority), report(stale, [0], "b"), report(split, [], "c")]
     assert list(status.split_cells(reports)) == [split]
+
+
+def test_a_dead_radio_counts_from_the_scenarios_start_until_its_end(fleet):
+    reports = [report(fleet.devices[0], [1], state="down", time=time) for time in (-0.1, 0, 1799.9, 1800)]
+    assert [status.radio_error(one, fleet) is not None for one in reports] == [False, True, True, False]
+
+
+@pytest.mark.parametrize(("dead", "is_error"), [("wlan0", True), ("eth0", False)])
+def test_of_several_interfaces_only_the_radio_must_be_up(fleet, dead, is_error):
+    device = replace(fleet.devices[0], node_file={"interface": ["wlan0", "eth0"], "radio": {}})
+    interfaces = [{"name": name, "state": "down" if name == dead else "up"} for name in ("eth0", "wlan0")]
+    found = status.DeviceStatus(device, node_status(interfaces=interfaces), time=60)
+    assert (status.radio_error(found, fleet) is not None) == is_error
+
+
+def test_a_node_has_ten_scaled_beacon_intervals_to_find_a_neighbor(fleet):
+    node = fleet.scenario.node.model_copy(update={"hello_interval": 2.0, "time_scale": 3.0})
+    slow = SimpleNamespace(
+        devices=fleet.devices, desk=False, scenario=SimpleNamespace(run=fleet.scenario.run, node=node)
+    )
+    errors = [status.radio_error(report(fleet.devices[0], uptime=uptime), slow) for uptime in (60, 61)]
+    assert [error is not None for error in errors] == [False, True]
+
+
+def test_a_node_is_not_isolated_alone_or_in_a_desk_replay(fleet):
+    for lonely in (replace(fleet, devices=fleet.devices[:1]), replace(fleet, schedules={0: None})):
+        assert status.radio_error(report(fleet.devices[0]), lonely) is None
+
+
+def test_interfaces_without_a_cell_are_no_majority(fleet):
+    reports = [report(device, cell="a" if device.id == 0 else None) for device in fleet.devices]
+    assert status.split_cells([*reports, status.DeviceStatus(fleet.devices[1])]) == {}
+
+
+@pytest.mark.parametrize(
+    ("state", "node", "failure", "check_services", "error"),
+    [
+        ({}, node_status(), None, True, None),
+        ({}, node_status(), "the workload failed", True, "the workload failed"),
+        ({}, node_status(), "the workload failed", False, None),
+        ({}, None, "the node failed", False, "the node failed"),
+        ({}, None, None, True, "the node does not answer yet"),
+        ({"enabled": False}, None, "the node failed", True, None),
+        ({"radio": {"error": "the radio is busy"}}, None, "the node failed", True, "the radio is busy"),
+        ({"version": "0.0.1"}, None, None, True, "found version 0.0.1"),
+        ({"version": "0.0.1", "free": 19e6}, None, None, True, "the card is full"),
+    ],
+)
+def test_a_device_has_its_most_basic_error(fleet, state, node, failure, check_services, error):
+    answers = {"state": device_state(**state), "node_status": node, "failed_service": failure}
+    found = status.query(ScriptedConnection(fleet.devices[0], **answers), check_services)
+    assert found.error.startswith(error) if error else found.error is None

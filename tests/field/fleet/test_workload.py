@@ -10,6 +10,7 @@ from roamcast import Client, topologies
 from roamcast.emulation.workload.plan import all_events
 from roamcast.field.fleet import workload
 from roamcast.field.fleet.device import agent, player
+from tests.field.fleet.scripted import LaptopTime
 from tests.support.runs import LIBRARY
 
 
@@ -61,3 +62,40 @@ def test_a_device_takes_the_scenarios_wait(tmp_path, monkeypatch, keys):
     monkeypatch.setattr(agent, "SCENARIO", tmp_path / "scenario.toml")
     agent.SCENARIO.write_text(topologies.load(LIBRARY / "park-12.toml", keys).to_toml())
     assert player.max_wait() == keys.get("workload.max_wait")
+
+
+def test_resuming_keeps_a_call_that_is_due_and_the_latest_position():
+    calls = [(0, "set_position", {"x": 1}), (1, "set_position", {"x": 2}), (4, "publish", {}), (5, "publish", {})]
+    assert [call[0] for call in player.resume(iter(calls), 4)] == [1, 4, 5]
+
+
+def test_resuming_keeps_the_order_of_two_texts_for_one_filter():
+    a, same = {"filter": "a = 1"}, {"filter": "a=1"}
+    calls = [(0, "subscribe", a), (1, "unsubscribe", same), (2, "subscribe", a), (3, "advertise", a)]
+    assert [call[0] for call in player.resume(iter(calls), 9)] == [1, 2, 3]
+
+
+def test_each_epoch_keeps_its_start_of_the_scenario(tmp_path, monkeypatch):
+    device = LaptopTime()
+    monkeypatch.setattr(player, "time", device)
+    monkeypatch.setattr(agent, "SCENARIO_STARTS", tmp_path / "starts.json")
+    run = {"start": device.time() - 700, "monotonic": 12.0, "boot": agent.boot_id(), "duration": 1800}
+    player.ScenarioClock(run, tmp_path / "progress.json").record_start(1)
+    player.ScenarioClock(run | {"boot": "earlier"}, tmp_path / "progress.json").record_start(2)
+    assert json.loads((tmp_path / "starts.json").read_text()) == {
+        "1": {"monotonic": 12.0, "is_resumed": False},
+        "2": {"monotonic": 5000 - 700, "is_resumed": True},
+    }
+
+
+def test_the_progress_is_saved_every_two_seconds_to_spare_the_card(tmp_path, monkeypatch):
+    device = LaptopTime()
+    monkeypatch.setattr(player, "time", device)
+    path = tmp_path / "progress.json"
+    clock = player.ScenarioClock({"start": 0.0, "monotonic": 4900.0, "boot": agent.boot_id(), "duration": 1800}, path)
+    saved = []
+    for _ in range(5):
+        clock.save()
+        saved.append(json.loads(path.read_text())["time"])
+        device.sleep(1)
+    assert saved == [100, 100, 102, 102, 104]

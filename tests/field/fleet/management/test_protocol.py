@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from functools import partial, wraps
 from inspect import Signature, signature
 from itertools import count
+from types import SimpleNamespace
 
 import cbor2
 import pytest
@@ -21,6 +22,8 @@ from roamcast.field.fleet.management.store import CommandStore
 from roamcast.node.link.auth import signing
 from roamcast.node.link.auth.keys import Key, Keyring
 from roamcast.node.schema import encryption
+from tests.field.fleet.scripted import UNIX_OFFSET, LaptopTime
+from tests.support.trio_tests import trio_test
 
 KEYS = Keyring((Key(0, b"g" * 32),), 0)
 LAPTOP = b"l" * 32
@@ -297,3 +300,38 @@ async def test_arbitrary_messages_are_logged_sparingly_and_leave_the_protocol_wo
     await chain.watch(1, 0)
     assert chain.accepted[-1] == (3, 2)
     assert 3 in chain.devices[0].collection.answers
+
+
+def test_a_stored_command_has_its_start_on_both_of_the_devices_clocks(tmp_path, monkeypatch):
+    monkeypatch.setattr("roamcast.field.fleet.management.store.time", LaptopTime())
+    (tmp_path / "sequence").write_text("0")
+    arguments = tmp_path, tmp_path / "sequence", signing.public_key(LAPTOP)
+    CommandStore(*arguments).accept(start(1), 4500.0)
+    anchor = CommandStore(*arguments).current().anchor
+    assert (anchor["monotonic"], anchor["start"], anchor["duration"]) == (4500, UNIX_OFFSET + 4500, 60)
+
+
+@trio_test(virtual_time=True)
+async def test_a_device_takes_the_scenarios_time_from_the_middle_of_its_fastest_round_trip(tmp_path, monkeypatch):
+    monkeypatch.setattr(dissemination, "time", SimpleNamespace(monotonic=lambda: 7000 + trio.current_time()))
+    signed = start(1, size=2000)
+    delays = [(0.2, 0.01), (0.03, 0.03), (0.01, 0.1)]  # s there and back, for each block
+
+    async def answer(datagram):
+        request = neighbor.decode(datagram, "1")
+        there, back = delays.pop(0)
+        await trio.sleep(there)
+        block = Block(request.nonce, 500 + trio.current_time(), signed[request.offset :][:1000])
+        await trio.sleep(back)
+        device.on_block(block, "9")
+
+    (tmp_path / "sequence").write_text("0")
+    store = CommandStore(tmp_path, tmp_path / "sequence", signing.public_key(LAPTOP))
+    neighbor = Endpoint(9, KEYS, lambda *_: None)
+    async with trio.open_nursery() as nursery:
+        own = Endpoint(1, KEYS, lambda datagram, _: nursery.start_soon(answer, datagram))
+        device = dissemination.Dissemination(own, store, nursery.cancel_scope.cancel)
+        device.on_advertisement(Advertisement(1, len(signed)), "9")
+        nursery.cancel_scope.deadline = 10
+        await device.download()
+    assert store.current().anchor["monotonic"] == pytest.approx(7000 - 500, abs=1e-6)
