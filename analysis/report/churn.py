@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pandas as pd
-import pyarrow as pa
 
 from roamcast.analysis.metrics import aggregate
 from roamcast.analysis.network.uptime import is_unknown
@@ -14,28 +13,34 @@ from roamcast.analysis.tracing import sample
 if TYPE_CHECKING:
     from roamcast.analysis.metrics.result import RunResult
 
+_KEYS = ["node", "source", "kind", "bin"]  # as in the frames of a Breakdown
+_COUNTS = ["expected_all", "delivered_all"]
+
 
 class Churn(NamedTuple):
     """Who was down, and who lost events. Pairs count as in the metric `ratio_all`."""
 
     down: pd.DataFrame  # `node`, `start` and `end` (s) of each time for which a host was down, in the whole run
     departures: pd.Series  # how often each host went down; one that starts late is down without that
-    losses: pd.DataFrame  # `node`, `start` and `end` (s) of each bin of publication times, and its lost `pairs`
-    everyone: aggregate.Breakdown  # with the pairs of all subscribers in the class "counted"
+    pairs: pd.DataFrame  # the _COUNTS of all subscribers, by the _KEYS
 
-    def counts(self, group: str, key: str) -> pd.DataFrame:
-        """Return `expected_all`, `delivered_all` and `ratio_all` of a Breakdown frame, indexed by its `key`."""
-        rows = getattr(self.everyone, group).dropna(subset=key).set_index(key)
-        counts = pd.DataFrame(
-            {"expected_all": rows["expected"] - rows["undecided"], "delivered_all": rows["delivered"]}
-        )
+    def counts(self, key: str) -> pd.DataFrame:
+        """Return `expected_all`, `delivered_all` and `ratio_all`, indexed by one of the _KEYS."""
+        counts = self.pairs.groupby(key)[_COUNTS].sum()
         return counts.assign(ratio_all=counts["delivered_all"] / counts["expected_all"])
+
+    def losses(self, bin_width: float) -> pd.DataFrame:
+        """Return `node`, `start` and `end` (s) of each bin of publication times, and its lost `pairs`."""
+        counts = self.pairs.groupby(["node", "bin"])[_COUNTS].sum()
+        lost = counts["expected_all"] - counts["delivered_all"]
+        losses = lost[lost > 0].rename_axis(["node", "start"]).reset_index(name="pairs")
+        return losses.assign(end=losses["start"] + bin_width)
 
     def by_host(self) -> list[dict[str, Any]]:
         """Return a row for each host that was down or lost a pair, with the most losses first."""
         seconds = (self.down["end"] - self.down["start"]).groupby(self.down["node"]).sum()
         hosts = pd.DataFrame({"times": self.departures, "seconds": seconds})
-        hosts = hosts.join(self.counts("nodes", "node"), how="outer")
+        hosts = hosts.join(self.counts("node"), how="outer")
         hosts = hosts.fillna(dict.fromkeys(["times", "seconds", "expected_all", "delivered_all"], 0))
         hosts["lost"] = hosts["expected_all"] - hosts["delivered_all"]
         affected = hosts.query("times > 0 or seconds > 0 or lost > 0").sort_values(["lost", "seconds"], ascending=False)
@@ -48,16 +53,10 @@ def find_churn(result: RunResult) -> Churn | None:
     down = down[~is_unknown(down["node"], down["start"], result.unknown_since)]
     if down.empty and not aggregate.class_totals(result.breakdown.classes, "node_down")["expected"]:
         return None
-    window = result.run.window
-    parts = []
-    for batch in list(result.tables.batches("outcomes")) or [result.tables.read("outcomes")]:
-        position = batch.column_names.index("node_down")
-        as_if_up = batch.set_column(position, "node_down", pa.repeat(False, len(batch)))
-        parts.append(aggregate.partial_counts(as_if_up, window))
     late = result.disruptions.query("kind == 'startup'").dropna(subset="host")
     before_start = pd.DataFrame({"node": late["host"].astype(int), "start": 0.0, "end": late["broke"]})
     all_down = pd.concat([before_start, down], ignore_index=True)
-    return Churn(all_down, down.groupby("node").size(), _losses(result), aggregate.merge_counts(parts, window))
+    return Churn(all_down, down.groupby("node").size(), _count_pairs(result))
 
 
 def _down_times(uptime: pd.DataFrame, ended: float) -> pd.DataFrame:
@@ -67,12 +66,11 @@ def _down_times(uptime: pd.DataFrame, ended: float) -> pd.DataFrame:
     return down[down["start"] < ended].reset_index(drop=True)
 
 
-def _losses(result: RunResult) -> pd.DataFrame:
+def _count_pairs(result: RunResult) -> pd.DataFrame:
     parts = []
-    for batch in sample.lost_pairs(result.tables, ["node", "published"]):
-        starts = aggregate.bin_starts(batch["published"].to_numpy(), result.run.window)
-        parts.append(pd.DataFrame({"node": batch["node"].to_numpy(), "start": starts}).value_counts())
-    if not parts:
-        return pd.DataFrame(columns=["node", "start", "end", "pairs"])
-    losses = pd.concat(parts).groupby(["node", "start"]).sum().reset_index(name="pairs")
-    return losses.assign(end=losses["start"] + result.breakdown.bin_width)
+    for batch in sample.decided_pairs(result.tables, ["node", "source", "kind", "published", "in_time"]):
+        pairs = batch.to_pandas()
+        pairs["bin"] = aggregate.bin_starts(pairs["published"].to_numpy(), result.run.window)
+        groups = pairs.groupby(_KEYS, dropna=False, as_index=False)
+        parts.append(groups["in_time"].agg(expected_all="size", delivered_all="sum"))
+    return pd.concat(parts) if parts else pd.DataFrame(columns=_KEYS + _COUNTS, dtype=int)

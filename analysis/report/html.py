@@ -122,13 +122,13 @@ def _draw_charts(
     run = result.run
     breakdown = result.breakdown
     drawn = {}
-    everyone = churn.counts("bins", "bin") if churn else None
-    if len((churn.everyone if churn else breakdown).bins):
+    everyone = churn.counts("bin") if churn else None
+    if len(churn.pairs if churn else breakdown.bins):
         bins = breakdown.bins
         drawn["delivery"] = charts.delivery_over_time(bins, breakdown.bin_width, run.window, _bound_name(run), everyone)
     if churn and (hosts := sorted(row["node"] for row in churn.by_host()[:MAX_CHART_HOSTS])):
         names = {host: run.hosts.get(host, str(host)) for host in hosts}
-        drawn["churn"] = charts.churn(churn.down, churn.losses, names, run.ended)
+        drawn["churn"] = charts.churn(churn.down, churn.losses(breakdown.bin_width), names, run.ended)
     latencies = breakdown.classes.loc[breakdown.classes["class"] == "counted", "percentiles"].dropna()
     if len(latencies):
         drawn["latency"] = charts.latency(np.asarray(latencies.iloc[0], dtype=float))
@@ -213,7 +213,7 @@ def _delivery_rows(
     own = {}
     for row in getattr(result.breakdown, group).dropna(subset=key).to_dict("records"):
         own[row[key]] = compute_metrics(delivery_facts(row, result.run.radio_known))
-    everyone = churn.counts(group, key).to_dict("index") if churn else {}
+    everyone = churn.counts(key).to_dict("index") if churn else {}
     never_up = {"expected": 0, "delivered": 0, "ratio": None, "bound": None, "latency_median": None}
     return [
         own.get(value, never_up) | everyone.get(value, {}) | {"name": names.get(value, value)}

@@ -69,13 +69,19 @@ def even_order(count: int) -> np.ndarray:
     return np.argsort((np.arange(count) * _GOLDEN_RATIO) % 1.0, kind="stable")
 
 
-def lost_pairs(tables: RunTables, columns: list[str]) -> Iterator[pa.Table]:
-    """Yield the pairs that count as lost in `ratio_all`, and so also those whose subscriber's host was down."""
+def decided_pairs(tables: RunTables, columns: list[str]) -> Iterator[pa.Table]:
+    """Yield the pairs that count in `ratio_all`, and so also those whose subscriber's host was down."""
     may_have_arrived = ~pc.field("subscriber_up") & pc.field("reason").is_valid()
-    is_lost = ~pc.field("in_time") & ~pc.field("local") & ~may_have_arrived
-    needed = dict.fromkeys([*columns, "in_time", "local", "subscriber_up", "reason"])
+    needed = dict.fromkeys([*columns, "local", "subscriber_up", "reason"])
     for batch in tables.batches("outcomes", list(needed)):
-        yield batch.filter(is_lost).select(columns)
+        yield batch.filter(~pc.field("local") & ~may_have_arrived).select(columns)
+
+
+def lost_pairs(tables: RunTables, columns: list[str]) -> Iterator[pa.Table]:
+    """Yield those of the `decided_pairs` that did not arrive in time."""
+    needed = dict.fromkeys([*columns, "in_time"])
+    for batch in decided_pairs(tables, list(needed)):
+        yield batch.filter(~pc.field("in_time")).select(columns)
 
 
 def _timed_deliveries(tables: RunTables) -> Iterator[pa.Table]:
