@@ -71,7 +71,9 @@ def seconds_with_path(gaps: Iterable[Gap], end: float) -> float:
     intervals: list[tuple[float, float]] = []
     for gap in gaps:
         changes = [*gap.path_changes, min(gap.closed, end)]
-        intervals += zip(changes[::2], changes[1::2], strict=False)
+        beginnings = changes[::2]
+        ends = changes[1::2]
+        intervals += zip(beginnings, ends, strict=False)
     total = 0.0
     counted_until = -math.inf
     for up, down in sorted(intervals):

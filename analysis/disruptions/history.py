@@ -32,16 +32,20 @@ def run_episodes(
     unseen = list(outsiders.bystanders | outsiders.devices)
     running = spans.uptime[~spans.uptime["node"].isin(unseen)]
     contacts = spans.contacts if run.radio_known else service.assumed_contacts(running)
-    contacts = contacts[~contacts[["i", "j"]].isin(unseen).any(axis=1)]
+    contacts = service.without_hosts(contacts, unseen)
     contacts = service.while_associated(contacts, records["host_association"])
-
-    # Only one end's records show the link to a broker without records.
-    ends = spans.tree_ends[spans.tree_ends["far"].isin(outsiders.brokers)]
-    one_sided = ends.assign(i=ends[["near", "far"]].min(axis=1), j=ends[["near", "far"]].max(axis=1))
-    tree_links = pd.concat([spans.tree_links, one_sided[spans.tree_links.columns].astype(spans.tree_links.dtypes)])
+    tree_links = pd.concat([spans.tree_links, _links_to(outsiders.brokers, spans)])
 
     without_tree = running if run.treeless else modes.suspensions(records, running)
     links = service.service_links(contacts, tree_links, attachments, without_tree, clients)
     departures = uptime.departures(running, records["node_stopped"], run.ended)
     startup_until = max(run.window[0], running["up"].min() + STARTUP_SPREAD)
     return find_episodes(links, contacts, running, departures, clients, startup_until, run.ended)
+
+
+def _links_to(unrecorded: Collection[int], spans: Intervals) -> pd.DataFrame:
+    """Return the tree links to brokers without records, which only the other end's records show."""
+    ends = spans.tree_ends[spans.tree_ends["far"].isin(unrecorded)]
+    hosts = ends[["near", "far"]]
+    links = ends.assign(i=hosts.min(axis=1), j=hosts.max(axis=1))
+    return links[spans.tree_links.columns].astype(spans.tree_links.dtypes)

@@ -50,7 +50,9 @@ class _Pairs:
 
     def due_during(self, start: float, stop: float) -> slice:
         """Return the rows that were published by `stop` (s), and whose deadline had not passed at `start`."""
-        return slice(self.published.searchsorted(start - self._deadline), self.published.searchsorted(stop, "right"))
+        first = self.published.searchsorted(start - self._deadline)
+        end = self.published.searchsorted(stop, "right")
+        return slice(first, end)
 
     def lost_at_fallen(self, episode: Episode, rows: slice) -> np.ndarray:
         """Return for these rows whether they were lost at the host whose downtime the episode is."""
@@ -83,7 +85,9 @@ def assign_pairs(
     is_lost = ~pairs.in_time
     classes = is_lost, is_lost & ~pairs.node_down, pairs.in_time  # as in COUNTS
     has_episode = assigned != _NO_EPISODE
-    counts = [np.bincount(assigned[is_member & has_episode], minlength=len(episodes)) for is_member in classes]
+    counts = []
+    for is_member in classes:
+        counts.append(np.bincount(assigned[is_member & has_episode], minlength=len(episodes)))
 
     by_outcome = np.empty_like(assigned)
     by_outcome[pairs.order] = assigned
@@ -106,8 +110,10 @@ def _longest_catching(pairs: _Pairs, episodes: Sequence[Episode], in_flight: flo
             parted = pairs.parted_by(division)
             since = np.maximum(pairs.published[parted], division.start)
             until = np.minimum(pairs.waited_until[parted], division.stop)
-            seconds[parted - rows.start] = np.nan_to_num(seconds[parted - rows.start]) + (until - since)
-            is_caught[parted - rows.start] |= division.start - pairs.published[parted] <= in_flight
+            age_at_cut = division.start - pairs.published[parted]
+            offsets = parted - rows.start
+            seconds[offsets] = np.nan_to_num(seconds[offsets]) + (until - since)
+            is_caught[offsets] |= age_at_cut <= in_flight
         seconds = seconds.round(6)
         is_longer = is_caught & (seconds > longest_seconds[rows])
         longest_seconds[rows][is_longer] = seconds[is_longer]

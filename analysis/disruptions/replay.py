@@ -16,12 +16,11 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from roamcast.analysis.disruptions.episodes import Episode, Gap
 from roamcast.analysis.disruptions.host_sets import HostSet, holds, members, only, set_of
 from roamcast.analysis.disruptions.parts import Parts
+from roamcast.analysis.disruptions.service import ServiceLink, tree_link_ids
 from roamcast.analysis.network.intervals import iter_rows
 
 if TYPE_CHECKING:
     import pandas as pd
-
-    from roamcast.analysis.disruptions.service import ServiceLink
 
 # The order of changes within one instant. A link that takes over in the instant of another's end leaves no gap.
 _RADIO, _FALL, _START, _OPEN, _CLOSE = range(5)
@@ -77,7 +76,7 @@ class _Replay:
         self.episodes: list[Episode] = []
         self._everyone = set_of(hosts)
         self._clients = clients
-        self._brokers = set_of(host for host in hosts if host not in clients)
+        self._brokers = set_of(set(hosts).difference(clients))
         self._parts = Parts()
         self._links: defaultdict[int, dict[ServiceLink, int]] = defaultdict(dict)  # by one end, each with the other
         self._contacts: defaultdict[int, HostSet] = defaultdict(int)
@@ -115,8 +114,9 @@ class _Replay:
             return
         host, peer = sorted((link.i, link.j), key=self._part_size)
         cause = "radio" if link.lost_contact else "closed"
-        episode = self._begin(Episode(link.kind, cause, t, host, peer, [link.id] if link.id else []))
-        self._add_gap(episode, self._parts.of(host), link, owner=host if link.kind == "client" else None)
+        episode = self._begin(Episode(link.kind, cause, t, host, peer, tree_link_ids([link])))
+        owner = host if link.kind == "client" else None
+        self._add_gap(episode, self._parts.of(host), link, owner)
 
     def fall(self, t: float, departure: tuple[int, str]) -> None:
         """A host goes down."""
@@ -124,7 +124,7 @@ class _Replay:
         peers = dict(self._links[host])
         for link in peers:
             self._remove(link)
-        episode = self._begin(Episode("host", cause, t, host, links=[link.id for link in peers if link.id]))
+        episode = self._begin(Episode("host", cause, t, host, links=tree_link_ids(peers)))
 
         parts = {self._parts.of(peer): link for link, peer in peers.items() if peer not in self._clients}
         if parts:
@@ -202,9 +202,12 @@ class _Replay:
     def _note_path(self, t: float, gap: Gap) -> None:
         """Note whether a radio contact crosses the gap. A client relays nothing, so its contacts count for its own."""
         if gap.owner is not None and gap.owner in self._clients:
-            near, far = only(gap.owner), self._brokers
+            near = only(gap.owner)
+            far = self._brokers
         else:
-            near, far = sorted((self._brokers & gap.side, self._brokers & ~gap.side), key=int.bit_count)
+            inside = self._brokers & gap.side
+            outside = self._brokers & ~gap.side
+            near, far = sorted((inside, outside), key=int.bit_count)  # The smaller side is quicker to search.
         has_path = any(self._contacts[host] & far for host in members(near))
         if has_path != gap.has_path:
             gap.path_changes.append(t)

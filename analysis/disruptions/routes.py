@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from functools import partial
 from itertools import chain, groupby
-from operator import itemgetter
-from typing import TYPE_CHECKING
+from operator import attrgetter
+from typing import TYPE_CHECKING, NamedTuple
 
 from roamcast.analysis.disruptions.evidence import RecordTimes
 from roamcast.analysis.disruptions.routing_tables import EVERYTHING, FilterSet, Hop, RoutingTables, filter_sets
@@ -21,6 +21,12 @@ if TYPE_CHECKING:
     from roamcast.analysis.network.modes import BroadcastTimes
 
 _DOWN, _LINK, _ROUTES, _WATCH = range(4)  # the order within one instant
+
+
+class _Change(NamedTuple):
+    t: float  # s
+    step: int
+    apply: Callable[[], None]
 
 
 @dataclass(eq=False)
@@ -49,7 +55,8 @@ def watch_routes(episodes: Sequence[Episode], records: Tables, off_tree: Broadca
                 watches[gap] = Watch(link.j, link.up, link.down)
                 continue
             client, broker = link.i, link.j
-            if admitted := admissions.between(link.up, link.down, client):  # Its filters have arrived by then.
+            admitted = admissions.between(link.up, link.down, client)
+            if admitted:  # Its filters have arrived by then.
                 subscribed = subscriptions.between(link.up, admitted[0], broker, f"@{client}")
                 watches[gap] = Watch(broker, max(subscribed, default=link.up), link.down)
     return watches
@@ -63,23 +70,24 @@ def answer(watches: Iterable[Watch], changed: pd.DataFrame, tree_links: pd.DataF
     tables = RoutingTables(sets)
     watcher = _Watcher(tables)
 
-    changes = [(watch.since, _WATCH, partial(watcher.add, watch)) for watch in watches]
+    changes = [_Change(watch.since, _WATCH, partial(watcher.add, watch)) for watch in watches]
     for broker, down in iter_rows(uptime, "node", "down"):
-        changes.append((down, _DOWN, partial(tables.forget_clients, broker)))
+        changes.append(_Change(down, _DOWN, partial(tables.forget_clients, broker)))
     for link, i, j, up, down in iter_rows(tree_links, "link", "i", "j", "up", "down"):
         toggle = partial(tables.toggle_link, link, i, j)
-        changes += [(up, _LINK, toggle), (down, _LINK, toggle)]
+        changes += [_Change(up, _LINK, toggle), _Change(down, _LINK, toggle)]
     columns = "t", "node", "link", "client", "added", "removed"
     for t, broker, link, client, added, removed in iter_rows(changed.sort_values("line"), *columns):
         if isinstance(link, str):
-            changes.append((t, _ROUTES, partial(tables.edit, (broker, link), added, removed)))
+            edit = partial(tables.edit, (broker, link), added, removed)
         else:
-            changes.append((t, _ROUTES, partial(tables.edit_client, broker, client, added, removed)))
-    changes.sort(key=itemgetter(0, 1))
+            edit = partial(tables.edit_client, broker, client, added, removed)
+        changes.append(_Change(t, _ROUTES, edit))
+    changes.sort(key=attrgetter("t", "step"))
 
-    for t, simultaneous in groupby(changes, itemgetter(0)):
-        for _, _, apply in simultaneous:
-            apply()
+    for t, simultaneous in groupby(changes, attrgetter("t")):
+        for change in simultaneous:
+            change.apply()
         watcher.check(t)
 
 
@@ -121,7 +129,10 @@ class _Watcher:
         correct = self._tables.correct_entries(watch.broker)
         remaining = {}
         for hop, filters in suspects.items():
-            if hop in correct and (stale := filters & self._tables.routed[hop] & ~correct[hop]):
+            if hop not in correct:  # It has left the tree.
+                continue
+            stale = filters & self._tables.routed[hop] & ~correct[hop]
+            if stale:
                 remaining[hop] = stale
         if remaining:
             self._stale[watch] = remaining

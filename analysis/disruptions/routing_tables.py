@@ -25,12 +25,16 @@ def filter_sets(changed: pd.DataFrame) -> dict[str, FilterSet]:
 
     The result is empty if the filters are too many to compare by what they match.
     """
-    hashes = {key for added in changed["added"] for key in added}
-    constraints = {entry["hash"]: entry["constraints"] for entries in changed["filters"] for entry in entries or ()}
+    hashes = set().union(*changed["added"])
+    constraints = {}
+    for descriptions in changed["filters"]:
+        for description in descriptions or ():
+            constraints[description["hash"]] = description["constraints"]
     if constraints.keys() >= hashes:
         return probe_sets(constraints) if len(constraints) <= MAX_FILTERS else {}
     # Without covering, only the wildcard is described.
-    return {key: EVERYTHING if key in constraints else 1 << bit for bit, key in enumerate(hashes)}
+    sets = {key: 1 << bit for bit, key in enumerate(hashes)}
+    return sets | dict.fromkeys(hashes.intersection(constraints), EVERYTHING)
 
 
 class RoutingTables:
@@ -85,8 +89,8 @@ class RoutingTables:
             correct[parent, link] = self._wanted(child, link, correct)
         for parent, link, child in edges:  # and outwards again
             correct[child, link] = self._wanted(parent, link, correct)
-        for member in (broker, *(child for _, _, child in edges)):
-            self._correct[member] = correct
+            self._correct[child] = correct
+        self._correct[broker] = correct
         return correct
 
     def _edges_from(self, root: int) -> list[tuple[int, str, int]]:

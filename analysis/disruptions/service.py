@@ -5,7 +5,7 @@ A broker without a tree serves over each of its contacts with another broker.
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from typing import NamedTuple
 
 import numpy as np
@@ -27,6 +27,10 @@ class ServiceLink(NamedTuple):
     id: str | None = None  # of a tree link
 
 
+def tree_link_ids(links: Iterable[ServiceLink]) -> list[str]:
+    return [link.id for link in links if link.id]
+
+
 def service_links(
     contacts: pd.DataFrame,
     tree_links: pd.DataFrame,
@@ -40,13 +44,24 @@ def service_links(
         both_ways = pd.concat([contacts, contacts.rename(columns={"i": "j", "j": "i"})])
         ends = attachments.rename(columns={"device": "i", "broker": "j"})
         held.append(_with_contact("client", ends.assign(link=None), both_ways))
-    between_brokers = contacts[~contacts[["i", "j"]].isin(list(clients)).any(axis=1)]
+    between_brokers = without_hosts(contacts, clients)
     for end in "ij":
-        mesh = intersect(overlapping(between_brokers, without_tree.rename(columns={"node": end}), [end]))
+        off_tree = without_tree.rename(columns={"node": end})
+        mesh = intersect(overlapping(between_brokers, off_tree, [end]))
         held.append(mesh.assign(kind="partition", lost_contact=True, link=None))
-    columns = "kind", "i", "j", "up", "down", "lost_contact", "link"
-    links = (ServiceLink(*row) for frame in held for row in iter_rows(frame, *columns))
-    return list(dict.fromkeys(link for link in links if link.up < link.down))
+
+    links = []
+    for frame in held:
+        lasting = frame[frame["up"] < frame["down"]]
+        for row in iter_rows(lasting, "kind", "i", "j", "up", "down", "lost_contact", "link"):
+            links.append(ServiceLink(*row))
+    return list(dict.fromkeys(links))  # A contact is there twice if neither end kept a tree.
+
+
+def without_hosts(contacts: pd.DataFrame, hosts: Collection[int]) -> pd.DataFrame:
+    """Return the contacts in which none of these hosts takes part."""
+    takes_part = contacts[["i", "j"]].isin(list(hosts)).any(axis=1)
+    return contacts[~takes_part]
 
 
 def _with_contact(kind: str, links: pd.DataFrame, contacts: pd.DataFrame) -> pd.DataFrame:
@@ -56,7 +71,8 @@ def _with_contact(kind: str, links: pd.DataFrame, contacts: pd.DataFrame) -> pd.
 
 def assumed_contacts(uptime: pd.DataFrame) -> pd.DataFrame:
     """Return a contact between any two running hosts, for a run whose radio links are unknown."""
-    first, second = (uptime.rename(columns={"node": end}).assign(key=0) for end in "ij")
+    first = uptime.rename(columns={"node": "i"}).assign(key=0)
+    second = uptime.rename(columns={"node": "j"}).assign(key=0)
     both = intersect(overlapping(first, second, ["key"]))
     return both.loc[both["i"] < both["j"], ["i", "j", "up", "down"]]
 
@@ -66,10 +82,12 @@ def while_associated(contacts: pd.DataFrame, associations: pd.DataFrame) -> pd.D
     if associations.empty:
         return contacts
     changes = associations.sort_values(["t", "line"])
-    stays = changes.assign(up=changes["t"], down=changes.groupby("host")["t"].shift(-1, fill_value=np.inf))
+    next_change = changes.groupby("host")["t"].shift(-1, fill_value=np.inf)
+    stays = changes.assign(up=changes["t"], down=next_change)
     stays = stays.loc[stays["access_point"].notna(), ["host", "up", "down"]]
     for end in "ij":
         is_station = contacts[end].isin(changes["host"])
-        associated = intersect(overlapping(contacts[is_station], stays.rename(columns={"host": end}), [end]))
+        own_stays = stays.rename(columns={"host": end})
+        associated = intersect(overlapping(contacts[is_station], own_stays, [end]))
         contacts = pd.concat([contacts[~is_station], associated])
     return contacts

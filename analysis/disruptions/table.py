@@ -48,7 +48,7 @@ def build_table(
     rows = []
     for index, episode in enumerate(episodes):
         gaps = episode.gaps_by_end()
-        last = gaps[-1] if gaps else Gap(index, None, None, [])  # No host ever started.
+        last = gaps[-1] if gaps else Gap(index, lost_link=None, owner=None, sides=[])  # No host ever started.
         end = min(last.closed, run.ended)
         row = _UNKNOWN | {"id": disruption_id(index), "seconds": round(end - episode.broke, 6)}
         row |= _break_columns(episode)
@@ -68,11 +68,14 @@ def build_table(
 
 
 def _break_columns(episode: Episode) -> Row:
+    cut_off = 0
+    for gap in episode.gaps:
+        cut_off |= gap.cut_off
     return {
         "kind": episode.kind,
         "host": episode.host,
         "peer": episode.peer,
-        "cut_off": sorted({host for gap in episode.gaps for host in members(gap.cut_off)}),
+        "cut_off": list(members(cut_off)),
         "links": episode.links,
         "broke": episode.broke,
     }
@@ -81,7 +84,8 @@ def _break_columns(episode: Episode) -> Row:
 def _reaction_columns(episode: Episode, last: Gap, end: float, reactions: Reactions) -> Row:
     noticed = reactions.noticed(episode, end)
     outcome = reactions.outcome(episode, last, is_noticed=not math.isnan(noticed))
-    return {"noticed": noticed, "outcome": outcome, "cause": "exchange" if outcome == "exchange" else episode.cause}
+    cause = "exchange" if outcome == "exchange" else episode.cause
+    return {"noticed": noticed, "outcome": outcome, "cause": cause}
 
 
 def _join_columns(last: Gap, watches: Mapping[Gap, Watch], deliveries: Deliveries) -> Row:

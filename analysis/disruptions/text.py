@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-# By `kind` or else `cause`.
+# By `kind`, or by `cause` where that tells more.
 _BREAKS = {
     "startup": "the network started up",
     "crash": "host {host} crashed",
@@ -36,5 +36,6 @@ def describe(row: Mapping[str, Any], names: Mapping[int, str]) -> str:
     hosts = {key: names.get(row[key], row[key]) for key in ("host", "peer")}
     if row["kind"] == "startup" and row["broke"]:
         return "host {host} started".format_map(hosts)
-    key = row["kind"] if row["kind"] in _BREAKS and row["cause"] != "broker_down" else row["cause"]
-    return _BREAKS[key].format_map(hosts)
+    if row["kind"] in ("host", "link") or row["cause"] == "broker_down":
+        return _BREAKS[row["cause"]].format_map(hosts)
+    return _BREAKS[row["kind"]].format_map(hosts)

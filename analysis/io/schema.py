@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 import pyarrow as pa
 
+from roamcast.analysis.definitions.purposes import PURPOSES
 from roamcast.analysis.io.record_docs import field_meanings
 from roamcast.analysis.io.records import schemas, table_schema
 from roamcast.node.schema import records as record_kinds
@@ -35,14 +36,13 @@ def _in_window(condition: str) -> Column:
 
 
 def _traffic(control: str) -> tuple[Column, ...]:
-    """Return the columns that count the messages of a disruption, a repair or a handoff."""
-    contents = {
-        "control": control,
-        "reconciliation": "messages that updated the routing tables",
-        "backfill": "messages that offered, requested or carried the missed events",
-    }
+    """Return the columns that count the messages of a disruption, a repair or a handoff.
+
+    `control` says what the control messages of this table did.
+    """
     columns = []
-    for purpose, content in contents.items():
+    for purpose, effect in (PURPOSES | {"control": control}).items():
+        content = f"messages that {effect}"
         columns.append(Column(f"{purpose}_messages", "int64", "", f"{content}; null without complete captures"))
         columns.append(Column(f"{purpose}_bytes", "int64", "B", "their UDP payload; null likewise"))
     return tuple(columns)
@@ -288,7 +288,7 @@ TABLES = {
             Column("lost_pairs", "int64", "", "its `outcomes` that missed the deadline, also at hosts that were down"),
             Column("lost_expected_pairs", "int64", "", "those of them that count in the delivery ratio"),
             Column("delayed_pairs", "int64", "", "its `outcomes` that met the deadline"),
-            *_traffic("messages that tested the old links, and found and opened the new ones"),
+            *_traffic("tested the old links, and found and opened the new ones"),
             _in_window("it has pairs, or overlaps"),
         ),
     ),
@@ -314,7 +314,7 @@ TABLES = {
             Column("joined", "double", "s", "when it had one again"),
             *_ROUTES,
             Column("seconds", "double", "s", "the duration, from `lost` or else `noticed` until `joined`"),
-            *_traffic("messages that tested the old link, and found and opened the new one"),
+            *_traffic("tested the old link, and found and opened the new one"),
             _in_window("`noticed` is in"),
         ),
     ),
@@ -337,7 +337,7 @@ TABLES = {
             Column("timed_out", "bool", "", "a former broker did not hand over in time"),
             Column("fetched_events", "int64", "", "events from former brokers"),
             Column("duplicate_events", "int64", "", "events that arrived more than once"),
-            *_traffic("messages that detached and attached the client, and moved its buffer between the brokers"),
+            *_traffic("detached and attached the client, and moved its buffer between the brokers"),
             _in_window("`attached` is in"),
         ),
     ),

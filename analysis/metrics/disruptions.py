@@ -22,18 +22,23 @@ def outage_facts(disruptions: pd.DataFrame) -> Outages:
     surviving = survival(seconds, reunited)
 
     # The estimate is undefined beyond the longest observation, unless it has reached zero.
-    defined = len(counted) and (seconds[-1] >= PROMPT or surviving[-1] == 0)
+    prompt = math.nan
+    if len(counted) and (seconds[-1] >= PROMPT or surviving[-1] == 0):
+        prompt = 1 - float(surviving[seconds <= PROMPT].min(initial=1.0))
+
+    detection = counted["noticed"] - counted["broke"]
     links = disruptions[disruptions["kind"] == "link"]
     returned = links["outcome"] == "contact"
+    lacked_path = links["no_path_seconds"] > 0
     return Outages(
         counted=len(counted),
         departures=int((counted["kind"] == "host").sum()),
         median=survival_quantile(seconds, surviving, 0.5),
         p95=survival_quantile(seconds, surviving, 0.95),
         worst=float(max(seconds, default=math.nan)),
-        prompt=1 - float(surviving[seconds <= PROMPT].min(initial=1.0)) if defined else math.nan,
-        noticed=float((counted["noticed"] - counted["broke"]).dropna().median()),
+        prompt=prompt,
+        noticed=float(detection.dropna().median()),
         censored=int((~reunited).sum()),
-        no_path=int(((links["no_path_seconds"] > 0) & ~returned).sum()),
+        no_path=int((lacked_path & ~returned).sum()),
         returned=int(returned.sum()),
     )

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
 from statistics import median
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
+from roamcast.analysis.definitions.purposes import PURPOSES
 from roamcast.analysis.report import sequence_text
 from roamcast.analysis.report.sequence_diagrams import MAX_MARKS
 from roamcast.analysis.sequences.replacements import Row
@@ -17,11 +18,6 @@ _KINDS = {
     "partition": "partition, off the tree",
     "client": "client without a broker",
     "host": "host down",
-}
-_PURPOSES = {
-    "control": "These test the old link, and find and open the new one. They also move a client's buffer.",
-    "reconciliation": "These update the routing tables.",
-    "backfill": "These offer, request and carry the missed events, also between a client and its broker.",
 }
 
 
@@ -36,30 +32,58 @@ class DisruptionTables(NamedTuple):
 
 def disruption_tables(disruptions: Sequence[Row], names: Mapping[int, str]) -> DisruptionTables:
     """Summarize the rows of the table `disruptions`, given with the costliest first."""
-    rows = []
-    for row in disruptions[:MAX_MARKS]:
-        texts = {"title": sequence_text.title(row, names), "cut_off": sequence_text.cut_off(row, names)}
-        rows.append(row | texts | {unit: sequence_text.traffic(row, unit) for unit in ("messages", "bytes")})
-    return DisruptionTables(len(disruptions), rows, _by_kind(disruptions), _by_purpose(disruptions))
+    marked = [_with_texts(row, names) for row in disruptions[:MAX_MARKS]]
+    return DisruptionTables(len(disruptions), marked, _by_kind(disruptions), _by_purpose(disruptions))
+
+
+def _with_texts(row: Row, names: Mapping[int, str]) -> Row:
+    return row | {
+        "title": sequence_text.title(row, names),
+        "cut_off": sequence_text.cut_off(row, names),
+        "messages": sequence_text.traffic(row, "messages"),
+        "bytes": sequence_text.traffic(row, "bytes"),
+    }
 
 
 def _by_kind(disruptions: Sequence[Row]) -> list[Row]:
+    groups = defaultdict(list)
+    for row in disruptions:
+        groups[row["kind"]].append(row)
     totals = []
-    for kind in dict.fromkeys(row["kind"] for row in disruptions):
-        rows = [row for row in disruptions if row["kind"] == kind]
-        seconds = [row["seconds"] for row in rows]
-        pairs = {column: sum(row[column] for row in rows) for column in ("lost_pairs", "delayed_pairs")}
-        times = {"median": median(seconds), "longest": max(seconds)}
-        counts = {"total": len(rows), "outcomes": Counter(row["outcome"] for row in rows)}
-        totals.append({"kind": kind, "label": _KINDS[kind], **counts, **times, **pairs})
+    for kind, rows in groups.items():
+        seconds = _column(rows, "seconds")
+        total = {
+            "kind": kind,
+            "label": _KINDS[kind],
+            "total": len(rows),
+            "outcomes": Counter(_column(rows, "outcome")),
+            "median": median(seconds),
+            "longest": max(seconds),
+            "lost_pairs": sum(_column(rows, "lost_pairs")),
+            "delayed_pairs": sum(_column(rows, "delayed_pairs")),
+        }
+        totals.append(total)
     return totals
 
 
 def _by_purpose(disruptions: Sequence[Row]) -> list[Row]:
     totals = []
-    for purpose, meaning in _PURPOSES.items():
-        if messages := [count for row in disruptions if (count := row[f"{purpose}_messages"]) is not None]:
-            size = sum(row[f"{purpose}_bytes"] or 0 for row in disruptions)
-            counts = {"messages": sum(messages), "bytes": size, "median": median(messages), "most": max(messages)}
-            totals.append({"purpose": purpose, "meaning": meaning, **counts})
+    for purpose, effect in PURPOSES.items():
+        messages = _column(disruptions, f"{purpose}_messages")
+        if not messages:
+            continue
+        total = {
+            "purpose": purpose,
+            "meaning": f"These {effect}.",
+            "messages": sum(messages),
+            "bytes": sum(_column(disruptions, f"{purpose}_bytes")),
+            "median": median(messages),
+            "most": max(messages),
+        }
+        totals.append(total)
     return totals
+
+
+def _column(rows: Sequence[Row], name: str) -> list[Any]:
+    """Return the known values of a column."""
+    return [row[name] for row in rows if row[name] is not None]

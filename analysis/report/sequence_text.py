@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 
+from roamcast.analysis.definitions.purposes import PURPOSES
 from roamcast.analysis.disruptions.text import OUTCOMES, describe
 from roamcast.analysis.report.text import format_cost, format_seconds
 from roamcast.analysis.report.trace_text import Names
@@ -16,7 +17,6 @@ NO_CAPTURES = "The run has no complete captures, so the diagram shows the hosts'
 MAX_NAMED = 3  # A list names this many hosts, and counts more.
 MAX_CUT_OFF = 6  # the same for the hosts that a disruption cut off
 MIN_COLUMN = 4  # This many characters hold a lifeline and the arrow that leads to the next.
-_PURPOSES = ("control", "reconciliation", "backfill")
 # The columns of `disruptions` that follow the break, with their names as facts.
 _LATER_TIMES = {
     "noticed": "noticed",
@@ -67,7 +67,7 @@ def cut_off(disruption: Row, names: Names) -> str:
 
 def traffic(disruption: Row, unit: str) -> int | None:
     """Return a disruption's "messages" or "bytes" for all purposes, or None without captures."""
-    counts = [disruption[f"{purpose}_{unit}"] for purpose in _PURPOSES]
+    counts = [disruption[f"{purpose}_{unit}"] for purpose in PURPOSES]
     return None if None in counts else sum(counts)
 
 

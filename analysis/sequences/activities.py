@@ -29,19 +29,25 @@ def find_activities(history: History, replacements: Sequence[Replacement]) -> Ac
     """Return the activity of each replacement. The captures are read once for all. Raises OSError."""
     if not replacements:
         return {}
-    notes = [notes_of(history, one) for one in replacements]
-    aftermath = AFTERMATH * history.time_scale
-    spans = [
-        (one.since, max([one.end, *(note.t for note in own)]) + aftermath)
-        for one, own in zip(replacements, notes, strict=True)
-    ]
+    notes = {one: notes_of(history, one) for one in replacements}
+    spans = {one: _span(history, one, notes[one]) for one in replacements}
     types = set().union(*map(attribution.types_of, replacements))
-    captured = read_messages(history.run, types, spans)
+    captured = read_messages(history.run, types, list(spans.values()))
     if captured is None:
-        return {one: Activity(own, None) for one, own in zip(replacements, notes, strict=True)}
+        return {one: Activity(notes[one], None) for one in replacements}
+
     times = [message.t for message in captured]
     activities = {}
-    for one, own, (start, end) in zip(replacements, notes, spans, strict=True):
+    for one, (start, end) in spans.items():
         candidates = captured[bisect_left(times, start) : bisect_left(times, end)]
-        activities[one] = Activity(own, attribution.attribute(history, one, candidates, own))
+        messages = attribution.attribute(history, one, candidates, notes[one])
+        activities[one] = Activity(notes[one], messages)
     return activities
+
+
+def _span(history: History, replacement: Replacement, notes: Sequence[Note]) -> tuple[float, float]:
+    """Return the times (s) between which the replacement's messages were sent. `notes` are in order of time."""
+    end = replacement.end
+    if notes:
+        end = max(end, notes[-1].t)
+    return replacement.since, end + AFTERMATH * history.time_scale

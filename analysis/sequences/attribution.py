@@ -51,7 +51,7 @@ def types_of(replacement: Replacement) -> set[str]:
 
 
 def purpose(message: Message) -> str:
-    """Return "reconciliation", "backfill", or "control" for a message that replaces the link itself."""
+    """Return a key of `definitions.purposes.PURPOSES`."""
     if message.type == "REPLACED":  # The tree reports its new link, whichever reconciler runs.
         return "control"
     if message.type in _ROUTING_UPDATES or message.type in _RECONCILIATION:
@@ -90,17 +90,20 @@ class _Repair:
 
     def __init__(self, repair: Replacement) -> None:
         self._repair = repair
-        self._link = None  # in its form on the wire
-        if (link := repair.link_ids[0]) is not None:
-            ends, _, token = link.partition(".")
-            self._link = [*map(int, ends.split("-")), int(token, 16)]
+        self._token = None  # of the old link
+        self._link = None  # its id as on the wire
+        if repair.old_link_id is not None:
+            ends, _, token = repair.old_link_id.partition(".")
+            low, high = ends.split("-")
+            self._token = int(token, 16)
+            self._link = [int(low), int(high), self._token]
         self._requests: set[int] = set()
 
     def names(self, message: Message) -> bool:
         repair = self._repair
         fields = message.fields
         if message.type in _LINK_TESTS:
-            return self._link is not None and fields["link_token"] == self._link[2]
+            return self._token is not None and fields["link_token"] == self._token
         if message.type in _REPLIES:
             return fields["request"] in self._requests
         if link := fields.get("reconfiguration_id"):
@@ -155,7 +158,7 @@ class _Consequences:
         self._mixes_updates = history.run.scenario.get("node", {}).get("forwarding") in ("covering", "merging")
         self._causes: defaultdict[tuple[int, str], list[float]] = defaultdict(list)  # by host and kind of update
         self._link_activity: dict[frozenset[int], float] = {}  # the time of each link's last SUB, offer or request
-        self._backfilled: dict[int, dict[str | None, float]] = {}  # the time of each arrival, by host and event
+        self._backfilled: dict[tuple[int, str | None], float] = {}  # the time of each arrival, by host and event
         for note in notes:
             self._add_cause(note.host, note.t, note.causes)
 
@@ -163,16 +166,24 @@ class _Consequences:
         if message.type in _ROUTING_UPDATES:
             if "reconfiguration_id" in message.fields:  # of another repair
                 return False
-            causes = (t for kind in _UPDATE_KINDS[message.type] for t in self._causes[message.sender, kind])
-            return any(-CLOCK_TOLERANCE <= message.t - t <= self._reaction_time for t in causes)
-        if message.type not in _BACKFILL:
-            return False
+            return self._follows_cause(message)
+        return message.type in _BACKFILL and self._continues_backfill(message)
+
+    def _follows_cause(self, update: Message) -> bool:
+        for kind in _UPDATE_KINDS[update.type]:
+            for t in self._causes[update.sender, kind]:
+                if -CLOCK_TOLERANCE <= update.t - t <= self._reaction_time:
+                    return True
+        return False
+
+    def _continues_backfill(self, message: Message) -> bool:
+        """Return whether the message uses a link that was just active, or forwards an event that has just come."""
         since = message.t - self._backfill_pause
-        links = (frozenset((message.sender, host)) for host in message.recipients or ())
-        if any(self._link_activity.get(link, -math.inf) >= since for link in links):
-            return True
-        arrivals = self._backfilled.get(message.sender)
-        return arrivals is not None and arrivals.get(message.event, -math.inf) >= since
+        for host in message.recipients or ():
+            link = frozenset((message.sender, host))
+            if self._link_activity.get(link, -math.inf) >= since:
+                return True
+        return self._backfilled.get((message.sender, message.event), -math.inf) >= since
 
     def add(self, message: Message) -> None:
         """Note the effects of a message that belongs to the replacement."""
@@ -181,7 +192,7 @@ class _Consequences:
             if message.type in ("SUB", "SUB_FLUSH", "REC", "BACKFILL_OFFER", "EVENT_REQUEST"):
                 self._link_activity[frozenset((message.sender, host))] = message.t
             elif message.type == "LATE":
-                self._backfilled.setdefault(host, {})[message.event] = message.t
+                self._backfilled[host, message.event] = message.t
 
     def _add_cause(self, host: int, t: float, kinds: tuple[str, ...]) -> None:
         if kinds and self._mixes_updates:

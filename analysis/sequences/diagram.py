@@ -80,18 +80,14 @@ class Diagram(NamedTuple):
 
 def build_diagram(history: History, disruption: Row, activities: Activities) -> Diagram:
     """Return the diagram of a row of `disruptions`, given the activities of its replacements. Raises OSError."""
-    recorded = [note for activity in activities.values() for note in activity.notes]
-    notes = {note[:3]: note for note in recorded}  # The repairs after a crash each note that crash.
-    times = {round(note.t, 6) for note in recorded}
+    notes = _distinct_notes(activities)
+    times = {round(note.t, 6) for note in notes}
     milestones = [note for note in _milestones(history, disruption) if round(note.t, 6) not in times]
-    messages = None
-    if disruption["control_messages"] is not None:
-        # Replacements may share a message. It is told by its identity, because a datagram may hold equal ones.
-        distinct = {id(message): message for activity in activities.values() for message in activity.messages or ()}
-        messages = sorted(distinct.values(), key=lambda message: message.t)
+    is_captured = disruption["control_messages"] is not None
+    messages = _distinct_messages(activities) if is_captured else None
     new_link = None if disruption["new_host"] is None else (disruption["new_host"], disruption["new_peer"])
     principals = Principals(disruption["host"], disruption["peer"], new_link)
-    steps = _in_order([*milestones, *notes.values()], messages)
+    steps = _in_order([*milestones, *notes], messages)
     return Diagram(disruption, disruption["broke"], principals, _order_hosts(principals, steps), steps, messages)
 
 
@@ -105,9 +101,29 @@ def build_part(history: History, replacement: Replacement, activities: Activitie
     return Diagram(disruption, start, principals, _order_hosts(principals, steps), steps, messages)
 
 
+def _distinct_notes(activities: Activities) -> list[Note]:
+    """Return each note once. The repairs after a crash each note that crash."""
+    notes = {}
+    for activity in activities.values():
+        for note in activity.notes:
+            notes[note.t, note.host, note.text] = note
+    return list(notes.values())
+
+
+def _distinct_messages(activities: Activities) -> list[Message]:
+    """Return each message once, in order of time, although replacements may share it."""
+    messages = {}  # by identity, because a datagram may hold equal messages
+    for activity in activities.values():
+        for message in activity.messages or ():
+            messages[id(message)] = message
+    return sorted(messages.values(), key=lambda message: message.t)
+
+
 def _milestones(history: History, disruption: Row) -> Iterator[Note]:
     """Yield the notes that follow from the row itself, because no protocol may have acted."""
-    host, peer, broke = (disruption[key] for key in ("host", "peer", "broke"))
+    host = disruption["host"]
+    peer = disruption["peer"]
+    broke = disruption["broke"]
     if disruption["kind"] == "host":
         yield Note(broke, host, "goes down")
         starts = [life["up"] for life in history.rows("uptime", "node", host) if life["up"] >= broke]
@@ -119,12 +135,17 @@ def _milestones(history: History, disruption: Row) -> Iterator[Note]:
         yield Note(broke, host, f"loses radio contact with {history.name(peer)}")
     elif disruption["kind"] == "startup" and host is not None:
         yield Note(broke, host, "starts")
-    near, far, joined = (disruption[key] for key in ("new_host", "new_peer", "joined"))
+
+    near = disruption["new_host"]
+    far = disruption["new_peer"]
+    joined = disruption["joined"]
     if joined is None or near is None:
         return
     if disruption["no_path_seconds"] and disruption["kind"] != "host":
-        contacts = [one["up"] for one in history.rows("contacts", "i", min(near, far)) if one["j"] == max(near, far)]
-        if returns := [t for t in contacts if broke < t < joined]:
+        low, high = sorted((near, far))
+        contacts = history.rows("contacts", "i", low)
+        returns = [one["up"] for one in contacts if one["j"] == high and broke < one["up"] < joined]
+        if returns:
             yield Note(max(returns), near, f"gains radio contact with {history.name(far)}")
     yield Note(joined, near, f"is connected to {history.name(far)}")
 
@@ -138,6 +159,7 @@ def _merge(items: Sequence[Note | Message]) -> list[Note | Arrow]:
     """Return the steps, with one arrow for equal messages in a row, or within an unbroken sequence of _BULK."""
     steps: list[Note | Arrow] = []
     extendable: dict[tuple[object, ...], Arrow] = {}
+    previous_type = None
     for item in items:
         if isinstance(item, Note):
             steps.append(item)
@@ -145,11 +167,13 @@ def _merge(items: Sequence[Note | Message]) -> list[Note | Arrow]:
             continue
         key = item.type, item.sender, item.recipients, item.received
         if key not in extendable:
-            extendable = {
-                other: arrow for other, arrow in extendable.items() if item.type in _BULK and other[0] in _BULK
-            }
-            steps.append(extendable.setdefault(key, Arrow([])))
+            continues_bulk = item.type in _BULK and previous_type in _BULK
+            if not continues_bulk:
+                extendable = {}
+            extendable[key] = Arrow([])
+            steps.append(extendable[key])
         extendable[key].messages.append(item)
+        previous_type = item.type
     return steps
 
 
@@ -160,26 +184,37 @@ def _order_hosts(principals: Principals, steps: Sequence[Note | Arrow]) -> list[
     hosts = list(path)
     active = {step.host if isinstance(step, Note) else step.sender for step in steps}
     for step in steps:
-        if isinstance(step, Note):
-            ends = [step.host]
-        else:
-            ends = [step.sender, *step.missed, *(h for h in step.received if h in active or not step.is_broadcast)]
-        partner = next((host for host in ends if host in hosts), None)
-        is_left = partner is not None and bool(path) and hosts.index(partner) < hosts.index(path[len(path) // 2])
+        ends = _ends(step, active)
+        partners = [host for host in ends if host in hosts]
+        is_left = False
+        if partners and path:
+            middle = path[len(path) // 2]
+            is_left = hosts.index(partners[0]) < hosts.index(middle)
         for host in ends:
             if host not in hosts:
                 hosts.insert(0 if is_left else len(hosts), host)
     return hosts
 
 
+def _ends(step: Note | Arrow, active: set[int]) -> list[int]:
+    """Return the hosts of a step. Of those that merely hear a broadcast, only the `active` ones count."""
+    if isinstance(step, Note):
+        return [step.host]
+    receivers = list(step.received)
+    if step.is_broadcast:
+        receivers = [host for host in receivers if host in active]
+    return [step.sender, *step.missed, *receivers]
+
+
 def _path(principals: Principals, arrows: Sequence[Arrow]) -> list[int]:
     """Return the hosts from the old peer over the new link to the host, as far as the messages name them."""
     between: list[int] = []
-    for message in (arrow.messages[0] for arrow in arrows):
+    for arrow in arrows:
+        message = arrow.messages[0]
         if message.type == "ACTIVATE":
             between = message.fields["path"][::-1] or message.fields["route"][::-1]
         elif message.type == "HANDED" and message.fields["route"][0] == principals.old_peer:
             between = message.fields["route"]
     others = dict.fromkeys([principals.old_peer, *between, *reversed(principals.new_link or ())])
-    hosts = [*(host for host in others if host != principals.host), principals.host]
-    return [host for host in hosts if host is not None]
+    others.pop(principals.host, None)
+    return [host for host in (*others, principals.host) if host is not None]

@@ -49,6 +49,13 @@ class Message(NamedTuple):
     event: str | None = None  # the id of the event that the message carries
 
 
+class _Number(NamedTuple):
+    """The number that an envelope gives a message for one recipient. A retransmission repeats it."""
+
+    recipient: int | None
+    counters: tuple[int, ...]
+
+
 class _Datagram(NamedTuple):
     t: float  # s
     sender: int
@@ -64,7 +71,8 @@ def read_messages(run: Run, types: Collection[str], spans: Sequence[tuple[float,
     """
     # A sweep that keeps no captures has the control messages in the same format (emulation/capture/control.py).
     folder = run.path / ("control" if (run.path / "control").is_dir() else "captures")
-    paths = {host: path for host in run.hosts if (path := folder / f"{host}.pcap").is_file()}
+    paths = {host: folder / f"{host}.pcap" for host in run.hosts}
+    paths = {host: path for host, path in paths.items() if path.is_file()}
     if not paths or run.world == "field" or run.manifest.get("captures_cut"):
         return None
     is_in_span = _span_test(spans)
@@ -77,15 +85,20 @@ def read_messages(run: Run, types: Collection[str], spans: Sequence[tuple[float,
         with _mapped(path) as capture:
             for t, source, destination, payload in _sent_packets(layout, capture, host, epoch):
                 is_own = addresses.setdefault(host, source) == source  # Another host may forge or repeat the header.
-                values = layout.decode(payload) if is_own and is_in_span(t) else []
+                if not is_own or not is_in_span(t):
+                    continue
+                values = layout.decode(payload)
                 if any(layout.innermost(value)[0] in codes for value in values):
-                    sent.setdefault(payload[:_HEADER_BYTES], _Datagram(t, host, destination, values, len(payload)))
+                    header = payload[:_HEADER_BYTES]
+                    sent.setdefault(header, _Datagram(t, host, destination, values, len(payload)))
+
     receivers = _receivers(layout, paths, set(sent))
     hosts = {address: host for host, address in addresses.items()}
     unwrappers = {host: _Unwrapper(layout, types) for host in paths}
     messages: list[Message] = []
     for header, datagram in sent.items():
-        messages += unwrappers[datagram.sender].unwrap(datagram, hosts.get(datagram.destination), receivers[header])
+        recipient = hosts.get(datagram.destination)  # None for a broadcast
+        messages += unwrappers[datagram.sender].unwrap(datagram, recipient, receivers[header])
     return sorted(messages, key=lambda message: message.t)
 
 
@@ -152,9 +165,9 @@ class _Unwrapper:
     def __init__(self, layout: Layout, types: Collection[str]) -> None:
         self._layout = layout
         self._types = types
-        self._first_sent: dict[tuple[Any, ...], float] = {}  # by the numbers in a message's envelope
+        self._first_sent: dict[_Number, float] = {}
         self._fragments: defaultdict[tuple[Any, ...], list[bytes]] = defaultdict(list)
-        self._reassembled: dict[tuple[Any, ...], list[Any]] = {}  # by the numbers of the last fragment
+        self._reassembled: dict[_Number, list[Any]] = {}  # by the numbers of the last fragment
         self._fragment_bytes: Counter[tuple[Any, ...]] = Counter()  # by stream, since its last complete message
 
     def unwrap(self, datagram: _Datagram, destination: int | None, receivers: list[int]) -> Iterator[Message]:
@@ -166,39 +179,55 @@ class _Unwrapper:
         sizes = [len(cbor2.dumps(value)) for value in datagram.messages[1:]]
         sizes.insert(0, datagram.size - sum(sizes))
         for value, size in zip(datagram.messages, sizes, strict=True):
-            envelope, outer = layout.named(value)
-            recipients = None if destination is None else (destination,)
-            numbers: list[tuple[Any, ...]] = []
-            if "recipients" in outer:
-                recipients = tuple(entry[0] for entry in outer["recipients"])
-                numbers = [tuple(entry) for entry in outer["recipients"] if envelope != "ONCE"]
-            elif envelope == "RELAY":
-                numbers = [(destination, outer["number"])]
-            is_repeated = any(key in self._first_sent for key in numbers)
-            first_sent = min([self._first_sent.setdefault(key, datagram.t) for key in numbers], default=datagram.t)
+            recipients, numbers = self._addressing(value, destination)
+            is_repeated = any(number in self._first_sent for number in numbers)
+            first_sent = datagram.t
+            for number in numbers:
+                first_sent = min(first_sent, self._first_sent.setdefault(number, datagram.t))
+
             name, fields = layout.named(layout.innermost(value))
             if name in _FRAGMENTS and numbers:
-                stream = numbers[0][0], fields.get("number")
+                stream = numbers[0].recipient, fields.get("number")
                 self._fragment_bytes[stream] += size
-                if whole := self._reassemble(fields, numbers, is_repeated):
+                if not is_repeated:
+                    self._add_fragment(fields, numbers)
+                if whole := self._reassembled.get(numbers[0]):
                     name, fields = layout.named(layout.innermost(whole))
                     size = self._fragment_bytes.pop(stream)
             if name in self._types:
-                addressed = (host for host in receivers if recipients is None or host in recipients)
-                received = tuple(host for host in addressed if host != datagram.sender)
+                received = _received(receivers, datagram.sender, recipients)
                 event = layout.event(fields)
                 yield Message(datagram.t, datagram.sender, recipients, received, name, fields, first_sent, size, event)
 
-    def _reassemble(self, fields: dict[str, Any], numbers: list[tuple[Any, ...]], is_repeated: bool) -> list[Any]:
-        """Return the message that the fragment with these fields completes, or an empty list."""
+    def _addressing(self, value: list[Any], destination: int | None) -> tuple[tuple[int, ...] | None, list[_Number]]:
+        """Return a message's recipients, or None for all in range, and its numbers if it can be retransmitted."""
+        envelope, fields = self._layout.named(value)
+        if "recipients" in fields:
+            numbers = [_Number(host, tuple(counters)) for host, *counters in fields["recipients"]]
+            recipients = tuple(host for host, *_ in fields["recipients"])
+            return recipients, [] if envelope == "ONCE" else numbers
+        numbers = [_Number(destination, (fields["number"],))] if envelope == "RELAY" else []
+        if destination is None:
+            return None, numbers
+        return (destination,), numbers
+
+    def _add_fragment(self, fields: dict[str, Any], numbers: list[_Number]) -> None:
+        """Append a fragment to each recipient's stream, and reassemble the message after the last one."""
         is_last = fields["last"] if "last" in fields else fields["index"] + 1 == fields["count"]
-        if not is_repeated:
-            for key in numbers:
-                stream = key[0], fields.get("number")
-                self._fragments[stream].append(fields["data"])
-                if is_last:
-                    with suppress(cbor2.CBORDecodeError):  # The first fragments may precede the span.
-                        message = cbor2.loads(b"".join(self._fragments.pop(stream)))
-                        if self._layout.is_message(message):
-                            self._reassembled[key] = message
-        return self._reassembled.get(numbers[0], [])
+        for number in numbers:
+            stream = number.recipient, fields.get("number")
+            self._fragments[stream].append(fields["data"])
+            if not is_last:
+                continue
+            with suppress(cbor2.CBORDecodeError):  # The first fragments may precede the span.
+                message = cbor2.loads(b"".join(self._fragments.pop(stream)))
+                if self._layout.is_message(message):
+                    self._reassembled[number] = message
+
+
+def _received(receivers: list[int], sender: int, recipients: tuple[int, ...] | None) -> tuple[int, ...]:
+    """Return those of the hosts that captured a message for which it was meant."""
+    others = [host for host in receivers if host != sender]
+    if recipients is None:
+        return tuple(others)
+    return tuple(host for host in others if host in recipients)

@@ -22,6 +22,11 @@ _RECONCILIATION = {
     "path_broken": ("abandons the path ({reason})", ANY_UPDATE),
     "path_done": ("learns that the path is done", ANY_UPDATE),
 }
+# The same for the records of a client's former broker.
+_OLD_SESSION = {
+    "session_suspended": ("buffers the client's events", ()),
+    "session_closed": ("ends the session", REMOVE),
+}
 
 
 class Note(NamedTuple):
@@ -58,7 +63,8 @@ def _loss_notes(history: History, replacement: Replacement) -> Iterator[Note]:
 
 
 def _repair_notes(history: History, repair: Replacement) -> Iterator[Note]:
-    old, new = repair.link_ids
+    old = repair.old_link_id
+    new = repair.new_link_id
     for record in history.rows("link_lost", "link", old):
         text = f"closes the link to {history.name(record['neighbor'])} ({_words(record['reason'])})"
         yield Note(record["t"], record["node"], text, REMOVE)
@@ -87,15 +93,17 @@ def _handoff_notes(history: History, handoff: Replacement) -> Iterator[Note]:
             yield Note(record["t"], device, f"joins the access point {record['access_point']}")
     for record in history.between("device_attached", "node", device, handoff.noticed, handoff.end)[:1]:
         yield Note(record["t"], device, f"attaches to {history.name(record['broker'])}")
-    for kind, text in (("session_suspended", "buffers the client's events"), ("session_closed", "ends the session")):
-        records = history.between(kind, "device", device, handoff.since, handoff.until)
-        for record in [record for record in records if record["node"] == handoff.old_peer][:1]:
-            yield Note(record["t"], record["node"], text, REMOVE if kind == "session_closed" else ())
+    for kind, (text, causes) in _OLD_SESSION.items():
+        for record in history.between(kind, "device", device, handoff.since, handoff.until):
+            if record["node"] == handoff.old_peer:
+                yield Note(record["t"], record["node"], text, causes)
+                break
     for record in history.between("handoff", "device", device, handoff.noticed, handoff.until):
         broker = history.name(record["previous_broker"])
         if record["outcome"] == "fetched":
             text = f"has {counted(record['events'], 'event')} from {broker}"
-            text += f", {record['duplicates']:,} of them twice" if record["duplicates"] else ""
+            if record["duplicates"]:
+                text += f", {record['duplicates']:,} of them twice"
         else:
             text = f"gets no events from {broker} ({record['outcome']})"
         yield Note(record["t"], record["node"], text)

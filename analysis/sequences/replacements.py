@@ -16,7 +16,7 @@ from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Iterator
 from functools import cached_property
-from itertools import count, pairwise
+from itertools import count
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -43,16 +43,17 @@ class Replacement(NamedTuple):
     """A repair, a handoff or another step. Times are in s."""
 
     kind: str
-    number: int  # among those of its kind, from 1 and in order of time; 0 outside the measured window and KINDS
     host: int  # the one that lost its parent, or the roaming client
-    old_peer: int | None  # its former parent or broker; None for a search after an interrupted merge
-    new_link: tuple[int, int] | None  # with the end on the host's side first; None if another search gave it a parent
-    lost: float | None  # when the old link broke; None if it still worked, or no record shows that
     noticed: float  # when the host gave up the old link
-    restored: float | None  # when it had joined, or was served; None for a client that left before that
     since: float  # No earlier message or event was affected.
-    until: float  # The client left its new broker at this time. It is infinite for a repair.
-    link_ids: tuple[str | None, str | None] = (None, None)  # of a repair's old and new link
+    number: int = 0  # among those of its kind, from 1 and in order of time; 0 outside the measured window and KINDS
+    old_peer: int | None = None  # its former parent or broker; None for a search after an interrupted merge
+    new_link: tuple[int, int] | None = None  # the host's side first; None if another search gave it a parent
+    lost: float | None = None  # when the old link broke; None if it still worked, or no record shows that
+    restored: float | None = None  # when it had joined, or was served; None for a client that left before that
+    until: float = math.inf  # A client left its new broker at this time.
+    old_link_id: str | None = None  # this and the next: of tree links
+    new_link_id: str | None = None
     disruption: str | None = None  # its id; None if the network stayed connected, or no record tells
     outcome: str | None = "joined"  # of a search, as in `repair_ended`
 
@@ -123,12 +124,14 @@ class History:
         """The steps of the whole run, in order of time."""
         searches = list(_searches(self))
         found = [*searches, *_other_links(self, searches), *_attachments(self), *_absences(self)]
-        found.sort(key=lambda item: (item[0].start, item[0].host))
+        found.sort(key=lambda timed: (timed.step.start, timed.step.host))
         numbers = {kind: count(1) for kind in KINDS}
-        return [
-            one._replace(number=next(numbers[one.kind])) if one.kind in KINDS and in_window(t, self.window) else one
-            for one, t in found
-        ]
+        steps = []
+        for step, counted_at in found:
+            if step.kind in KINDS and in_window(counted_at, self.window):
+                step = step._replace(number=next(numbers[step.kind]))
+            steps.append(step)
+        return steps
 
 
 def find_replacements(history: History, kind: str) -> list[Replacement]:
@@ -145,34 +148,68 @@ def find_replacement(history: History, name: str) -> Replacement:
     """Return the replacement with this id, which starts with one of KINDS. Raises AnalysisError and OSError."""
     kind = next(kind for kind in KINDS if name.startswith(kind))
     found = find_replacements(history, kind)
-    if selected := [one for one in found if one.id == name]:
-        return selected[0]
+    for one in found:
+        if one.id == name:
+            return one
     advice = f"give an id from {kind}-1 to {kind}-{len(found)}" if found else "its measured window has none"
     raise AnalysisError(f"{name}: no such {kind} happened in {history.run.path}; {advice}")
 
 
-_Timed = tuple[Replacement, float]  # with the time (s) that decides whether it is in the window
+class _Timed(NamedTuple):
+    step: Replacement
+    counted_at: float  # s; decides whether the step is in the measured window
 
 
 def _searches(history: History) -> Iterator[_Timed]:
     openings = history.tables.read("tree_links", ["link", "i", "j", "up"]).sort_by("up").to_pylist()
     for record in history.tables.read("repair_ended").to_pylist():
-        host, end, old_id, outcome = (record[key] for key in ("node", "t", "reconfiguration_id", "outcome"))
-        noticed = round(end - record["seconds"], 6)
-        kind = "repair" if record["cause"] == "repair" and outcome == "joined" else "search"
-        new_id, new_link = _new_link(history, old_id) if kind == "repair" else (None, None)
-        row = history.disruption("links", old_id, end)
-        lost = _lost(row, noticed)
-        if old_id is None and outcome == "joined" and (opened := _opened_about(history, openings, end)):
-            row = history.disruption("new_links", opened["link"], math.inf)
-            if kind == "search":
+        search = _search(history, record, openings)
+        yield _Timed(search, search.noticed)
+
+
+def _search(history: History, record: Row, openings: list[Row]) -> Replacement:
+    """Return the step that a `repair_ended` record concludes."""
+    host = record["node"]
+    end = record["t"]
+    old_id = record["reconfiguration_id"]
+    noticed = round(end - record["seconds"], 6)
+    has_joined = record["outcome"] == "joined"
+    is_repair = has_joined and record["cause"] == "repair"
+    new_id, new_link = _new_link(history, old_id) if is_repair else (None, None)
+    disruption = history.disruption("links", old_id, end)
+    lost = _lost(disruption, noticed)
+
+    if old_id is None:  # No lost link names the disruption, so the new link or else the host must.
+        opened = _opened_about(history, openings, end) if has_joined else None
+        if opened is None:
+            disruption = _cutting_off(history, host, end)
+        else:
+            disruption = history.disruption("new_links", opened["link"], math.inf)
+            if not is_repair:
                 new_id = opened["link"]
                 new_link = (opened["j"], opened["i"]) if opened["j"] == host else (opened["i"], opened["j"])
-        elif old_id is None and (row := history.disruption("cut_off", host, end)):
-            row = row if end <= row["broke"] + row["seconds"] else None
-        old_peer = None if old_id is None else other_end(old_id, host)
-        times = lost, noticed, end, _since(history, lost, noticed), math.inf
-        yield Replacement(kind, 0, host, old_peer, new_link, *times, (old_id, new_id), _id(row), outcome), noticed
+    return Replacement(
+        kind="repair" if is_repair else "search",
+        host=host,
+        old_peer=None if old_id is None else other_end(old_id, host),
+        new_link=new_link,
+        lost=lost,
+        noticed=noticed,
+        restored=end,
+        since=_since(history, lost, noticed),
+        old_link_id=old_id,
+        new_link_id=new_id,
+        disruption=_id(disruption),
+        outcome=record["outcome"],
+    )
+
+
+def _cutting_off(history: History, host: int, t: float) -> Row | None:
+    """Return the latest disruption that cut the host off, if it still lasted at `t` (s)."""
+    disruption = history.disruption("cut_off", host, t)
+    if disruption and t <= disruption["broke"] + disruption["seconds"]:
+        return disruption
+    return None
 
 
 def _new_link(history: History, old_id: str | None) -> tuple[str | None, tuple[int, int] | None]:
@@ -185,67 +222,139 @@ def _new_link(history: History, old_id: str | None) -> tuple[str | None, tuple[i
 def _opened_about(history: History, openings: list[Row], t: float) -> Row | None:
     """Return the tree link that opened nearest to `t` (s), within ACTIVATION_TIME. `openings` are in order of time."""
     index = bisect_left(openings, t, key=itemgetter("up"))
-    nearest = min(openings[max(index - 1, 0) : index + 1], key=lambda link: abs(link["up"] - t), default=None)
-    return nearest if nearest and abs(nearest["up"] - t) <= ACTIVATION_TIME * history.time_scale else None
+    neighbors = openings[max(index - 1, 0) : index + 1]
+    nearest = min(neighbors, key=lambda link: abs(link["up"] - t), default=None)
+    if nearest and abs(nearest["up"] - t) <= ACTIVATION_TIME * history.time_scale:
+        return nearest
+    return None
 
 
 def _other_links(history: History, searches: list[_Timed]) -> Iterator[_Timed]:
-    replaced = {search.link_ids[0] for search, _ in searches}
-    found = {search.link_ids[1] for search, _ in searches}
+    """Yield the openings and closings of tree links that belong to a disruption, but to no search."""
+    replaced = {search.old_link_id for search, _ in searches}
+    found = {search.new_link_id for search, _ in searches}
     for link in history.tables.read("tree_links", ["link", "i", "j", "up"]).to_pylist():
         name = link["link"]
-        row = history.disruption("new_links", name, math.inf)
-        if name not in found and row and name not in row["links"]:
-            ends = link["i"], link["j"]
-            opened = None, link["up"], link["up"], _since(history, link["up"], link["up"]), math.inf
-            yield Replacement("link", 0, ends[0], None, ends, *opened, (None, name), row["id"], None), link["up"]
-        row = history.disruption("links", name, math.inf)
+        ended = history.disruption("new_links", name, math.inf)
+        if name not in found and ended and name not in ended["links"]:
+            yield _Timed(_opening(history, link, ended), link["up"])
+        begun = history.disruption("links", name, math.inf)
         closings = history.rows("link_lost", "link", name)
-        if name not in replaced and row and closings and name not in row["new_links"]:
-            host, peer, noticed = (closings[0][key] for key in ("node", "neighbor", "t"))
-            lost = _lost(row, noticed)
-            times = lost, noticed, noticed, _since(history, lost, noticed), math.inf
-            yield Replacement("link", 0, host, peer, None, *times, (name, None), row["id"], None), noticed
+        if name not in replaced and begun and closings and name not in begun["new_links"]:
+            yield _Timed(_closing(history, closings[0], begun), closings[0]["t"])
+
+
+def _opening(history: History, link: Row, disruption: Row) -> Replacement:
+    t = link["up"]
+    return Replacement(
+        kind="link",
+        host=link["i"],
+        new_link=(link["i"], link["j"]),
+        noticed=t,
+        restored=t,
+        since=_since(history, t, t),
+        new_link_id=link["link"],
+        disruption=disruption["id"],
+        outcome=None,
+    )
+
+
+def _closing(history: History, record: Row, disruption: Row) -> Replacement:
+    noticed = record["t"]
+    lost = _lost(disruption, noticed)
+    return Replacement(
+        kind="link",
+        host=record["node"],
+        old_peer=record["neighbor"],
+        lost=lost,
+        noticed=noticed,
+        restored=noticed,
+        since=_since(history, lost, noticed),
+        old_link_id=record["link"],
+        disruption=disruption["id"],
+        outcome=None,
+    )
 
 
 def _attachments(history: History) -> Iterator[_Timed]:
-    for device in set(history.tables.read("device_attached", ["node"])["node"].to_pylist()):
+    for client in set(history.tables.read("device_attached", ["node"])["node"].to_pylist()):
+        previous = None
         served = -math.inf  # by the previous broker
-        records = history.rows("device_attached", "node", device)
-        for previous, record in pairwise([records[0], *records]):
-            at, broker = record["t"], record["broker"]
-            old_peer = None if record is previous or record["detached_seconds"] is None else previous["broker"]
-            row = history.disruption("host", device, at) or history.disruption("kind", "startup", 0.0)
-            departures = history.between("device_detached", "node", device, previous["t"], at)
-            noticed = departures[-1]["t"] if departures else at
-            lost = None if old_peer is None else _lost(row, noticed)
-            is_planned = bool(departures) and departures[-1]["announced"]
-            since = max(_since(history, noticed if is_planned and lost is None else lost, noticed), served)
-            later = history.between("device_detached", "node", device, math.nextafter(at, math.inf), math.inf)
-            until = later[0]["t"] if later else max(history.window[1], at) + history.run.deadline
-            admissions = history.between("device_admitted", "node", device, at, until)
-            times_served = [one["t"] for one in admissions if one["attach_sequence"] == record["attach_sequence"]]
-            restored = min(times_served, default=None)
-            served = at if restored is None else restored
-            kind = "return" if old_peer in (None, broker) else "handoff"
-            times = lost, noticed, restored, since, until
-            yield Replacement(kind, 0, device, old_peer, (device, broker), *times, disruption=_id(row)), at
+        for record in history.rows("device_attached", "node", client):
+            step = _attachment(history, record, previous, served)
+            yield _Timed(step, record["t"])
+            previous = record
+            served = record["t"] if step.restored is None else step.restored
+
+
+def _attachment(history: History, record: Row, previous: Row | None, served: float) -> Replacement:
+    """Return the step of a `device_attached` record, given the client's previous one, and when (s) that served it."""
+    client = record["node"]
+    broker = record["broker"]
+    at = record["t"]
+    disruption = history.disruption("host", client, at) or history.disruption("kind", "startup", 0.0)
+    departures = history.between("device_detached", "node", client, (previous or record)["t"], at)
+    noticed = departures[-1]["t"] if departures else at
+
+    old_peer = lost = None
+    if previous and record["detached_seconds"] is not None:  # Otherwise the client has just started.
+        old_peer = previous["broker"]
+        lost = _lost(disruption, noticed)
+    is_planned = lost is None and bool(departures) and departures[-1]["announced"]
+    since = _since(history, noticed if is_planned else lost, noticed)
+    until = _left_at(history, client, at)
+    admissions = history.between("device_admitted", "node", client, at, until)
+    times_served = [one["t"] for one in admissions if one["attach_sequence"] == record["attach_sequence"]]
+    return Replacement(
+        kind="return" if old_peer in (None, broker) else "handoff",
+        host=client,
+        old_peer=old_peer,
+        new_link=(client, broker),
+        lost=lost,
+        noticed=noticed,
+        restored=min(times_served, default=None),
+        since=max(since, served),
+        until=until,
+        disruption=_id(disruption),
+    )
+
+
+def _left_at(history: History, client: int, attached: float) -> float:
+    """Return when (s) the client left the broker of this time, or else when the last event was due."""
+    later = history.between("device_detached", "node", client, math.nextafter(attached, math.inf), math.inf)
+    if later:
+        return float(later[0]["t"])
+    _, window_end = history.window
+    return max(window_end, attached) + history.run.deadline
 
 
 def _absences(history: History) -> Iterator[_Timed]:
     """Yield the clients that found no broker again."""
-    for row in history.rows("disruptions", "kind", "client"):
-        if row["joined"] is None and (noticed := row["noticed"]) is not None:
-            lost = _lost(row, noticed)
-            times = lost, noticed, None, _since(history, lost, noticed), row["broke"] + row["seconds"]
-            yield Replacement("return", 0, row["host"], row["peer"], None, *times, disruption=row["id"]), noticed
+    for disruption in history.rows("disruptions", "kind", "client"):
+        noticed = disruption["noticed"]
+        if disruption["joined"] is not None or noticed is None:
+            continue
+        lost = _lost(disruption, noticed)
+        absence = Replacement(
+            kind="return",
+            host=disruption["host"],
+            old_peer=disruption["peer"],
+            lost=lost,
+            noticed=noticed,
+            since=_since(history, lost, noticed),
+            until=disruption["broke"] + disruption["seconds"],
+            disruption=disruption["id"],
+        )
+        yield _Timed(absence, noticed)
 
 
 def _lost(disruption: Row | None, noticed: float) -> float | None:
     """Return when the link broke, or None if it still worked when the host gave it up."""
     if disruption is None or disruption["cause"] in ("closed", "exchange", "start"):
         return None
-    return disruption["broke"] if disruption["broke"] <= noticed and disruption["outcome"] != "contact" else None
+    if disruption["broke"] > noticed or disruption["outcome"] == "contact":
+        return None
+    return float(disruption["broke"])
 
 
 def _id(disruption: Row | None) -> str | None:

@@ -50,7 +50,7 @@ def test_a_repair_has_the_messages_that_name_its_old_link_and_the_replies_to_the
 
 
 def test_a_request_that_names_no_link_counts_if_the_host_started_it_during_its_search(history):
-    search = REPAIR._replace(link_ids=(None, None))
+    search = REPAIR._replace(old_link_id=None, new_link_id=None)
     own = [
         sent(search.noticed - JITTER, 4, 3, "ADOPT_REQUEST", request=1),
         sent(8.6, 3, 4, "ADOPT_REPLY", request=1),

@@ -43,7 +43,7 @@ def test_a_repair_has_the_records_of_its_two_links_with_the_updates_that_each_ma
 
 
 def test_a_repair_without_known_links_has_notes_for_its_start_and_end(tmp_path):
-    search = REPAIR._replace(old_peer=None, new_link=None, lost=None, link_ids=(None, None))
+    search = REPAIR._replace(old_peer=None, new_link=None, lost=None, old_link_id=None, new_link_id=None)
     assert notes_of(make_history(tmp_path), search) == [
         (8.5, 4, "searches for a parent", ()),
         (9.0, 4, "has a parent again", ("add", "remove")),

@@ -74,7 +74,10 @@ def test_an_election_its_merge_and_the_link_of_a_leaf_are_steps_of_their_disrupt
         tree_links=rows("link i j up", (leaf_link, 0, 1, 1.0), (OLD_LINK, 2, 4, 3.0), (NEW_LINK, 3, 4, 20.01)),
         link_lost=rows("t node neighbor link", (8.5, 4, 2, OLD_LINK), (9.25, 0, 1, leaf_link)),
     )
-    assert [(one.kind, one.outcome, one.link_ids, one.start) for one in of_disruption(history, "disruption-1")] == [
+    assert [
+        (one.kind, one.outcome, (one.old_link_id, one.new_link_id), one.start)
+        for one in of_disruption(history, "disruption-1")
+    ] == [
         ("search", "elected", (OLD_LINK, None), 8.0),
         ("search", "joined", (None, NEW_LINK), 19.5),
     ]

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -25,9 +24,9 @@ NEW_LINK = "3-4.00000020"
 
 _TIMES = {"lost": 8.0, "noticed": 8.5, "restored": 9.0, "since": 7.9}
 REPAIR = Replacement(
-    "repair", 1, host=4, old_peer=2, new_link=(4, 3), until=math.inf, link_ids=(OLD_LINK, NEW_LINK), **_TIMES
+    "repair", number=1, host=4, old_peer=2, new_link=(4, 3), old_link_id=OLD_LINK, new_link_id=NEW_LINK, **_TIMES
 )
-HANDOFF = Replacement("handoff", 1, host=5, old_peer=0, new_link=(5, 2), until=12.0, **_TIMES)
+HANDOFF = Replacement("handoff", number=1, host=5, old_peer=0, new_link=(5, 2), until=12.0, **_TIMES)
 
 
 def make_history(folder: Path, node: dict | None = None, roam: Sequence[int] = (), **tables: list[dict]) -> History:
