@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from dataclasses import asdict
+
 import pytest
 
-from roamcast.node.link.time_scale import ScaledEnvironment
+from roamcast.node.config import NodeConfig
+from roamcast.node.link.time_scale import ScaledEnvironment, scaled_config
 from tests.node.support.lossy_air import LoneHost
 from tests.node.support.radio_world import RadioWorld
 
@@ -30,3 +33,18 @@ def test_durations_are_recorded_in_real_microseconds():
     host = LoneHost()
     ScaledEnvironment(host, 10).record("any", seconds=1 / 3, share=0.5)
     assert host.records == [{"t": 0, "kind": "any", "seconds": 3.333333, "share": 0.5}]
+
+
+def test_rates_and_the_bounds_of_self_stabilization_keep_their_real_values():
+    config = NodeConfig(time_scale=10.0, hop_delay_min=0.1)
+    before, after = asdict(config), asdict(scaled_config(config))
+    factors = {key: round(after[key] / before[key], 6) for key in before if after[key] != before[key]}
+    durations = "traffic_interval", "lease", "refresh", "hop_delay_min", "hop_delay_max"
+    assert factors == {"base_rate": 10, "data_rate": 10} | dict.fromkeys(durations, 0.1)
+
+
+@pytest.mark.parametrize("name", ["seconds", "queued_seconds", "detached_seconds", "mean_delay", "max_delay"])
+def test_each_duration_of_a_record_is_converted(name):
+    host = LoneHost()
+    ScaledEnvironment(host, 10).record("any", **{name: 0.5})
+    assert host.records[0][name] == 5
