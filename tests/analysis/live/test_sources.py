@@ -77,3 +77,32 @@ def test_the_layout_stretches_a_chain_and_keeps_hosts_apart():
     assert stress_layout(1, []).tolist() == [[0, 0]]
     for edges in ([], list(combinations(range(5), 2))):
         assert min(math.dist(a, b) for a, b in combinations(stress_layout(5, edges, chain), 2)) > 0.5
+
+
+def test_a_link_needs_both_ends_and_a_hosts_latest_change_counts_in_whichever_file_it_is(tmp_path):
+    log = Log(3, 30.0)
+    log.manifest |= {"outcome": "running", "ended": 0.0}
+    log.up(0, 1, 2)
+    log.contact(0, 1, 1.0)
+    log.link(0, 1, 2.0, 3.0)
+    log.add(-1, 4.0, "radio_up", **{"from": 1, "to": 2})
+    log.add(1, 4.0, "link_gained", link="1-2.00000001", neighbor=2)
+    log.add(-1, 5.0, "host_down", host=0, cause="crash")
+    log.add(-1, 5.0, "host_down", host=2, cause="crash")
+    log.add(2, 6.0, "node_started", epoch=2, version="1")
+    data = follow_run(log.write(tmp_path / "run")).data()
+    assert (links(data, "radio"), links(data, "tree")) == ([(0, 1)], [])
+    assert [host["up"] for host in data["hosts"]] == [False, True, True]
+
+
+def test_a_fleet_has_the_time_of_its_latest_device_in_reach_and_each_device_its_counters():
+    reports = [device(node, [])._replace(time=time) for node, time in ((3, 61.0), (7, 58.0), (9, 900.0))]
+    reports[1].status["counters"] = {"published": 5, "delivered": 9, "delivered_remote": 4}
+    reports[2] = reports[2]._replace(stale=True, age=20.0)
+    snapshot = FleetView(lambda: reports).snapshot()
+    assert snapshot.status == "2 of 3 nodes answer · 61 s"
+    assert [(host.up, host.published, host.delivered) for host in snapshot.hosts.values()] == [
+        (True, 0, 0),
+        (True, 5, 4),
+        (False, 0, 0),
+    ]

@@ -176,3 +176,12 @@ def field_run(folder: Path, files: dict[str, bytes], world: str = "field", **man
     for name, data in files.items():
         (path / "captures" / name).write_bytes(data)
     return runs.read(path)
+
+
+def event_message(source: int, number: int = 1) -> list:
+    return message("EVENT", source=source, sequence=number, attributes={}, payload=b"")
+
+
+def data_message(sender: int, to: int, number: int = 1) -> list:
+    """Return the sender's own event on its channel to a neighbor."""
+    return message("DATA", recipients=[[to, 9, number]], message=event_message(sender, number))
