@@ -1,55 +1,86 @@
-"""Measure the processor time and memory of a command, including the JVMs and workers that it starts."""
+"""The CPU time of commands, including Java, Spark's workers and any server that outlives them. Needs Linux."""
 
 from __future__ import annotations
 
+import ctypes
 import os
-import signal
+import platform
+import struct
 import subprocess
+import tempfile
 import time
-from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
-from pathlib import Path
-from typing import NamedTuple
+from collections.abc import Sequence
+from functools import cache
+from typing import Any, NamedTuple
 
-INTERVAL = 0.2  # s between samples; rusage would miss the processes that nobody waits for
+LIBC = ctypes.CDLL(None, use_errno=True)
+PERF_EVENT_OPEN = {"x86_64": 298, "aarch64": 241}  # the system call's number
+INTERVAL = 0.1  # s between two looks at the clock, after a command has ended
+IDLE = 0.05  # of a core; below this, the command's other processes have finished too
+MAX_LINGER = 15.0  # s
 
 
 class Usage(NamedTuple):
-    elapsed: float  # s
-    cpu: Counter[str]  # s by role: "python" (the command), "jvm" (its child), "others" and "total"
-    memory: Counter[str]  # peak resident MB by role, and of the "largest other" process
+    cpu: float  # s
+    memory: float  # peak resident MB of the command's own process
 
 
-def measure(command: Sequence[object], environment: Mapping[str, str] | None = None) -> Usage:
-    """Run a command to its end. Raises CalledProcessError."""
+def measure(command: Sequence[object], **options: Any) -> Usage:
+    """Run a command to its end. `options` are those of `Popen`. Raises RuntimeError with its output if it fails.
+
+    The CPU time is that of this process and all its descendants meanwhile, so it includes a server that an earlier
+    measured command has started. Measure one command at a time.
+    """
     words = list(map(str, command))
-    started = time.monotonic()
-    process = subprocess.Popen(words, env=environment, stdout=subprocess.DEVNULL, start_new_session=True)
-    seconds = {}
-    peak = Counter()
-    try:
-        while process.poll() is None:
-            resident = Counter()
-            for pid, fields in _session_members(process.pid):
-                role = "python" if pid == process.pid else "jvm" if int(fields[1]) == process.pid else "others"
-                seconds[pid] = role, (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-                megabytes = int(fields[21]) * os.sysconf("SC_PAGE_SIZE") / 1e6
-                resident.update(dict.fromkeys((role, "total"), megabytes))
-                resident |= Counter({"largest other": megabytes * (role == "others")})
-            peak |= resident
-            time.sleep(INTERVAL)
-    finally:
-        process.send_signal(signal.SIGINT)  # Ctrl-C does not reach another session
-    if process.returncode:
-        raise subprocess.CalledProcessError(process.returncode, words)
-    cpu = sum((Counter({role: spent, "total": spent}) for role, spent in seconds.values()), Counter())
-    return Usage(time.monotonic() - started, cpu, peak)
+    before = _family_time()
+    with tempfile.TemporaryFile("w+") as output:
+        with subprocess.Popen(words, stdout=output, stderr=subprocess.STDOUT, **options) as process:
+            _, status, resources = os.wait4(process.pid, 0)
+        if status:
+            output.seek(0)
+            raise RuntimeError(f"{' '.join(words)} failed:\n{output.read()[-2000:]}")
+    _wait_until_idle()
+    return Usage(_family_time() - before, resources.ru_maxrss * 1024 / 1e6)
 
 
-def _session_members(session: int) -> Iterator[tuple[int, list[str]]]:
-    """Yield each process's id, and the fields of /proc/PID/stat after its name."""
-    for pid in map(int, filter(str.isdecimal, os.listdir("/proc"))):
-        with suppress(OSError):
-            if os.getsid(pid) == session:
-                yield pid, Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+def cpu_time(process: subprocess.Popen) -> float:
+    """Return the CPU seconds that one running process has used so far, without its children."""
+    clock = ctypes.c_int()
+    if code := LIBC.clock_getcpuclockid(process.pid, ctypes.byref(clock)):
+        raise OSError(code, os.strerror(code))
+    return time.clock_gettime(clock.value)
+
+
+def _wait_until_idle() -> None:
+    for _ in range(round(MAX_LINGER / INTERVAL)):
+        before = _family_time()
+        time.sleep(INTERVAL)
+        if _family_time() - before < IDLE * INTERVAL:
+            return
+
+
+def _family_time() -> float:
+    [nanoseconds] = struct.unpack("Q", os.read(_task_clock(), 8))
+    return nanoseconds / 1e9
+
+
+@cache
+def _task_clock() -> int:
+    """Open a counter of this process that each later child inherits; see perf_event_open(2).
+
+    `getrusage` would miss Spark's workers, because nobody waits for them.
+    """
+    software = 1
+    task_clock = 1
+    size = 128  # bytes of struct perf_event_attr
+    inherit = 1 << 1
+    exclude_kernel = 1 << 5  # needs fewer privileges, and the task clock counts system time all the same
+    attributes = struct.pack("IIQQQQQ", software, size, task_clock, 0, 0, 0, inherit | exclude_kernel)
+    buffer = ctypes.create_string_buffer(attributes, size)
+    this_process, any_cpu, no_group, close_on_exec = 0, -1, -1, 8
+    number = PERF_EVENT_OPEN[platform.machine()]
+    descriptor = LIBC.syscall(number, buffer, this_process, any_cpu, no_group, close_on_exec)
+    if descriptor < 0:
+        remedy = "run as root, or set the sysctl kernel.perf_event_paranoid to 2"
+        raise OSError(ctypes.get_errno(), f"cannot open the kernel's task clock; {remedy}")
+    return descriptor

@@ -41,23 +41,18 @@ def typical(compared: list[Build], rounds: int) -> Table:
 
 
 def scaling(compared: list[Build], rounds: int) -> Table:
-    yield "hosts", "build", "CPU, s", "peak memory, MB", "receptions", "CPU per reception, µs"
+    yield "hosts", "build", "CPU, s", "peak memory, MB", "receptions"
     start_ups = [_start_up(build) for build in compared]
     for hosts in HOSTS:
         for build, start_up in zip(compared, start_ups, strict=True):
             run = bench_sim.run(build, scenarios.park(hosts, DURATION))
-            cpu = run.cpu - start_up
-            cost = f"{1e6 * cpu / run.receptions:.0f}"
-            yield f"{hosts:,}", build.name, f"{cpu:.1f}", f"{run.memory:.0f}", f"{run.receptions:,}", cost
+            yield f"{hosts:,}", build.name, f"{run.cpu - start_up:.1f}", f"{run.memory:.0f}", f"{run.receptions:,}"
 
 
 def netns(compared: list[Build], rounds: int) -> Table:
-    yield "strategy", "build", "most hosts in a valid run"
-    for strategy in bench_netns.STRATEGIES:
-        hosts = bench_netns.FIRST
-        for build in compared:
-            hosts = bench_netns.most_hosts(strategy, build.command, build.env, hosts or bench_netns.FIRST)
-            yield f"`{strategy}`", build.name, hosts
+    yield "build", "most hosts in a valid run"
+    for build in compared:
+        yield build.name, bench_netns.most_hosts(build.command, build.env)
 
 
 def nodes(compared: list[Build], rounds: int) -> Table:
@@ -71,6 +66,8 @@ def nodes(compared: list[Build], rounds: int) -> Table:
 
 
 BENCHMARKS = {"typical": typical, "scaling": scaling, "netns": netns, "nodes": nodes}
+# The page has only the build that users get: long simulations compile themselves, and real nodes do not.
+LEFT_OFF_THE_PAGE = {"scaling": "plain", "netns": "compiled", "nodes": "compiled"}
 PARK = (
     f"the density and movement of `park-30`, with {scenarios.EVENTS_PER_SECOND} events of {scenarios.PAYLOAD} bytes a "
     f"second and about {scenarios.SUBSCRIBERS_PER_EVENT} subscribers for each"
@@ -111,8 +108,8 @@ def main() -> None:
     parser.add_argument("--no-compile", action="store_true", help="leave out the compiled build")
     parser.add_argument("--write", action="store_true", help="replace the tables of the performance page")
     args = parser.parse_args()
-    if args.commit and args.write:
-        parser.error("the page describes only this checkout; leave out the commit or --write")
+    if args.write and (args.commit or args.no_compile):
+        parser.error("the page describes both builds of this checkout; give --write no commit and no --no-compile")
     if "nodes" in args.only and (os.geteuid() or not shutil.which("mosquitto_pub")):
         parser.error("`nodes` needs root, mosquitto and mosquitto-clients; choose other benchmarks with --only")
     try:
@@ -123,8 +120,9 @@ def main() -> None:
     for name in args.only:
         print(f"\n{name}")
         stamp = measured.stamp()
+        chosen = [build for build in compared if not args.write or build.name != LEFT_OFF_THE_PAGE.get(name)]
         text = ""
-        for line in _markdown(BENCHMARKS[name](compared, args.rounds), CAPTIONS.get(name)):
+        for line in _markdown(BENCHMARKS[name](chosen, args.rounds), CAPTIONS.get(name)):
             print(line, end="", flush=True)
             text += line
         text = measured.with_provenance(text, stamp)

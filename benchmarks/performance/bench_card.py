@@ -50,17 +50,27 @@ def card(folder: Path) -> Iterator[Path]:
 
 
 @contextmanager
-def node(number: int, namespace: str, folder: Path, keys: Path) -> Iterator[Path]:
-    """Run a node with its files in `folder`, and yield its control socket."""
+def node(number: int, namespace: str, folder: Path, keys: Path, *options: str) -> Iterator[subprocess.Popen]:
+    """Run a node with the settings of a field test. Its files and its socket `control` are in `folder`."""
     (folder / "node.toml").write_text(
         f'id = {number}\ninterface = "radio"\ncontrol = "control"\nstate = "node.json"\nrecords = "records.jsonl"\n'
         f'keys = "{keys}"\n[node]\nencryption = true\n'
     )
-    command = [*inside(namespace), sys.executable, "-P", "-m", "roamcast.cli", "node", "--config", "node.toml"]
+    command = [
+        *inside(namespace),
+        sys.executable,
+        "-P",
+        "-m",
+        "roamcast.cli",
+        "node",
+        "--config",
+        "node.toml",
+        *options,
+    ]
     with subprocess.Popen(command, cwd=folder, env=environment(), stderr=subprocess.DEVNULL) as process:
         try:
             until(lambda: serves(folder / "control"), "the node does not answer")
-            yield folder / "control"
+            yield process
         finally:
             process.terminate()
 
@@ -86,9 +96,10 @@ def measure(top: Path, seconds: float) -> str:
     with ExitStack() as stack:
         namespaces = stack.enter_context(bridged(2))
         devices = [stack.enter_context(card(folder)) for folder in folders]
-        sockets = [stack.enter_context(node(i, namespaces[i], folders[i], top / "keys")) for i in range(2)]
-        publisher = stack.enter_context(Client(sockets[0]))
-        subscriber = stack.enter_context(Client(sockets[1], catch_up=folders[1] / "progress.db"))
+        for number, folder in enumerate(folders):
+            stack.enter_context(node(number, namespaces[number], folder, top / "keys"))
+        publisher = stack.enter_context(Client(folders[0] / "control"))
+        subscriber = stack.enter_context(Client(folders[1] / "control", catch_up=folders[1] / "progress.db"))
         subscriber.subscribe('kind = "temp"')
         received(publisher, subscriber, READING)
         for _ in range(40):  # SQLite writes more until its write-ahead log has reached its final size
@@ -110,7 +121,7 @@ def measure(top: Path, seconds: float) -> str:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--seconds", type=float, default=120.0)
+    parser.add_argument("--seconds", type=float, default=60.0)
     parser.add_argument("--write", action="store_true")
     args = parser.parse_args()
     stamp = measured.stamp()

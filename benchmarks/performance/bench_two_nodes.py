@@ -3,22 +3,19 @@
 One publisher (`pub -l`) is at one end and one subscriber at the other. Only the two brokers' CPU time counts. Roamcast
 writes its records; mosquitto uses QoS 1 without persistence. Roamcast is driven through its command line alone, so any
 checkout can be measured.
-
-Run by name, as root: python -m benchmarks.performance.bench_two_nodes
 """
 
 from __future__ import annotations
 
-import ctypes
 import os
-import shutil
 import subprocess
-import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
+
+from benchmarks.processes import cpu_time
 
 PACED_SECONDS = 6
 UNPACED_EVENTS = 4000
@@ -123,30 +120,11 @@ def _measure(
     hosts.wait_for("a route to the subscriber", probe_arrives)
     time.sleep(0.5)  # for the remaining probes
     count = round(rate * PACED_SECONDS) if rate else UNPACED_EVENTS
-    before = sum(map(_cpu_time, brokers))
+    before = sum(map(cpu_time, brokers))
     began = time.monotonic()
     for number in range(count):
         if rate:
             time.sleep(max(began + number / rate - time.monotonic(), 0.0))
         send("measured", number)
     hosts.wait_for(f"all {count} events", lambda: received.read_bytes().count(b"measured") >= count)
-    return (sum(map(_cpu_time, brokers)) - before) / count
-
-
-def _cpu_time(process: subprocess.Popen) -> float:
-    """Return the CPU seconds of all its threads. /proc counts only whole ticks, too coarse for mosquitto."""
-    clock = ctypes.c_int()
-    if code := ctypes.CDLL(None).clock_getcpuclockid(process.pid, ctypes.byref(clock)):
-        raise OSError(code, os.strerror(code))
-    return time.clock_gettime(clock.value)
-
-
-def main() -> None:
-    for label, rate in (("100 events/s", 100), ("unpaced", None)):
-        print(f"Roamcast, {label}: {1000 * roamcast([sys.executable, '-m', 'roamcast.cli'], {}, rate):.2f} ms")
-        if shutil.which("mosquitto"):
-            print(f"mosquitto, {label}: {1000 * mosquitto(rate):.2f} ms")
-
-
-if __name__ == "__main__":
-    main()
+    return (sum(map(cpu_time, brokers)) - before) / count

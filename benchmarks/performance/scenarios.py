@@ -9,6 +9,9 @@ SUBSCRIBERS_PER_EVENT = 10
 SUBSCRIPTIONS = 2  # per host
 PAYLOAD = 512  # bytes
 
+TOPICS = "workload = { kinds = 8, subscriptions = 2, publish_interval = 3, payload = 256 }"
+FLOWS = "workload.flows = { count = 8, every = 0.5, payload = 256 }"
+
 FADING = """
 run = { duration = 35, warm_up = 12, deadline = 5, seed = 23 }
 hosts = { count = 50 }
@@ -31,9 +34,24 @@ TYPICAL = {  # in TOML, by description
 }
 
 
+def side(hosts: int) -> int:
+    """Return the side (m) of a square in which the hosts have the density of park-30."""
+    return round(600 * math.sqrt(hosts / 30))
+
+
+def crowd(hosts: int, duration: int, seed: int, workload: str = TOPICS) -> str:
+    """Return a scenario in TOML whose hosts move fast enough to break links in a short run. `duration` is in s."""
+    return f"""
+run = {{ duration = {duration}, warm_up = 15, seed = {seed} }}
+hosts = {{ count = {hosts} }}
+mobility = {{ model = "random_waypoint", area = [{side(hosts)}, {side(hosts)}], speed = [2, 6], pause = [0, 10] }}
+radio = {{ range = 150 }}
+{workload}
+"""
+
+
 def park(hosts: int, duration: float) -> str:
     """Return a scenario in TOML with the density and movement of park-30. `duration` is in s."""
-    side = round(600 * math.sqrt(hosts / 30))
     return f"""
 [run]
 duration = {duration}
@@ -44,7 +62,7 @@ count = {hosts}
 
 [mobility]
 model = "random_waypoint"
-area = [{side}, {side}]
+area = [{side(hosts)}, {side(hosts)}]
 speed = [0.5, 2]
 pause = [0, 30]
 

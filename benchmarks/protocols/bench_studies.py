@@ -124,7 +124,7 @@ def main() -> None:
     sweep, _ = (measure([ROOT / "roamcast", *shlex.split(command)[1:]]) for command in commands)
     results = write_section(args.name, folder, stamp)
     if args.name == "pause-time":
-        write_caption(args.name, STUDIES[args.name][0], results, sweep.cpu["total"] / 60)
+        write_caption(args.name, STUDIES[args.name][0], results, sweep.cpu / 60)
 
 
 if __name__ == "__main__":

@@ -22,20 +22,20 @@ COMMAND = sys.executable, "-P", "-m", "roamcast.cli"  # of this checkout
 DURATION = 30  # s of each run
 FIRST = 100  # hosts
 MAX_RUNS = 7
-RESOLUTION = 1.1  # the search ends when an invalid run has at most this many times the hosts of a valid one
+RESOLUTION = 1.2  # the search ends when an invalid run has at most this many times the hosts of a valid one
 INVALID = 3  # exit code
-# The default node may switch from the first to the second, at a time that differs from run to run. Fixing the strategy
-# keeps a short run from measuring only the cheaper one.
-STRATEGIES = "subscription", "shortest_path"
+# The default node may switch to this strategy, at a time that differs from run to run. Fixing it keeps a short run from
+# measuring only the cheaper tree.
+STRATEGY = "shortest_path"
 
 
-def run(hosts: int, strategy: str, command: Sequence[str], env: Mapping[str, str]) -> dict:
+def run(hosts: int, command: Sequence[str], env: Mapping[str, str]) -> dict:
     """Return the fidelity table of one run without captures. Raises RuntimeError if the run fails."""
     with tempfile.TemporaryDirectory() as folder:
         scenario = Path(folder, "park.toml")
         out = Path(folder, "run")
         # The kernel's default ARP table overflows at about 128 hosts.
-        settings = f'[netns]\nneighbors = "permanent"\n[node]\nstrategy = "{strategy}"\n'
+        settings = f'[netns]\nneighbors = "permanent"\n[node]\nstrategy = "{STRATEGY}"\n'
         scenario.write_text(park(hosts, DURATION) + settings)
         options = "--world", "netns", "--no-capture", "--no-analysis", "--out", out
         done = subprocess.run([*command, "run", scenario, *options], env=env, capture_output=True, text=True)
@@ -60,14 +60,14 @@ def search(is_valid: Callable[[int], bool], first: int) -> int:
     return valid
 
 
-def most_hosts(strategy: str, command: Sequence[str], env: Mapping[str, str], first: int = FIRST) -> int:
+def most_hosts(command: Sequence[str], env: Mapping[str, str], first: int = FIRST) -> int:
     """Return the most hosts in a valid run of `command`, a checkout's `roamcast`. Prints each run on standard error.
 
-    It takes five runs if the result is within a factor of two of `first`.
+    It takes four runs if the result is within a factor of two of `first`.
     """
 
     def is_valid(hosts: int) -> bool:
-        found = run(hosts, strategy, command, env)
+        found = run(hosts, command, env)
         print(
             f"{hosts} hosts: {'valid' if found['valid'] else 'not valid'}; "
             f"nodes {found['host_processors']:.2f} cores, p99 {1e3 * found['nodes']['p99']:.1f} ms; "
@@ -81,5 +81,4 @@ def most_hosts(strategy: str, command: Sequence[str], env: Mapping[str, str], fi
 
 
 if __name__ == "__main__":
-    for name in STRATEGIES:
-        print(name, most_hosts(name, COMMAND, os.environ, *map(int, sys.argv[1:2])))
+    print(most_hosts(COMMAND, os.environ, *map(int, sys.argv[1:2])))

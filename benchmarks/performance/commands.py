@@ -1,0 +1,247 @@
+"""The CPU time of Roamcast's commands and API calls, each beside its floor, on a small and a large input.
+
+Run by name: python -m benchmarks.performance.commands [PATTERN] [--seed N] [--size SIZE] [--write]
+
+Only what needs devices or a kernel, or runs until it is stopped, is left out. The floors of captures need tshark.
+"""
+
+from __future__ import annotations
+
+import argparse
+import math
+import os
+import re
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext
+from pathlib import Path
+from typing import NamedTuple
+
+from benchmarks import measured
+from benchmarks.performance import scenarios
+from benchmarks.performance.floors import FLOORS, python
+from benchmarks.processes import measure
+from roamcast import compiled
+from tests.node.support.host.field_hosts import own_port, serves, until
+from tests.support import stored
+
+PAGE = measured.ROOT / "docs/results/performance.md"
+COMMAND = "benchmarks/performance/commands.py --write"
+CONTROL = "node.sock"
+FAILED = "FAILED"
+
+
+class Size(NamedTuple):
+    hosts: int
+    duration: int  # s
+    study_seeds: int  # for each of the two settings, whose runs are small
+    trace_hosts: int  # for an hour
+    events: int  # for `pub -l`
+
+
+SIZES = {"small": Size(10, 60, 2, 20, 100), "large": Size(40, 150, 10, 400, 5000)}
+
+
+class Step(NamedTuple):
+    label: str
+    shell: str
+    floor: str  # a key of FLOORS, or ""
+    makes: str = ""  # an input of later steps
+    grows: bool = True  # otherwise only the small input is measured
+
+
+def command(words: str, floor: str, makes: str = "", grows: bool = True) -> Step:
+    return Step(words, f"roamcast {words}", floor, makes, grows)
+
+
+def call(expression: str, floor: str, makes: str = "", grows: bool = True) -> Step:
+    return Step(expression, python("from roamcast import *", expression), floor, makes, grows)
+
+
+PYTHON = "start Python"
+NUMPY = "import NumPy"
+SPARK = "PySpark: `SELECT 1`"
+OUTCOMES = "pandas: read `outcomes`"
+RUNS = "pandas: read `runs`"
+MATPLOTLIB = "Matplotlib: draw a line"
+TSHARK = "tshark: count conversations"
+QUERY = "SELECT reason, count(*) FROM outcomes GROUP BY 1"
+
+STEPS = [
+    command("example park-30", PYTHON, grows=False),
+    command("doctor sim", SPARK, grows=False),
+    command("check SCENARIO.toml", NUMPY),
+    command("run SCENARIO.toml --no-analysis --out RUN", "", makes="RUN"),
+    command("run SCENARIO.toml --measure", ""),
+    command("run FLOWS.toml --measure --set node.strategy=olsr", "the same with AODV"),
+    command("run SCENARIO.toml", SPARK),
+    command("analyse RUN", "orjson: parse the records", makes="RUN"),
+    command(f'sql RUN "{QUERY}"', SPARK),
+    command('sql RUN "SELECT * FROM disruptions"', SPARK),
+    command("plot RUN --over distance", SPARK),
+    command("explain RUN 2.1.3", OUTCOMES),
+    command("explain RUN disruptions", OUTCOMES),
+    command("explain RUN disruption-1", OUTCOMES),
+    command("capture dissect RUN/captures/0.pcap", "tshark: print"),
+    command("capture frames RUN", TSHARK),
+    command("capture ingest RUN", TSHARK),
+    command("sweep STUDY.toml --out STUDY", SPARK, makes="STUDY"),
+    command("compare STUDY", RUNS),
+    command("compare STUDY --metric repairs.seconds:median", RUNS),
+    command("plot STUDY", MATPLOTLIB),
+    command("plot STUDY --cdf", MATPLOTLIB),
+    command("plot STUDY --phases", MATPLOTLIB),
+    command("explain STUDY", RUNS),
+    command("explain STUDY disruption-1 --where range=130 --seed $SEED", RUNS),
+    command("analyse EARLIER/sample", SPARK, grows=False),
+    command("compare EARLIER/study", RUNS, grows=False),
+    command("trace generate random_waypoint TRACE.movements $MODEL", NUMPY, makes="TRACE"),
+    command("trace inspect TRACE.movements --range 100", NUMPY),
+    command("trace plot TRACE.movements --range 100", MATPLOTLIB),
+    command("trace convert TRACE.movements POSITIONS.csv", NUMPY, makes="POSITIONS"),
+    command("trace inspect POSITIONS.csv", "pandas: read the positions"),
+    command("trace contacts TRACE.movements --range 100 > CONTACTS.csv", NUMPY, makes="CONTACTS"),
+    command("trace inspect CONTACTS.csv", "pandas: read the contacts"),
+    command("reproduce overlay", NUMPY, grows=False),
+    call("run('SCENARIO.toml')", SPARK, grows=False),
+    call("sweep('STUDY.toml')", SPARK, grows=False),
+    call("record(Scenario('SCENARIO.toml', run={'journal': True}), 'JOURNAL')", "", makes="JOURNAL", grows=False),
+    command("journal JOURNAL/journals/0.journal", PYTHON, grows=False),
+    call("load('RUN').to_pandas('outcomes')", OUTCOMES),
+    call("load('RUN').trace('2.1.3')", OUTCOMES),
+    call("load('STUDY').delivery()", RUNS),
+    call("load('STUDY').flows()", RUNS),
+    call("load('STUDY').write_report('report.html')", RUNS),
+    call("load('STUDY').table('delivery_ratio').toPandas()", SPARK),
+    command("key new keys", PYTHON, grows=False),
+]
+NODE_STEPS = [  # their times include the node's
+    command("status", PYTHON, grows=False),
+    command("pub --retain kind=HELLO", PYTHON, makes="HELLO", grows=False),
+    command("sub -C 1 'kind = \"HELLO\"'", PYTHON, grows=False),
+    command("pub -l < EVENTS", PYTHON),
+    call("Client().publish({'kind': 'temp'})", PYTHON, grows=False),
+]
+
+
+def select(steps: list[Step], pattern: str) -> list[Step]:
+    """Return the steps whose label matches, and those that make their inputs."""
+    selected: list[Step] = []
+    for step in reversed(steps):
+        is_needed = step.makes and any(step.makes in later.shell + FLOORS.get(later.floor, "") for later in selected)
+        if is_needed or re.search(pattern, step.label):
+            selected.insert(0, step)
+    return selected
+
+
+def prepare(folder: Path, size: Size, seed: int) -> dict[str, str]:
+    """Write the inputs, and return the environment of the steps."""
+    small = SIZES["small"]
+    (folder / "SCENARIO.toml").write_text(scenarios.crowd(size.hosts, size.duration, seed))
+    (folder / "FLOWS.toml").write_text(scenarios.crowd(size.hosts, size.duration, seed, scenarios.FLOWS))
+    (folder / "base.toml").write_text(scenarios.crowd(small.hosts, small.duration, seed))
+    seeds = f"{seed}-{seed + size.study_seeds - 1}"
+    (folder / "STUDY.toml").write_text(f'base = "base.toml"\nseeds = "{seeds}"\ngrid.radio.range = [130, 150]\n')
+    (folder / "EVENTS").write_text("".join(f"kind=temp value:={value}\n" for value in range(size.events)))
+    for kind in "run", "study":
+        *_, last_released = (archive for archive in stored.archives(kind) if "-" in archive.name)
+        stored.unpack(last_released, folder / "EARLIER")
+    side = scenarios.side(size.trace_hosts)
+    return os.environ | {
+        "PATH": os.pathsep.join([str(measured.ROOT), os.path.dirname(sys.executable), os.environ["PATH"]]),
+        "PYTHONPATH": str(measured.ROOT / "src"),
+        "JAVA_HOME": str(measured.ROOT / ".venv/java"),
+        "ROAMCAST_CONTROL_SOCKET": str(folder / CONTROL),
+        "SEED": str(seed),
+        "MODEL": f"--hosts {size.trace_hosts} --duration 3600 --seed {seed} --set area=[{side},{side}]",
+    }
+
+
+@contextmanager
+def node(folder: Path, environment: dict[str, str]) -> Iterator[None]:
+    """Run a node without neighbors on the loopback interface."""
+    settings = f'id = 0\ninterface = "lo"\nport = {own_port()}\ncontrol = "{CONTROL}"\nstate = "node.json"\n'
+    (folder / "node.toml").write_text(settings + 'node.tree = "fixed"\n')
+    words = ["roamcast", "node", "--config", "node.toml"]
+    with subprocess.Popen(words, cwd=folder, env=environment, stderr=subprocess.DEVNULL) as process:
+        try:
+            until(lambda: serves(folder / CONTROL), "the node does not answer")
+            yield
+        finally:
+            process.terminate()
+
+
+def time_steps(pattern: str, size: str, seed: int) -> dict[Step, tuple[float, float | None]]:
+    """Return the CPU seconds of each step and of its floor, and print them."""
+    times = {}
+    floors: dict[str, float] = {}
+    with tempfile.TemporaryDirectory() as temporary:
+        folder = Path(temporary)
+        environment = prepare(folder, SIZES[size], seed)
+
+        def cpu(shell: str) -> float:
+            try:
+                return measure(["sh", "-c", shell], cwd=folder, env=environment).cpu
+            except RuntimeError as error:  # the other steps still count
+                print(error, file=sys.stderr)
+                return math.nan
+
+        for steps, context in (STEPS, nullcontext()), (NODE_STEPS, node(folder, environment)):
+            with context:
+                for step in select(steps, pattern):
+                    if size == "small" or step.grows:
+                        own = cpu(step.shell)
+                        if step.floor and step.floor not in floors:
+                            floors[step.floor] = cpu(FLOORS[step.floor])
+                        times[step] = own, floors.get(step.floor)
+                        print(size, *map(_cell, times[step]), step.label, sep="\t", flush=True)
+    return times
+
+
+def report(pattern: str, sizes: list[str], seed: int) -> str:
+    times = [time_steps(pattern, size, seed) for size in sizes]
+    rows = []
+    for step in times[0]:
+        own, floor = zip(*(of_size.get(step, (None, None)) for of_size in times), strict=True)
+        rows.append([f"`{step.label}`", *map(_cell, own), step.floor, *map(_cell, floor)])
+    small, large = SIZES.values()
+    caption = (
+        f"The small run has {small.hosts} hosts for {small.duration} s, and the large one {large.hosts} for "
+        f"{large.duration} s. The studies have {2 * small.study_seeds} and {2 * large.study_seeds} small runs, the "
+        f"traces {small.trace_hosts} and {large.trace_hosts} hosts for an hour, and `EVENTS` {small.events} and "
+        f"{large.events:,} lines. `EARLIER` is from the last release. The seed is {seed}, and the build is "
+        f"{'compiled' if compiled.is_active() else 'plain'}."
+    )
+    return f"{caption}\n\n{measured.table(['command or call', *sizes, 'floor', *sizes], rows)}"
+
+
+def _cell(seconds: float | None) -> str:
+    if seconds is None:
+        return ""
+    if math.isnan(seconds):
+        return FAILED
+    return f"{seconds:.2f}" if seconds < 1 else f"{seconds:.1f}"
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("pattern", nargs="?", default="", help="a regular expression that selects commands")
+    parser.add_argument("--seed", type=int, default=1, help="of the inputs")
+    parser.add_argument("--size", choices=SIZES, help="default: both")
+    parser.add_argument("--write", action="store_true", help="replace the table of the performance page")
+    args = parser.parse_args()
+    if args.write and (args.pattern or args.size):
+        parser.error("the page has the whole table; leave out the selection or --write")
+    stamp = measured.stamp()
+    text = measured.with_provenance(report(args.pattern, [args.size] if args.size else list(SIZES), args.seed), stamp)
+    print(text, end="")
+    if FAILED in text:
+        sys.exit("a command failed; its output is above")
+    if args.write:
+        measured.write(PAGE, COMMAND, text)
+
+
+if __name__ == "__main__":
+    main()

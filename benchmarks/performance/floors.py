@@ -1,0 +1,46 @@
+"""The floors of the commands: the least that plain tools need for the same data, as shell commands by name."""
+
+from __future__ import annotations
+
+import shlex
+
+
+def python(*lines: str) -> str:
+    return shlex.join(["python", "-c", "\n".join(lines)])
+
+
+# Java's default compiler and collector would double the time of so short a session.
+_LIGHT_JAVA = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
+
+FLOORS = {
+    "start Python": python("pass"),
+    "import NumPy": python("import numpy"),
+    "PySpark: `SELECT 1`": python(
+        "import os",
+        "from pyspark.sql import SparkSession",
+        "os.environ['SPARK_LOCAL_IP'] = '127.0.0.1'",
+        "builder = SparkSession.builder.config('spark.ui.enabled', 'false')",
+        f"builder.config('spark.driver.extraJavaOptions', '{_LIGHT_JAVA}')",
+        "builder.getOrCreate().sql('SELECT 1').collect()",
+    ),
+    "orjson: parse the records": python(
+        "import pathlib, orjson",
+        "for log in pathlib.Path('RUN').rglob('*.jsonl'):",
+        "    for line in log.read_bytes().splitlines():",
+        "        orjson.loads(line)",
+    ),
+    "pandas: read `outcomes`": python("import pandas", "pandas.read_parquet('RUN/tables/outcomes')"),
+    "pandas: read `runs`": python("import pandas", "pandas.read_parquet('STUDY/runs.parquet')"),
+    "pandas: read the positions": python("import pandas", "pandas.read_csv('POSITIONS.csv')"),
+    "pandas: read the contacts": python("import pandas", "pandas.read_csv('CONTACTS.csv')"),
+    "Matplotlib: draw a line": python(
+        "from matplotlib.figure import Figure",
+        "figure = Figure()",
+        "figure.subplots().plot([1, 2])",
+        "for suffix in 'svg', 'pdf', 'png':",
+        "    figure.savefig(f'line.{suffix}')",
+    ),
+    "tshark: count conversations": "mergecap -a -F pcap -w - RUN/captures/*.pcap | tshark -n -q -z conv,ip -r -",
+    "tshark: print": "tshark -n -r RUN/captures/0.pcap",
+    "the same with AODV": "roamcast run FLOWS.toml --measure --set node.strategy=aodv",
+}
