@@ -76,7 +76,7 @@ STEPS = [
     command("run SCENARIO.toml --no-analysis --out RUN", "", makes="RUN"),
     command("run SCENARIO.toml --measure", ""),
     command("run FLOWS.toml --measure --set node.strategy=olsr", "the same with AODV"),
-    command("run SCENARIO.toml", SPARK),
+    command("run SCENARIO.toml", SPARK, grows=False),
     command("analyse RUN", "orjson: parse the records", makes="RUN"),
     command(f'sql RUN "{QUERY}"', SPARK),
     command('sql RUN "SELECT * FROM disruptions"', SPARK),
