@@ -5,13 +5,14 @@ from __future__ import annotations
 import ast
 import inspect
 import random
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import asdict, replace
 from typing import Any, NamedTuple
 
 from roamcast.node.broker.broker import Broker
 from roamcast.node.broker.plugin_lint import actions, determinism, hooks, shared_state
-from roamcast.node.broker.plugin_lint.reachability import reachable_scopes
+from roamcast.node.broker.plugin_lint.scope import reachable_scopes
+from roamcast.node.broker.plugin_lint.snapshot import Snapshot
 from roamcast.node.broker.plugin_lint.source import Mistake, Source
 from roamcast.node.config import NodeConfig, implementations
 from roamcast.node.environment import Environment, Timer
@@ -79,6 +80,14 @@ def check(config: NodeConfig) -> None:
         names = ", ".join(f"{plugin.source}: {plugin.name}" for plugin in plugins.values())
         cause = describe_error(error, [plugin.file for plugin in plugins.values()])
         raise PluginError(f"{names}: the node cannot start ({cause}); correct the plug-in") from None
+
+
+def snapshots(values: Mapping[str, Any]) -> list[Snapshot]:
+    """Return a snapshot of each plug-in that the keys of `[node]` select."""
+    return [
+        Snapshot(Source(plugin), _KINDS[key].initializer, _KINDS[key].services.random)
+        for key, plugin in selected_plugins(values).items()
+    ]
 
 
 def _mistakes(key: str, plugin: Plugin) -> list[Mistake]:

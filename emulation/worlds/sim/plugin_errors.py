@@ -1,4 +1,4 @@
-"""Locates a plug-in's exception in the source, in the network and in simulated time."""
+"""Watches the plug-ins of a simulation, and locates their errors in the source, the network and simulated time."""
 
 from __future__ import annotations
 
@@ -9,15 +9,32 @@ from contextlib import contextmanager
 from roamcast.emulation.records import DiskFull
 from roamcast.emulation.worlds.sim.simulation import SimEnvironment, Simulation
 from roamcast.node.broker.broker import Broker
+from roamcast.node.broker.plugins import snapshots
 from roamcast.node.schema import config, plugins
 from roamcast.topologies import Scenario
+
+COMPARISONS = 20  # per run, because a shared table may be empty again at the end
 
 
 @contextmanager
 def locate_plugin_errors(scenario: Scenario, simulation: Simulation) -> Iterator[None]:
-    """Raise PluginCrash in place of an exception that has passed through a plug-in's code."""
+    """Raise PluginCrash in place of an exception that has passed through a plug-in's code.
+
+    Raises PluginError if a plug-in changes an object that all hosts share.
+    """
+    watched = snapshots(scenario.node.model_dump())
+
+    def compare() -> None:
+        for snapshot in watched:
+            if mistake := snapshot.mistake():
+                raise plugins.PluginError(str(mistake))
+
+    if watched:
+        for step in range(COMPARISONS):
+            simulation.clock.call_at(scenario.run.duration * step / COMPARISONS, compare)
     try:
         yield
+        compare()
     except (DiskFull, MemoryError, plugins.PluginError):
         raise
     except Exception as error:

@@ -9,7 +9,7 @@ import ast
 import inspect
 from collections.abc import Iterator
 
-from roamcast.node.broker.plugin_lint.scope import Instance, Scope
+from roamcast.node.broker.plugin_lint.scope import Scope
 from roamcast.node.broker.plugin_lint.shared_state import MUTATING_METHODS
 from roamcast.node.broker.plugin_lint.source import Mistake, Source
 
@@ -21,8 +21,6 @@ _TAKES_ACTION = {
     "send_event": (4, "on_failure", "lambda failure"),
 }
 _RETURN_NO_FUNCTION = (MUTATING_METHODS - {"pop", "popleft", "setdefault"}) | {"cancel", "print"}
-# A result is traced through at most this many calls, which ends a recursion.
-_MAX_DEPTH = 5
 
 
 def mistakes(source: Source, scopes: list[Scope]) -> Iterator[Mistake]:
@@ -36,9 +34,7 @@ def mistakes(source: Source, scopes: list[Scope]) -> Iterator[Mistake]:
                 continue
             position, keyword, prefix = _TAKES_ACTION[method]
             action = _argument(node, position, keyword)
-            if isinstance(action, ast.Name):
-                action = scope.assigned_value(action)
-            if isinstance(action, ast.Call) and _is_no_function(source, scope, action):
+            if isinstance(action, ast.Call) and _returns_no_function(source, scope, action):
                 call = ast.unparse(action)
                 yield scope.mistake(
                     action, f"{call} runs at once, and {method} gets only its result; write `{prefix}: {call}`"
@@ -54,22 +50,14 @@ def _argument(call: ast.Call, position: int, name: str) -> ast.expr | None:
     return next((keyword.value for keyword in call.keywords if keyword.arg == name), None)
 
 
-def _is_no_function(source: Source, scope: Scope, value: ast.expr | None, depth: int = 0) -> bool:
-    """Return whether a value is certainly not a function. A call may well return one, as `partial` does."""
-    if value is None or isinstance(value, ast.Constant | ast.Compare):
-        return True
-    if not isinstance(value, ast.Call) or depth == _MAX_DEPTH:
+def _returns_no_function(source: Source, scope: Scope, call: ast.Call) -> bool:
+    """Return whether a call certainly gives no function. It may well return one, as `partial` does."""
+    callee = scope.value(call.func)
+    function = source.function(callee)
+    if function is None:
+        owner, _, name = ast.unparse(call.func).rpartition(".")
+        is_service = owner == "self" and inspect.isroutine(callee) and not source.functions(callee)
+        return is_service or name in _RETURN_NO_FUNCTION
+    if isinstance(function.node, ast.Lambda):
         return False
-    callee = scope.value(value.func)
-    owner = scope.resolve(value.func.value) if isinstance(value.func, ast.Attribute) else None
-    if function := source.function(callee):
-        parameters = list(inspect.signature(callee).parameters)
-        body = Scope.of_function(function, {parameters[0]: owner} if owner and parameters else {})
-        if isinstance(function.node, ast.Lambda):
-            return _is_no_function(source, body, function.node.body, depth + 1)
-        results = [node.value for node in body.nodes if isinstance(node, ast.Return)]
-        return all(_is_no_function(source, body, result, depth + 1) for result in results)
-    if isinstance(owner, Instance) and inspect.isroutine(callee) and not source.functions(callee):
-        return True  # one of the node's services
-    name = ast.unparse(value.func).rpartition(".")[2]
-    return name in _RETURN_NO_FUNCTION
+    return not any(isinstance(node, ast.Return) and node.value for node in ast.walk(function.node))

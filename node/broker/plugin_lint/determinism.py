@@ -39,8 +39,8 @@ def mistakes(source: Source, scopes: list[Scope], services: Services) -> Iterato
                 yield scope.mistake(node, f"{problem}; {remedy}")
             if not isinstance(node, ast.Name | ast.Attribute):
                 continue
-            if isinstance(node, ast.Attribute) and _is_generator(scope.value(node.value)):
-                generator = ast.unparse(node.value)
+            if _is_generator(scope.value(node)):
+                generator = ast.unparse(node)
                 yield scope.mistake(node, f"all simulated hosts and runs share the generator {generator}; {remedy}")
             elif _is_clock(scope.value(node)) or _reads_date(scope, node):
                 yield scope.mistake(
@@ -61,7 +61,7 @@ def _top_levels(source: Source) -> Iterator[Scope]:
             if not is_script and not isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda):
                 nodes.append(node)
                 todo += ast.iter_child_nodes(node)
-        yield Scope(file, nodes, vars(module), {})
+        yield Scope(file, nodes, vars(module))
 
 
 def _module_of(value: object) -> str:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import ast
 import bisect
 import heapq
+from collections import defaultdict
 from collections.abc import Iterator, MutableMapping, MutableSequence, MutableSet
 from queue import Queue
 
@@ -54,8 +55,9 @@ def mistakes(scopes: list[Scope], initializer: str) -> Iterator[Mistake]:
 
 def _changed_object(scope: Scope, node: ast.AST) -> Shared | None:
     match node:
-        case ast.Name(id=name, ctx=ast.Store() | ast.Del()) if name in scope.outer_names:
-            return Shared(None, name, "outside the class")
+        case ast.Global(names=names):
+            assigned = [name for name in names if name not in scope.namespace]
+            return Shared(None, assigned[0], "outside the class") if assigned else None
         case ast.Subscript(value=container, ctx=ast.Store() | ast.Del()):
             return _shared(scope, container)
         case ast.Attribute(value=owner, attr=name, ctx=ast.Store() | ast.Del()):
@@ -63,11 +65,10 @@ def _changed_object(scope: Scope, node: ast.AST) -> Shared | None:
             if shared and isinstance(shared.value, type):
                 return Shared(None, f"{shared.value.__name__}.{name}", "on the class")
             return shared
+        case ast.Attribute(value=ast.Subscript(value=owner), attr=name) if name in MUTATING_METHODS:
+            return _shared(scope, owner) if isinstance(scope.value(owner), defaultdict) else None
         case ast.Attribute(value=owner, attr=name) if name in MUTATING_METHODS:
             return _shared(scope, owner) if isinstance(scope.value(owner), _CONTAINERS) else None
-        case ast.AugAssign(target=target):  # `+=` changes a list in place, but replaces a number
-            changes_in_place = any(hasattr(type(scope.value(target)), name) for name in ("__iadd__", "__ior__"))
-            return _shared(scope, target) if changes_in_place else None
         case ast.Call(func=function, args=[first, *_]) if _changes_its_argument(scope, function):
             return _shared(scope, first)
     return None
@@ -76,8 +77,6 @@ def _changed_object(scope: Scope, node: ast.AST) -> Shared | None:
 def _changes_its_argument(scope: Scope, function: ast.expr) -> bool:
     if isinstance(function, ast.Name) and function.id in _MUTATING_BUILTINS:
         return True
-    if isinstance(function, ast.Attribute) and function.attr == "shuffle":
-        return True
     value = scope.value(function)
     return any(value is known for known in _MUTATING_FUNCTIONS)
 
@@ -85,6 +84,6 @@ def _changes_its_argument(scope: Scope, function: ast.expr) -> bool:
 def _shared(scope: Scope, node: ast.expr) -> Shared | None:
     """Return the shared data that an expression refers to. A property or a slot yields data of each instance."""
     referent = scope.resolve(node)
-    if not isinstance(referent, Shared) or referent.value is None or hasattr(type(referent.value), "__set_name__"):
+    if referent is None or referent.value is None or hasattr(type(referent.value), "__set_name__"):
         return None
     return None if hasattr(type(referent.value), "__set__") else referent

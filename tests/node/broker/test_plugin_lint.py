@@ -11,6 +11,8 @@ from pathlib import Path
 
 import pytest
 
+from roamcast import topologies
+from roamcast.emulation.observe import observe
 from roamcast.node.broker import plugins
 from roamcast.node.config import NodeConfig
 from roamcast.node.schema.plugins import PluginError
@@ -50,6 +52,13 @@ class Mine(Reconciler):
     def drop(self, link): self.routing.remove_link(link)
 PARTS = {{"reconcile": {{"mine": {{"part": Mine, "doc": "", "needs": ["tables"]}}}}}}
 """
+PAIR = """
+run = { duration = 9, deadline = 2 }
+mobility.positions = [[0, 0], [100, 0]]
+node.strategy = "mine"
+workload.subscribe = [{ hosts = [1], filter = "x = 1" }]
+workload.publish = [{ hosts = [0], at = 5, event = { x = 1 } }]
+"""
 
 
 def source(module="", body="", hook="self.repeat(event)", template=STRATEGY):
@@ -76,38 +85,19 @@ def assert_refused(folder, text, expected, **settings):
     [
         ("", "timers = {}", "self.timers[event.id] = 1  # !", "Mine.timers"),
         ("", "seen = set()", "self.seen.add(event.id)  # !", "Mine.seen"),
-        ("", "__seen = set()", "self.__seen.add(event.id)  # !", "Mine.__seen"),
         ("", "queue = deque(maxlen=5)", "self.queue.append(event)  # !", "Mine.queue"),
         ("", "seen = BoundedDict(5)", "self.seen[event.id] = 1  # !", "Mine.seen"),
-        ("", "log = [0]", "self.log += [event]  # !", "Mine.log"),
         ("", "copies = Counter()", "self.copies[event.id] += 1  # !", "Mine.copies"),
         ("", "heard = defaultdict(list)", "self.heard[sender].append(event)  # !", "Mine.heard"),
-        ("", "state = {'seen': []}", "seen = self.state['seen']\nseen.append(1)  # !", "Mine.state"),
-        ("", "rows = ([], [])", "for row in self.rows:\n    row.clear()  # !", "Mine.rows"),
         ("", "heap = []", "heapq.heappush(self.heap, 1)  # !", "Mine.heap"),
-        ("", "order = [1, 2]", "self.random.shuffle(self.order)  # !", "Mine.order"),
         ("", "ids = itertools.count()", "next(self.ids)  # !", "Mine.ids"),
         ("", "seen = {1}", "self.call_later(1, self.seen.clear)  # !", "Mine.seen"),
-        ("", "seen = {}\ndef purge(self): self.seen = {}", "self.seen[1] = 1  # !", "Mine.seen"),
         ("", "sent = 0", "Mine.sent += 1  # !", "Mine.sent"),
-        ("", "sent = 0", "type(self).sent += 1  # !", "Mine.sent"),
-        ("", "sent = 0", "self.__class__.sent = 1  # !", "Mine.sent"),
-        ("", "sent = 0\n@classmethod\ndef note(cls): cls.sent += 1  # !", "self.note()", "Mine.sent"),
         ("class Base(MeshStrategy):\n    seen = []", "", "self.seen.append(1)  # !", "Mine.seen"),
-        ("SEEN = set()", "", "SEEN.add(event.id)  # !", "SEEN"),
-        ("SEEN = {}", "def on_start(self): self.seen = SEEN", "self.seen[1] = 1  # !", "SEEN"),
-        ("sent = 0", "", "global sent\nsent += 1  # !", "sent"),
-        ("sent = 0\ndef note():\n    global sent\n    sent += 1  # !", "", "note()", "sent"),
-        ("def note(table, key): table[key] = 1  # !", "seen = {}", "note(self.seen, event.id)", "Mine.seen"),
-        ("", "def note(self, key, seen=[]): seen.append(key)  # !", "self.note(event.id)", "seen"),
-        ("", "def __init__(self, seen={}): self.seen = seen", "self.seen[1] = 1  # !", "seen"),
         ("class Stats: sent = 0", "stats = Stats()", "self.stats.sent += 1  # !", "Mine.stats"),
-        (
-            "class Log:\n    def __init__(self): self.rows = []\n    def note(self): self.rows.append(1)  # !",
-            "log = Log()",
-            "self.log.note()",
-            "Mine.log",
-        ),
+        ("SEEN = set()", "", "SEEN.add(event.id)  # !", "SEEN"),
+        ("sent = 0", "", "global sent  # !\nsent += 1", "sent"),
+        ("sent = 0\ndef note():\n    global sent  # !\n    sent += 1", "", "note()", "sent"),
         (
             "class Log:\n    rows = []\n    def note(self): self.rows.append(1)  # !",
             "def on_start(self): self.log = Log()",
@@ -118,6 +108,83 @@ def assert_refused(folder, text, expected, **settings):
 )
 def test_a_change_of_shared_state_is_refused(tmp_path, module, body, hook, name):
     assert_refused(tmp_path, source(module, body, hook), f"this line changes {name}, which")
+
+
+def simulate(folder, text):
+    (folder / "mine.py").write_text(text)
+    (folder / "pair.toml").write_text(PAIR.replace("mine", "flood"))  # this process has fixed the schema's choices
+    scenario = topologies.load(folder / "pair.toml")
+    node = scenario.node.model_copy(update={"strategy": "mine"})
+    with loaded(folder / "mine.py"):
+        observe(scenario.model_copy(update={"node": node}), lambda *record: None)
+
+
+@pytest.mark.parametrize(
+    ("module", "body", "hook", "name"),
+    [
+        ("", "__seen = set()", "self.__seen.add(event.id)", "Mine._Mine__seen"),
+        ("", "log = [0]", "self.log += [event]", "Mine.log"),
+        ("", "state = {'seen': []}", "seen = self.state['seen']\nseen.append(1)", "Mine.state"),
+        ("", "rows = ([], [1])", "for row in self.rows:\n    row.clear()", "Mine.rows"),
+        ("", "order = list(range(20))", "self.random.shuffle(self.order)", "Mine.order"),
+        ("", "seen = {}\ndef purge(self): self.seen = {}", "self.seen[1] = 1", "Mine.seen"),
+        ("", "sent = 0", "type(self).sent += 1", "Mine.sent"),
+        ("", "sent = 0", "self.__class__.sent = 1", "Mine.sent"),
+        ("", "sent = 0\n@classmethod\ndef note(cls): cls.sent += 1", "self.note()", "Mine.sent"),
+        ("SEEN = {}", "def on_start(self): self.seen = SEEN", "self.seen[1] = 1", "SEEN"),
+        ("def note(table, key): table[key] = 1", "seen = {}", "note(self.seen, event.id)", "Mine.seen"),
+        ("", "def note(self, key, seen=[]): seen.append(key)", "self.note(event.id)", "seen"),
+        ("", "def __init__(self, seen={}): self.seen = seen", "self.seen[1] = 1", "seen"),
+        (
+            "class Log:\n    def __init__(self): self.rows = []\n    def note(self): self.rows.append(1)",
+            "log = Log()",
+            "self.log.note()",
+            "Mine.log",
+        ),
+        ("", "seen = {}\ndef shared(self): return self.seen", "self.shared()[1] = 1", "Mine.seen"),
+        ("", "seen = {}", "seen = self.seen\nseen[1] = 1\nself.call_later(1, seen.clear)", "Mine.seen"),
+    ],
+)
+def test_a_simulation_refuses_an_indirect_change_of_shared_state(tmp_path, module, body, hook, name):
+    with pytest.raises(PluginError, match=rf"mine\.py:\d+: the run has changed {name}, which .* in on_start"):
+        simulate(tmp_path, source(module, body, hook))
+
+
+def test_a_second_simulation_is_refused_although_it_changes_nothing_more(tmp_path):
+    text = source(body="seen = set()", hook="seen = self.seen\nseen.add(1)")
+    for _ in range(2):
+        with pytest.raises(PluginError, match=r"mine\.py:9: the run has changed Mine\.seen"):
+            simulate(tmp_path, text)
+
+
+def test_a_simulation_refuses_the_global_generator_under_another_name(tmp_path):
+    with pytest.raises(PluginError, match=r"drawn from random, which ignores .*; draw from self\.random"):
+        simulate(tmp_path, source(body="def on_start(self): self.rng = random", hook="self.rng.random()"))
+
+
+def test_a_simulation_refuses_the_result_of_an_action_in_a_variable(tmp_path):
+    with pytest.raises(PluginError, match=r"mine\.py:12: call_later needs a function"):
+        simulate(tmp_path, source(hook="action = self.repeat(event)\nself.call_later(1, action)"))
+
+
+@pytest.mark.parametrize(
+    ("module", "hook"),
+    [
+        ("TABLE = {1: [2], 3: {4}}", "mine = dict(TABLE)\nmine[5] = TABLE[1] + [6]"),
+        ("WEIGHTS = defaultdict(lambda: 1, {7: 2})", "self.weight = WEIGHTS[self.node]"),
+        ("@cache\ndef square(x): return x * x", "square(self.node)"),
+        ("import logging\nLOG = logging.getLogger('mine')", "LOG.debug('heard')"),
+        ("import enum\nRole = enum.Flag('Role', 'A B')", "self.role = Role.A | Role.B"),
+        ("RNG = random.Random(1)\nTABLE = [RNG.random()]", "self.random.choice(TABLE)"),
+        (
+            "import functools\nclass Map:\n    size = functools.cached_property(lambda self: 1)\nMAP = Map()",
+            "self.size = MAP.size",
+        ),
+    ],
+)
+def test_a_simulation_accepts_shared_objects_that_are_only_read(tmp_path, capsys, module, hook):
+    simulate(tmp_path, source(module, hook=f"{hook}\nprint('ran')"))
+    assert "ran" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(
@@ -153,7 +220,6 @@ def test_a_misnamed_required_hook_gives_one_error(tmp_path):
     [
         ("self.call_later(1, self.repeat(event))  # !", "write `lambda: self.repeat(event)`"),
         ("self.call_every(1, action=self.broadcast_event(event))  # !", "write `lambda: self.broadcast_event(event)`"),
-        ("action = self.repeat(event)  # !\nself.call_later(1, action)", "runs at once"),
         ("self.call_later(1, self.waiting.discard(event))  # !", "runs at once"),
         ("self.send_event(1, event, on_failure=self.repeat(event))  # !", "`lambda failure: self.repeat(event)`"),
         ("self.call_later(1, lambda: self.repeat)  # !", "never calls self.repeat"),
@@ -302,11 +368,7 @@ PARTS = {{"strategy": {{"mine": {{"part": Mine, "doc": ""}}}}}}
 )
 def test_the_command_exits_with_code_2_and_no_traceback(tmp_path, hook, world):
     (tmp_path / "mine.py").write_text(source(hook=hook))
-    (tmp_path / "pair.toml").write_text(
-        'run = { duration = 9, deadline = 2 }\nmobility.positions = [[0, 0], [100, 0]]\nnode.strategy = "mine"\n'
-        'workload.subscribe = [{ hosts = [1], filter = "x = 1" }]\n'
-        "workload.publish = [{ hosts = [0], at = 5, event = { x = 1 } }]\n"
-    )
+    (tmp_path / "pair.toml").write_text(PAIR)
     done = subprocess.run(
         [sys.executable, "-P", "-m", "roamcast.cli", "run", "pair.toml", "--world", world, "--no-analysis"],
         cwd=tmp_path,
