@@ -123,21 +123,12 @@ def _play(client: Client, clock: ScenarioClock, calls: Iterable[Call]) -> None:
             print_status(f"{method} at {due:.1f} s: {error}")
 
 
-def checkpoint_file() -> Path | None:
-    """Return the client's checkpoint for the current run, if the scenario's subscribers catch up."""
-    scenario = toml_file.read(agent.SCENARIO)
-    return agent.CURRENT_RUN / "checkpoint.db" if scenario.get("workload", {}).get("catch_up") else None
-
-
-def max_wait() -> float | None:
-    """Return the wait (s) that the scenario's durable subscribers have chosen, if any."""
-    scenario = toml_file.read(agent.SCENARIO)
-    seconds: float | None = scenario.get("workload", {}).get("max_wait")
-    return seconds
-
-
-def _connect(catch_up: Path | bool) -> Client:
-    return Client(agent.CONTROL, reconnect=False, catch_up=catch_up, max_wait=max_wait() if catch_up else None)
+def catch_up_options() -> dict[str, Any]:
+    """Return the arguments of `Client` with which it catches up, if the scenario's subscribers do."""
+    workload = toml_file.read(agent.SCENARIO).get("workload", {})
+    if not workload.get("catch_up"):
+        return {}
+    return {"catch_up": agent.CURRENT_RUN / "checkpoint.db", "max_wait": workload.get("max_wait")}
 
 
 def _read_clock() -> ScenarioClock:
@@ -150,7 +141,7 @@ def play_between(since: float, until: float) -> None:
     Calls that became due while the node was starting are made late, as on an emulated host.
     """
     calls = takewhile(lambda call: call[0] < until, resume(read_calls(WORKLOAD), since))
-    with _connect(checkpoint_file() or False) as client:
+    with Client(agent.CONTROL, reconnect=False, **catch_up_options()) as client:
         try:
             _play(client, _read_clock(), calls)
         except ClientError:
@@ -162,15 +153,15 @@ def main() -> None:
     while not agent.RUN_FILE.exists():
         time.sleep(RETRY_DELAY)
     clock = _read_clock()
-    catch_up: Path | bool = checkpoint_file() or False
+    catch_up = catch_up_options()
     while True:
         try:
-            with _connect(catch_up) as client:
+            with Client(agent.CONTROL, reconnect=False, **catch_up) as client:
                 clock.record_start(client.epoch)
                 _play(client, clock, resume(read_calls(WORKLOAD), clock.now()))
         except CheckpointError as error:  # the workload continues on a full card
             print_status(f"no longer catching up: {error}")
-            catch_up = False
+            catch_up = {}
         except ClientError:
             time.sleep(RETRY_DELAY)
 

@@ -54,14 +54,14 @@ def test_the_scenario_clock(tmp_path, rebooted, wall, expected):
 def test_a_device_keeps_a_checkpoint_if_the_scenario_says_so(tmp_path, monkeypatch, catch_up):
     monkeypatch.setattr(agent, "SCENARIO", tmp_path / "scenario.toml")
     agent.SCENARIO.write_text(topologies.load(LIBRARY / "park-12.toml", {"workload.catch_up": catch_up}).to_toml())
-    assert (player.checkpoint_file() is not None) == catch_up
+    assert ("catch_up" in player.catch_up_options()) == catch_up
 
 
 @pytest.mark.parametrize("keys", [{}, {"workload.max_wait": 0}, {"workload.max_wait": 2.5}])
 def test_a_device_takes_the_scenarios_wait(tmp_path, monkeypatch, keys):
     monkeypatch.setattr(agent, "SCENARIO", tmp_path / "scenario.toml")
-    agent.SCENARIO.write_text(topologies.load(LIBRARY / "park-12.toml", keys).to_toml())
-    assert player.max_wait() == keys.get("workload.max_wait")
+    agent.SCENARIO.write_text(topologies.load(LIBRARY / "park-12.toml", keys | {"workload.catch_up": True}).to_toml())
+    assert player.catch_up_options()["max_wait"] == keys.get("workload.max_wait")
 
 
 def test_resuming_keeps_a_call_that_is_due_and_the_latest_position():
