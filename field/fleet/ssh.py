@@ -1,4 +1,4 @@
-"""Calls the functions of device/agent.py through the system's OpenSSH client.
+"""Calls the functions of device/agent/ through the system's OpenSSH client.
 
 The agent's source and all requests travel on standard input, so no key or password appears in a command line.
 """
@@ -24,6 +24,7 @@ from typing import Any, ParamSpec, TypeVar, cast
 from roamcast.field.fleet import FleetError, Unreachable
 from roamcast.field.fleet.config import Device
 from roamcast.field.fleet.device import agent
+from roamcast.field.fleet.device.agent.server import PREFIX
 from roamcast.migrations.fleet import FORMAT
 from roamcast.migrations.formats import NewerFormatError
 
@@ -31,8 +32,8 @@ OPTIONS = ("BatchMode=yes", "ServerAliveInterval=5", "ServerAliveCountMax=3", "L
 CONNECT_TIMEOUT = 10  # Seconds until a device's sshd must greet. The login may take longer.
 QUICK_CONNECT_TIMEOUT = 4  # The same, for commands that report a dead device promptly. TCP tries three times in it.
 CLOCK_SAMPLES = 15
-_LOADER = f"import json; print({agent.PREFIX!r} + '{{}}', flush=True); exec(json.loads(input()))"
-_PROMPT = agent.PREFIX + '{"password": true}\n'
+_LOADER = f"import json; print({PREFIX!r} + '{{}}', flush=True); exec(json.loads(input()))"
+_PROMPT = PREFIX + '{"password": true}\n'
 _SCRIPT = f'[ "$(id -u)" = 0 ] || set -- sudo -S -p {shlex.quote(_PROMPT)} "$@"; exec "$@" "$SSH_CONNECTION" 2>&1'
 _COMMAND = shlex.join(["sh", "-c", _SCRIPT, "sh", "python3", "-I", "-c", _LOADER])
 
@@ -44,6 +45,20 @@ PasswordSource = Callable[[], str | None]  # returns the password for sudo, or N
 def prompt_for_password() -> str | None:
     """Ask for the devices' sudo password, if there is a terminal."""
     return getpass.getpass("Password for sudo on the devices: ") if sys.stdin.isatty() else None
+
+
+def agent_source() -> str:
+    """Return the two lines that start the agent: its loader, and the source of each of its modules by name."""
+    folder = Path(agent.__file__).parent
+    texts = {path.stem: path.read_text(encoding="utf-8") for path in folder.glob("*.py")}
+    loader = texts.pop("loader")
+    modules = {agent.__name__: texts.pop("__init__")}
+    for name, text in texts.items():
+        modules[f"{agent.__name__}.{name}"] = text
+    package = agent.__name__
+    while package := package.rpartition(".")[0]:
+        modules[package] = ""  # the real ones import the rest of Roamcast
+    return f"{json.dumps(loader)}\n{json.dumps(modules)}"
 
 
 class Connection:
@@ -89,7 +104,7 @@ class Connection:
             self._send(password)
             if self._receive().get("password"):
                 raise FleetError("sudo refused the password; use the same one on all devices")
-        self._send(json.dumps(Path(agent.__file__).read_text(encoding="utf-8")))
+        self._send(agent_source())
         try:
             FORMAT.refuse_newer(self.call(agent.stored_format), agent.FORMAT_FILE)
         except NewerFormatError as error:
@@ -136,7 +151,7 @@ class Connection:
 
     def _receive(self) -> dict[str, Any]:
         while line := self._stdout.readline().decode(errors="replace"):
-            text, is_reply, reply = line.partition(agent.PREFIX)
+            text, is_reply, reply = line.partition(PREFIX)
             if is_reply:
                 with suppress(ValueError):  # cut off by a lost connection
                     return dict(json.loads(reply))

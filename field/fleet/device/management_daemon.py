@@ -1,7 +1,7 @@
 """The service roamcast-manager: runs the management protocol, also while the node is stopped.
 
 The service runs as the node's user, and passes verified commands to executor.py. The laptop's requests come from
-agent.py, as JSON on a Unix socket.
+the agent, as JSON on a Unix socket.
 """
 
 from __future__ import annotations

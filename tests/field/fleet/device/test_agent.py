@@ -1,21 +1,37 @@
 """The agent's rules for its files, on a device without systemd. test_operations.py covers the services."""
 
 import hashlib
-import importlib.util
+import importlib
 import json
+import subprocess
+import sys
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from roamcast.field.fleet import device, ssh
+
 
 @pytest.fixture
 def agent(tmp_path, monkeypatch):
-    """A separate copy of the module, whose files lie below a temporary folder."""
-    spec = importlib.util.find_spec("roamcast.field.fleet.device.agent")
+    """A separate copy of the package, whose files lie below a temporary folder."""
+    name = device.agent.__name__
     monkeypatch.setenv("ROAMCAST_DEVICE_ROOT", str(tmp_path))
-    module = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(module)
-    return module
+    monkeypatch.setattr(device, "agent", device.agent)  # the import replaces it
+    for module in [module for module in sys.modules if module.startswith(name)]:
+        monkeypatch.delitem(sys.modules, module)
+    return importlib.import_module(name)
+
+
+def test_the_modules_that_ssh_sends_run_with_the_standard_library_alone():
+    requests = [["platform", [], {}], ["read", ["/no/such/file", 0], {}], ["run_id", [{"run": {"id": "7"}}], {}]]
+    lines = [ssh.agent_source(), *map(json.dumps, requests)]
+    command = [sys.executable, "-I", "-S", "-c", ssh._LOADER, "3", ""]
+    output = subprocess.run(command, input="\n".join(lines), capture_output=True, text=True, check=True).stdout
+    _, platform, missing, run = (json.loads(line.removeprefix(ssh.PREFIX)) for line in output.splitlines())
+    assert platform == {"result": device.agent.platform()}
+    assert "No such file" in missing["error"]
+    assert run == {"result": "7"}
 
 
 def test_the_sequence_number_rises_even_if_the_laptops_clock_goes_back(agent):

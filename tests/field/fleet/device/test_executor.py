@@ -20,7 +20,9 @@ def stop(sequence: int, key: bytes = LAPTOP, device: int = 1, zero: float = 0.0)
 def stops(tmp_path, monkeypatch) -> list[int]:
     """The stored sequence number during each stop."""
     numbers = []
-    monkeypatch.setattr(agent, "SEQUENCE", tmp_path / "sequence")
+    monkeypatch.setattr(agent.manager, "SEQUENCE", tmp_path / "sequence")
+    monkeypatch.setattr(agent.manager, "SEQUENCE_LOCK", tmp_path / "lock")
+    monkeypatch.setattr(agent.manager, "CONFIG", tmp_path)
     monkeypatch.setattr(agent, "stop", lambda: numbers.append(agent.latest_sequence()))
     agent.raise_sequence(5)
     return numbers
