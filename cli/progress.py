@@ -5,7 +5,7 @@ from __future__ import annotations
 import shutil
 import time
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from typing import TYPE_CHECKING, TextIO
 
 from roamcast.cli.console import is_quiet
@@ -14,98 +14,82 @@ if TYPE_CHECKING:
     from roamcast.emulation.worlds.base import Progress, Report
 
 RunCounter = Callable[[int, int, int], None]  # finished, total and failed runs
+Display = Callable[[float, float, str], None]  # the work done, all work, and a text about them
 LOG_LINES = 10
 HOST_HEADER = f"{'host':<12} {'state':<9} {'epoch':>5} {'neighbors':>9} {'published':>9} {'delivered':>9} {'unsent':>6}"
 
 
-def for_run(stream: TextIO) -> AbstractContextManager[Report]:
-    """Return a context that yields a callback to display the progress of one run."""
+@contextmanager
+def for_run(stream: TextIO) -> Iterator[Report]:
+    """Yield a callback that displays the progress of one run."""
+    with _display(stream) as show:
+        yield lambda progress: show(progress.now, progress.duration, _describe(progress))
+
+
+@contextmanager
+def for_runs(stream: TextIO) -> Iterator[RunCounter]:
+    """Yield a callback that displays how many runs have finished."""
+
+    def report(done: int, total: int, failed: int) -> None:
+        failures = f", {failed} failed" if failed else ""
+        show(done, total, f"{done} of {total} runs{failures}")
+
+    with _display(stream) as show:
+        yield report
+
+
+def _describe(progress: Progress) -> str:
+    return f"{progress.now:.0f} of {progress.duration:g} s, {progress.delivered:,} delivered"
+
+
+def _display(stream: TextIO) -> AbstractContextManager[Display]:
     if is_quiet():
-        return nullcontext(lambda progress: None)
+        return nullcontext(lambda done, total, text: None)
     return _bar(stream) if stream.isatty() else _lines(stream)
 
 
 @contextmanager
-def _bar(stream: TextIO) -> Iterator[Report]:
+def _bar(stream: TextIO) -> Iterator[Display]:
     from tqdm import tqdm
 
-    layout = "{desc}{percentage:3.0f}% |{bar}| {n:.0f}/{total:.0f} s, {postfix[0]} delivered, {remaining} left"
-    with tqdm(total=1.0, file=stream, bar_format=layout, postfix=["0"], leave=False, dynamic_ncols=True) as bar:
+    layout = "{percentage:3.0f}% |{bar}| {desc}, {remaining} left"
+    bar = None
 
-        def report(progress: Progress) -> None:
-            if not bar.n:  # the estimate leaves out the world's start-up
-                bar.reset(progress.duration)
-            bar.postfix[0] = f"{progress.delivered:,}"
-            bar.update(progress.now - bar.n)
+    def show(done: float, total: float, text: str) -> None:
+        nonlocal bar
+        if bar is None:  # only now, so that the estimate leaves out the start-up
+            bar = tqdm(desc=text, total=total, file=stream, bar_format=layout, leave=False, dynamic_ncols=True)
+            stack.callback(bar.close)
+        bar.set_description_str(text, refresh=False)
+        if done < bar.n or total != bar.total:  # a stopping rule asked for more runs
+            bar.reset(total)
+        bar.update(done - bar.n)
 
-        yield report
+    with ExitStack() as stack:
+        yield show
 
 
 @contextmanager
-def _lines(stream: TextIO) -> Iterator[Report]:
-    first: tuple[float, float] | None = None  # wall-clock time and share; the estimate leaves out the world's start-up
+def _lines(stream: TextIO) -> Iterator[Display]:
+    first: tuple[float, float] | None = None  # wall-clock time and share; the estimate leaves out the start-up
     reported = 0.0
 
-    def report(progress: Progress) -> None:
+    def show(done: float, total: float, text: str) -> None:
         nonlocal first, reported
-        share = progress.now / progress.duration
-        first = first or (time.monotonic(), share)
-        if share < reported + 1 / LOG_LINES:
+        share = done / total if done else 0.0
+        if first is None or not done:
+            first = time.monotonic(), share
+            reported = 0.0
+        if share < min(reported + 1 / LOG_LINES, 1.0):
             return
         reported = share
-        line = f"{progress.now:.0f} of {progress.duration:g} s, {progress.delivered:,} delivered"
         started, initial = first
         if share > initial:
-            line += f", {(time.monotonic() - started) * (1 - share) / (share - initial):.0f} s left"
-        print(line, file=stream, flush=True)
+            left = (time.monotonic() - started) * (1 - share) / (share - initial)
+            text += f", {left:.0f} s left"
+        print(text, file=stream, flush=True)
 
-    yield report
-
-
-def for_runs(stream: TextIO) -> AbstractContextManager[RunCounter]:
-    """Return a context that yields a callback to display how many runs have finished."""
-    if is_quiet():
-        return nullcontext(lambda done, total, failed: None)
-    return _runs_bar(stream) if stream.isatty() else _runs_lines(stream)
-
-
-@contextmanager
-def _runs_bar(stream: TextIO) -> Iterator[RunCounter]:
-    from tqdm import tqdm
-
-    layout = "{percentage:3.0f}% |{bar}| {n} of {total} runs{postfix}, {remaining} left"
-    with tqdm(total=1, file=stream, bar_format=layout, leave=False, dynamic_ncols=True, delay=0.01) as bar:
-
-        def report(done: int, total: int, failed: int) -> None:
-            if done < bar.n or total != bar.total:  # a stopping rule asked for more runs
-                bar.reset(total)
-            if failed:
-                bar.set_postfix_str(f"{failed} failed", refresh=False)
-            bar.update(done - bar.n)
-
-        yield report
-
-
-@contextmanager
-def _runs_lines(stream: TextIO) -> Iterator[RunCounter]:
-    started = time.monotonic()
-    reported = 0.0
-
-    def report(done: int, total: int, failed: int) -> None:
-        nonlocal started, reported
-        if not done:
-            started = time.monotonic()
-            reported = 0.0
-        elif done / total >= reported + 1 / LOG_LINES or done == total:
-            reported = done / total
-            left = (time.monotonic() - started) * (total / done - 1)
-            print(
-                f"{done} of {total} runs{f', {failed} failed' if failed else ''}, {left:.0f} s left",
-                file=stream,
-                flush=True,
-            )
-
-    yield report
+    yield show
 
 
 @contextmanager
@@ -115,7 +99,7 @@ def for_hosts(stream: TextIO, names: list[str]) -> Iterator[Report]:
 
     def report(progress: Progress) -> None:
         nonlocal height
-        lines = [f"{progress.now:.0f} of {progress.duration:g} s, {progress.delivered:,} delivered", HOST_HEADER]
+        lines = [_describe(progress), HOST_HEADER]
         rows = [_host_row(name, host) for name, host in zip(names, progress.hosts or (), strict=False)]
         max_rows = shutil.get_terminal_size().lines - len(lines) - 2 if stream.isatty() else len(rows)
         if len(rows) > max_rows:
