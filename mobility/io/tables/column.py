@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
@@ -45,6 +45,7 @@ class Column:
     unit: str | None  # as `headings.unit_in` returns it
     cells: list[str]
     lines: Sequence[int]
+    types: Collection[type] = ()  # of the given cells, as far as the file stores them
 
     def error(self, cell: str, hint: str) -> TraceError:
         """Return the error for the first cell with this text."""

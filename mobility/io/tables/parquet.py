@@ -16,8 +16,11 @@ from roamcast.mobility.io.textfile import (
 )
 
 
-def read_rows(path: Path, data: bytes) -> Rows:
-    """Yield the column names as row 0, and then the cells of each row. Raises TraceError."""
+def read_rows(path: Path, data: bytes, types: dict[int, set[type]]) -> Rows:
+    """Yield the column names as row 0, and then the cells of each row. Raises TraceError.
+
+    `types` gets the columns of strings, by position.
+    """
     import pyarrow as pa  # slow to import
     import pyarrow.parquet as pq
 
@@ -30,11 +33,21 @@ def read_rows(path: Path, data: bytes) -> Rows:
             MAX_BYTES, max(RATIO_EXEMPT_BYTES, MAX_GZIP_RATIO * len(data))
         ):
             raise TraceError(path, None, "the table is too large when unpacked; split it, or save it as CSV")
+        for position, stored in enumerate(file.schema_arrow.types):
+            if _is_string(stored):
+                types[position] = {str}
         yield 0, file.schema_arrow.names
         batches = file.iter_batches(2048, use_threads=False)
         yield from enumerate((row for batch in batches for row in zip(*map(_to_text, batch.columns))), 1)
     except (pa.ArrowException, OSError, ValueError):
         raise FormatMismatch(path, None, "not a Parquet file, or a damaged one; create it again") from None
+
+
+def _is_string(stored: Any) -> bool:
+    import pyarrow as pa
+
+    values = stored.value_type if pa.types.is_dictionary(stored) else stored
+    return str(values) in ("string", "large_string", "string_view")
 
 
 def _to_text(column: Any) -> list[str]:

@@ -19,7 +19,7 @@ from roamcast.mobility.io.base import HEAD_LINES, Head, Source
 from roamcast.mobility.io.jsonfile import read_json
 from roamcast.mobility.io.samples import MAX_SAMPLES
 from roamcast.mobility.io.tables import delimited, parquet
-from roamcast.mobility.io.tables.column import Column
+from roamcast.mobility.io.tables.column import MISSING, Column
 from roamcast.mobility.io.tables.delimited import MAX_COLUMNS, MAX_ROW, Rows
 from roamcast.mobility.io.tables.headings import find_roles, name_in, unit_in
 from roamcast.mobility.io.textfile import MAX_MAGNITUDE, FormatMismatch, TraceError, Truncated, open_bytes
@@ -49,6 +49,7 @@ class Kind:
     may_break_off: bool = False  # its last row may be incomplete, as after a logger's flat battery
     has_unused_columns: bool = False  # by the definition of its format, so they need no mention
     may_have_totals: bool = True  # false if a row's first cell may be any word
+    keeps_types: bool = False  # its columns need the types that Parquet or JSON store
     max_rows: int = MAX_SAMPLES
     mismatch: type[TraceError] = TraceError  # raised for a table of another shape
 
@@ -79,6 +80,7 @@ class Table:
     header_line: int = 0
     separator: str = ","
     is_text: bool = False  # and not Parquet or JSON
+    types: dict[int, set[type]] = field(default_factory=dict)  # `Column.types`, by position
     titles: list[str] = field(default_factory=list)  # the lines above the header
     comments: dict[int, str] = field(default_factory=dict)  # by line
 
@@ -143,9 +145,9 @@ def read_table(path: Path, source: Source, kind: Kind) -> Table:
     with open_bytes(path) as stream:
         data = stream.read()
     if data.startswith(b"PAR1"):
-        rows: Rows = (row for row in parquet.read_rows(path, data) if any(row[1]))
+        rows: Rows = (row for row in parquet.read_rows(path, data, table.types) if any(row[1]))
     elif re.match(rb"(\xef\xbb\xbf)?\s*\[\s*\{", data):
-        rows = _json_rows(path)
+        rows = _json_rows(table, kind)
     else:
         table.is_text = True
         rows = _text_rows(table, delimited.lines_of(path, data), kind)
@@ -160,12 +162,17 @@ def read_table(path: Path, source: Source, kind: Kind) -> Table:
     return table
 
 
-def _json_rows(path: Path) -> Rows:
+def _json_rows(table: Table, kind: Kind) -> Rows:
     """Yield the keys of a list of objects as row 0, and then the values of each object."""
+    path = table.path
     objects = read_json(path)
     if not all(isinstance(item, dict) for item in objects):
         raise TraceError(path, None, "found a list with other values than objects; give one object per row")
     keys = list(dict.fromkeys(key for item in objects for key in item))
+    if kind.keeps_types:
+        for position, key in enumerate(keys):
+            values = [item.get(key) for item in objects]
+            table.types[position] = {type(value) for value in values if _json_text(value) not in MISSING}
     yield 0, keys
     yield from enumerate(([_json_text(item.get(key)) for key in keys] for item in objects), 1)
 
@@ -345,7 +352,7 @@ def _fill(table: Table, rows: Rows, headings: Sequence[str], index: Mapping[str,
         stripped = list(map(str.strip, picked[position :: len(index)]))
         if role in _HOST_ROLES and table.is_text and "'" in "".join(stripped):
             stripped = list(map(csv_export.unescape, stripped))
-        table.columns[role] = Column(table.path, heading, unit, stripped, lines)
+        table.columns[role] = Column(table.path, heading, unit, stripped, lines, table.types.get(column, ()))
 
 
 def _accept(table: Table, line: int, cells: Sequence[str], rest: Rows, headings: Sequence[str], kind: Kind) -> bool:

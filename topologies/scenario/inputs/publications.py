@@ -6,7 +6,7 @@
 
 An empty cell is a missing attribute. A column's type (number, boolean or text) is inferred from its cells, or declared
 as `NAME:number`, `NAME:truth` or `NAME:text`. An undeclared column that mixes numbers and text is refused, because a
-numeric filter never matches text.
+numeric filter never matches text. The strings of a Parquet file or a JSON list are text, also those such as "007".
 
 A file named *.jsonl has a JSON object per line instead, with the keys of `_JsonRow`. `fleet collect` writes these.
 The ONE's message files are recognized by their content.
@@ -199,6 +199,7 @@ _KIND = Kind(
     missing="named time and host",
     hint=f"expected a header such as {_EXAMPLE}",
     may_have_totals=False,
+    keeps_types=True,
     max_rows=MAX_ROWS,
 )
 
@@ -266,8 +267,12 @@ def _parse_heading(heading: str) -> tuple[str, str | None]:
 
 
 def _infer_type(name: str, column: Column) -> str:
-    if not column.given:
+    if not column.given or column.types == {str}:
         return "text"
+    if str in column.types:
+        raise InputError(
+            f"text and other values in the column {show(name)}", f"call it {name}:text or {name}:number, or correct it"
+        )
     if all(cell.lower() in _TRUTH for cell in column.given):
         return "truth"
     if column.marks or all(map(is_numeric, column.given)):

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import json
 
+import pyarrow as pa
+import pyarrow.parquet as pq
 import pytest
 
 from roamcast import topologies
@@ -191,3 +193,28 @@ def test_a_malformed_json_line_is_refused(tmp_path, line, message):
 def test_quoted_text_and_the_last_row_stay_as_they_are(tmp_path):
     rows = logged(tmp_path, 'note,time,host\n"said ""hi"" , ok\n# heading",1,0\ntotal,2,0').logged_publications()
     assert [row.event["note"] for row in rows] == ['said "hi" , ok\n# heading', "total"]
+
+
+def stored(path, rows):
+    if path.suffix == ".json":
+        path.write_text(json.dumps(rows))
+    else:
+        pq.write_table(pa.Table.from_pylist(rows), path)
+    return [row.event for row in publications.read(path, Naming(None, 2, None)).rows]
+
+
+@pytest.mark.parametrize("name", ["log.json", "log.parquet"])
+def test_stored_strings_stay_text_unless_the_heading_gives_a_type(tmp_path, name):
+    rows = [
+        {"time": 1, "host": 0, "door": "007", "value": 7, "answer": "true", "level:number": "03"},
+        {"time": 2, "host": 1, "door": "1.50", "value": None, "answer": None, "level:number": "4"},
+    ]
+    events = [{"door": "007", "value": 7, "answer": "true", "level": 3}, {"door": "1.50", "level": 4}]
+    assert stored(tmp_path / name, rows) == events
+
+
+def test_a_json_column_of_strings_and_numbers_is_refused(tmp_path):
+    rows = [{"time": 1, "host": 0, "door": door} for door in (5, "NA", "007")]
+    assert stored(tmp_path / "gap.json", [row | {"x": 1} for row in rows[:2]]) == [{"door": 5, "x": 1}, {"x": 1}]
+    with pytest.raises(InputError, match="door:text"):
+        stored(tmp_path / "mixed.json", rows)
