@@ -14,13 +14,13 @@ import socket
 import time
 from collections.abc import Callable
 from functools import partial
-from heapq import heappop, heappush
 from typing import Any
 
 from roamcast.emulation.linux import kernel
 from roamcast.emulation.linux.link_monitor import LinkMonitor
 from roamcast.emulation.radio.medium import propagation_of
 from roamcast.emulation.realtime import fidelity, probe
+from roamcast.emulation.realtime.clock import RealTimeScheduler
 from roamcast.emulation.realtime.fidelity import (
     DELIVERED,
     LEADER,
@@ -56,7 +56,8 @@ class Supervisor:
             plan.scenario.node.secret
         )  # stretched once, before the fork, or every node would start late
         self._caller = caller
-        self._began = float("inf")
+        self._scheduler = RealTimeScheduler(self._note_lateness)
+        self._now = self._scheduler.elapsed
         self._hosts = hosts = Hosts(plan, self._notify, self._now)
         self._interfaces = Interfaces(plan, self._notify, self._now, lambda host: hosts.all[host].up)
         hosts.started = self._interfaces.started
@@ -64,8 +65,6 @@ class Supervisor:
         self._medium_pid = -1
         self._channel: Channel | None = None  # to the medium
         self._report: dict[str, Any] | None = None  # the medium's final report
-        self._order = 0
-        self._due: list[tuple[float, int, Callable[[], None]]] = []
         self._wake, waker = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
         signal.signal(signal.SIGCHLD, lambda *_: None)
         signal.set_wakeup_fd(waker, warn_on_full_buffer=False)
@@ -133,21 +132,22 @@ class Supervisor:
         hosts.prepare()
         self._from_medium("prepared")
         self._monitors = self._interfaces.begin({host.number: host.monitor for host in hosts.all if host.monitor >= 0})
-        self._began = time.monotonic() + LEAD[0] + LEAD[1] * plan.hosts + plan.start_delay
-        epoch = time.time() + (self._began - time.monotonic())
-        self._medium.send({"began": self._began, "epoch": epoch})
-        hosts.begin(self._began)
+        began = time.monotonic() + LEAD[0] + LEAD[1] * plan.hosts + plan.start_delay
+        self._scheduler.began = began
+        epoch = time.time() + (began - time.monotonic())
+        self._medium.send({"began": began, "epoch": epoch})
+        hosts.begin(began)
         self._write_live()
-        self._caller.send({"began": self._began, "epoch": epoch, "up": round(self._began - launch_time, 3)})
-        self._call_at(0.0, hosts.start_devices)
+        self._caller.send({"began": began, "epoch": epoch, "up": round(began - launch_time, 3)})
+        self._scheduler.call_at(0.0, hosts.start_devices)
         self._schedule_faults()
-        self._call_at(0.0, self._interfaces.record_associations)
-        self._call_at(TICK, self._tick)
+        self._scheduler.call_at(0.0, self._interfaces.record_associations)
+        self._scheduler.call_at(TICK, self._tick)
 
     def _schedule_faults(self) -> None:
         schedule = self._plan.churn
         hosts = self._hosts
-        root_outages = RootOutages(self._plan.scenario, schedule, hosts, self._leaders, self._call_at)
+        root_outages = RootOutages(self._plan.scenario, schedule, hosts, self._leaders, self._scheduler.call_at)
         presence = {(change.at, change.host) for change in schedule.presence}
         for change in schedule.host_changes():
             action: Callable[[int], None] = getattr(hosts, change.action)
@@ -155,7 +155,7 @@ class Supervisor:
                 action = root_outages.start
             elif change.action == "stop" and (change.at, change.host) in presence:
                 action = hosts.leave
-            self._call_at(change.at, partial(action, change.host))
+            self._scheduler.call_at(change.at, partial(action, change.host))
         root_outages.arm()
 
     def _leaders(self) -> dict[int, int]:
@@ -177,12 +177,8 @@ class Supervisor:
         scratch.replace(self._plan.path / "live.json")
 
     # ---- during the run ---------------------------------------------------------------------------
-    def _now(self) -> float:
-        return time.monotonic() - self._began
-
-    def _call_at(self, at: float, action: Callable[[], None]) -> None:
-        self._order += 1  # keeps simultaneous actions in FIFO order
-        heappush(self._due, (at, self._order, action))
+    def _note_lateness(self, seconds: float) -> None:
+        self._plan.supervisor.late(seconds, self._scheduler.now())
 
     def _notify(self, host: int, action: str, record: str | None = None, **fields: object) -> None:
         request: dict[str, object] = {"host": host, "do": action, "fields": fields}
@@ -210,7 +206,7 @@ class Supervisor:
             "hosts": hosts if len(hosts) <= MAX_WATCHED_HOSTS else None,
         }
         self._caller.send(progress, wait=False)  # it may be stopped
-        self._call_at(self._now() + TICK, self._tick)
+        self._scheduler.call_at(self._now() + TICK, self._tick)
 
     def _supervise(self) -> bool:
         """Run the event loop, and return whether the run ended early. Raises Failed."""
@@ -220,11 +216,10 @@ class Supervisor:
             for readable in (*readables, *self._monitors):
                 selector.register(readable, selectors.EVENT_READ)
             while self._now() < duration:
-                while self._due and self._due[0][0] <= self._now():
-                    due, _, action = heappop(self._due)
-                    self._plan.supervisor.late(self._now() - due, due)
-                    action()
-                wait = min(self._due[0][0], duration) - self._now()
+                self._scheduler.advance()
+                due = self._scheduler.due()
+                assert due is not None, "each tick schedules the next"
+                wait = min(due, duration) - self._now()
                 ready = {key.fileobj for key, _ in selector.select(max(wait, 0.0))}
                 if self._wake in ready:
                     os.read(self._wake, 4096)
