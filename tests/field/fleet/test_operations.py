@@ -197,7 +197,8 @@ def test_a_device_without_a_radio(bed):
 
 
 def test_the_units_are_valid_and_the_doctor_runs_on_a_device(bed):
-    with edited(bed.folder / "fleet.toml", "devices =", 'disk = 30\nmqtt = ["a b/+/100%", "$x/#"]\ndevices ='):
+    # No gpsd runs before a walk, and the doctor would report that.
+    with edited(bed.folder / "fleet.toml", 'gpsd = "localhost"', 'disk = 30\nmqtt = ["a b/+/100%", "$x/#"]'):
         assert fleet(bed, "deploy").returncode == 0
     assert bed.devices[0].shell(f"systemd-analyze verify {agent.UNITS}/roamcast*.service 2>&1") == ""
     assert "ok       address: 10.77.0.10" in testbed.run("ssh", "roam-0.local", "roamcast doctor")
