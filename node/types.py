@@ -51,6 +51,13 @@ class LinkId(NamedTuple):
     def between(cls, a: NodeId, b: NodeId, link_token: int) -> LinkId:
         return cls(a, b, link_token) if a < b else cls(b, a, link_token)
 
+    def has_end(self, node: NodeId) -> bool:
+        return node == self.low or node == self.high
+
+    def joins(self, a: NodeId, b: NodeId) -> bool:
+        """Return whether these nodes are the link's ends, in either order."""
+        return (a == self.low and b == self.high) or (a == self.high and b == self.low)
+
     def other_end(self, node: NodeId) -> NodeId:
         return self.high if node == self.low else self.low
 
@@ -70,6 +77,11 @@ class EventId(NamedTuple):
 
     def __str__(self) -> str:
         return f"{self.source}.{self.epoch}.{self.sequence}"
+
+
+def has_loop(route: Route) -> bool:
+    """Return whether a route visits a node twice."""
+    return len(set(route)) != len(route)
 
 
 def route_index(route: Route, local: NodeId, sender: NodeId) -> int:

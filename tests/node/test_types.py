@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from roamcast.node.types import is_valid_route_record, route_index, tree_path
+from roamcast.node.types import LinkId, is_valid_route_record, route_index, tree_path
 
 LOCAL = 5
 
@@ -50,3 +50,9 @@ def test_a_tree_path_turns_at_the_lowest_common_ancestor():
     assert tree_path((4, 2, 1, 0), (5, 3, 1, 0)) == (4, 2, 1, 3, 5)
     assert tree_path((1, 0), (2, 1, 0)) == (1, 2)
     assert tree_path((1, 0), (2, 3)) == ()
+
+
+def test_a_link_knows_its_ends_and_does_not_take_its_token_for_one():
+    link = LinkId.between(5, 2, 9)
+    assert [node for node in range(10) if link.has_end(node)] == [2, 5]
+    assert [(a, b) for a in range(10) for b in range(10) if link.joins(a, b)] == [(2, 5), (5, 2)]

@@ -96,7 +96,7 @@ class LinkDrain(Component):
             self._channels.send([link], wire.NoSpare(False))
             return
         reach, timeout, _ = SCOPES[min(message.attempt, len(SCOPES) - 1)]
-        neighbors = () if message.attempt else tuple(self._tree.repair.alternative_parents())
+        neighbors = () if message.attempt else tuple(self._tree.parents.alternatives())
         scope = Scope(reach, timeout * self._relay.slowdown(), neighbors)
         self._search.replace_link(link, MIN_QUALITY, [scope], partial(self._search_ended, link))
 

@@ -28,8 +28,8 @@ from roamcast.node.base.component import HopHandlers
 from roamcast.node.environment import Timer
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.overlay import Context, can_add_link
-from roamcast.node.overlay.maodv.state import MAX_PATH, TreeNode, TreeState
-from roamcast.node.types import LinkId, NodeId, Peer, Route, route_index
+from roamcast.node.overlay.maodv.state import MAX_PATH, REQUEST_MASK, TreeNode, TreeState
+from roamcast.node.types import LinkId, NodeId, Peer, Route, has_loop, route_index
 from roamcast.node.util.containers import BoundedDict, SeenSet
 
 MAX_WALK = 128  # nodes
@@ -63,19 +63,37 @@ class _Incoming(NamedTuple):
 def roles(node: NodeId, lost: LinkId, route: Route) -> list[str]:
     """Return the roles that a node on a join's route has in the replacement of `lost`."""
     found = []
-    if node == route[0] and node in lost[:2]:
+    if node == route[0] and lost.has_end(node):
         found.append("old_near")
     if node == route[-2]:
         found.append("new_near")
     elif node == route[-1]:
         found.append("new_far")
-        if node in lost[:2]:
+        if lost.has_end(node):
             found.append("old_far")
     return found or ["on_path"]
 
 
 def _lost_link(message: wire.Join | wire.Activate) -> LinkId | None:
-    return None if message.reconfiguration_id is None else LinkId(*message.reconfiguration_id)
+    if message.reconfiguration_id is None:
+        return None
+    return LinkId(*message.reconfiguration_id)
+
+
+def _join_id(message: wire.Join | wire.Grant) -> JoinId:
+    return message.route[0], message.request
+
+
+def _chain(message: wire.Join | wire.Grant | wire.Refuse) -> Route:
+    """Return all nodes from r to the end of the walk. Q ends the route and starts the walk."""
+    return (*message.route, *message.walk[1:])
+
+
+def _is_connected(message: wire.Join | wire.Grant | wire.Refuse) -> bool:
+    """Return whether the route has a link P-Q, and any walk starts at Q."""
+    if len(message.route) < 2:
+        return False
+    return not message.walk or message.walk[0] == message.route[-1]
 
 
 def _height_to_grant(message: wire.Join) -> int:
@@ -123,7 +141,7 @@ class Join:
 
         A repair passes the `lost` link and the reconfiguration `path`, if known. `hops` estimates the distance to h.
         """
-        self._request = (self._request + 1) & 0xFFFFFFFF
+        self._request = (self._request + 1) & REQUEST_MASK
         message = wire.Join(self._request, lost, path or (), route, (), self._tree.height.value)
         self.pending = _Outgoing(message, done, self._env.now())
         finish = partial(self._finish, self.pending)
@@ -161,8 +179,12 @@ class Join:
         """Return whether a link to `node` may open. Beyond `max_links`, one link is reserved for a parent."""
         if self._tree.suspended:
             return False
-        links = self._tree.links
-        return node in links or can_add_link(self._endpoint, len(links) - 1 if parent else len(links))
+        if node in self._tree.links:
+            return True
+        counted_links = len(self._tree.links)
+        if parent:
+            counted_links -= 1
+        return can_add_link(self._endpoint, counted_links)
 
     def _timeout(self, hops: int) -> float:
         return self._config.join_wait * self._relay.slowdown() * max(1.0, hops / HOPS_PER_TIMEOUT)
@@ -175,17 +197,23 @@ class Join:
     def _next_hop(self, route: Route, index: int) -> NodeId | None:
         """Return the node after `index`, provided that it is a child or, on the last hop, a possible parent."""
         node = route[index + 1]
-        if index + 2 == len(route):
-            usable = node in self._neighbors.two_way and node != self._tree.parent
-            return node if usable and self.has_capacity(node, parent=True) else None
-        return node if self._tree.is_child(node) else None
+        is_near_end = index + 2 == len(route)
+        if is_near_end:
+            is_usable = self._may_become_parent(node)
+        else:
+            is_usable = self._tree.is_child(node)
+        return node if is_usable else None
+
+    def _may_become_parent(self, node: NodeId) -> bool:
+        if node not in self._neighbors.two_way or node == self._tree.parent:
+            return False
+        return self.has_capacity(node, parent=True)
 
     # ---- step 1: JOIN
     def _on_join(self, sender: Peer, message: wire.Join) -> None:
-        route = message.route
         walk = message.walk
-        chain = (*route, *walk[1:])
-        if len(route) < 2 or len(set(chain)) != len(chain) or (walk and walk[0] != route[-1]):
+        chain = _chain(message)
+        if not _is_connected(message) or has_loop(chain):
             self._endpoint.dropped("bad_route")
         elif not walk:
             self._follow_route(message, sender.node)
@@ -199,12 +227,13 @@ class Join:
     def _follow_route(self, message: wire.Join, sender: NodeId) -> None:
         route = message.route
         index = route_index(route, self._local, sender)
+        is_far_end = index + 1 == len(route)
         if not index:
             self._endpoint.dropped("bad_route")
-        elif index + 1 == len(route) and self.has_capacity(sender):
+        elif is_far_end and self.has_capacity(sender):
             self._store_incoming(message, _Incoming(_lost_link(message), message.path))
             self._walk(message._replace(walk=(self._local,), path=()), sender)
-        elif index + 1 == len(route) or self._tree.parent != sender or self._next_hop(route, index) is None:
+        elif is_far_end or self._tree.parent != sender or self._next_hop(route, index) is None:
             self._refuse(message, sender, "gone")
         else:
             self._relay.send(route[index + 1], message, lambda: self._refuse(message, sender, "gone"))
@@ -216,7 +245,7 @@ class Join:
             self._refuse(message, sender, "busy")
             return
         if self._valid_walks is not None:
-            self._valid_walks.add_if_new((message.route[0], message.request))
+            self._valid_walks.add_if_new(_join_id(message))
         if self._grants_locally and self._tree.height.reaches(_height_to_grant(message)):
             self._end_walk(message)
         elif parent is None:
@@ -232,7 +261,7 @@ class Join:
         near_end = message.route[-2]
         expires_at = self._env.now() + self._timeout(MAX_PATH + MAX_WALK)
         joins = self._incoming_from(near_end)
-        joins.put((message.route[0], message.request), join._replace(expires_at=expires_at))
+        joins.put(_join_id(message), join._replace(expires_at=expires_at))
         self._incoming.put(near_end, joins)
 
     def _incoming_from(self, near_end: NodeId) -> BoundedDict[JoinId, _Incoming]:
@@ -243,7 +272,8 @@ class Join:
         orphan = self._tree.state is TreeState.ORPHAN
         if not orphan:  # a slow merge must not block the repairs of others
             self.expire_early(HOPS_PER_TIMEOUT)
-        if self.pending or (orphan and message.route[0] < self._local):
+        is_higher_orphan = orphan and message.route[0] < self._local  # orphans gather under the lowest id
+        if self.pending or is_higher_orphan:
             self._refuse(message, sender, "busy")
         else:
             self._tree.height.raise_to(_height_to_grant(message))
@@ -257,18 +287,12 @@ class Join:
         self._relay.send(previous_hop, wire.Refuse(message.request, message.route, message.walk, reason))
 
     def _on_reply(self, sender: Peer, message: wire.Grant | wire.Refuse) -> None:
-        chain = (*message.route, *message.walk[1:])
-        index = chain.index(self._local) if self._local in chain else -1
-        last = index + 1 == len(chain)
-        if (
-            index < 0
-            or len(message.route) < 2
-            or (message.walk and message.walk[0] != message.route[-1])
-            or (last and isinstance(message, wire.Grant))
-            or (not last and chain[index + 1] != sender.node)
-        ):
+        chain = _chain(message)
+        if not self._is_valid_reply(message, chain, sender.node):
             self._endpoint.dropped("bad_route")
-        elif index == 0:
+            return
+        index = chain.index(self._local)
+        if index == 0:
             self._commit_or_fail(message)
         elif isinstance(message, wire.Refuse):
             self._relay.send(chain[index - 1], message)
@@ -282,36 +306,45 @@ class Join:
             self._tree.height.raise_to(message.height + index)
             self._grant(message)
 
+    def _is_valid_reply(self, message: wire.Grant | wire.Refuse, chain: Route, sender: NodeId) -> bool:
+        if not _is_connected(message) or self._local not in chain:
+            return False
+        next_index = chain.index(self._local) + 1
+        if next_index == len(chain):  # the sender has not added itself to the walk, so it cannot have granted
+            return isinstance(message, wire.Refuse)
+        return chain[next_index] == sender
+
     def _is_invalidated(self, message: wire.Grant) -> bool:
-        return self._valid_walks is not None and (message.route[0], message.request) not in self._valid_walks
+        return self._valid_walks is not None and _join_id(message) not in self._valid_walks
 
     def _grant(self, message: wire.Grant) -> None:
         """Send a GRANT one hop towards r. Q assigns the link token."""
         if self._local == message.route[-1]:
-            join = self._incoming_from(message.route[-2]).get((message.route[0], message.request))
+            near_end = message.route[-2]
+            join = self._incoming_from(near_end).get(_join_id(message))
             if join is None or join.link_token:
                 self._endpoint.dropped("unsolicited")
                 return
             message = message._replace(link_token=self._env.random.randrange(1, 2**32))
             self._store_incoming(message, join._replace(link_token=message.link_token))
-        chain = (*message.route, *message.walk[1:])
-        self._relay.send(chain[chain.index(self._local) - 1], message)
+        chain = _chain(message)
+        previous_hop = chain[chain.index(self._local) - 1]
+        self._relay.send(previous_hop, message)
 
     # ---- step 3: ACTIVATE
     def _commit_or_fail(self, reply: wire.Grant | wire.Refuse) -> None:
         pending = self.pending
         if pending is None or pending.message.request != reply.request or pending.message.route != reply.route:
             self._endpoint.dropped("late")
-        elif isinstance(reply, wire.Refuse):
-            self._finish(pending, reply.reason if reply.reason in ("busy", "met", "far") else "gone")
-        elif not reply.link_token or self._next_hop(reply.route, 0) is None:
+        elif isinstance(reply, wire.Refuse) and reply.reason in ("busy", "met", "far"):
+            self._finish(pending, reply.reason)
+        elif isinstance(reply, wire.Refuse) or not reply.link_token or self._next_hop(reply.route, 0) is None:
             self._finish(pending, "gone")
         else:
             self._finish(pending, "joined")
             join = pending.message
-            self._activate(
-                0, wire.Activate(join.reconfiguration_id, join.path, join.route, reply.link_token, 0, join.height)
-            )
+            activate = wire.Activate(join.reconfiguration_id, join.path, join.route, reply.link_token, 0, join.height)
+            self._activate(0, activate)
 
     def _on_activate(self, sender: Peer, message: wire.Activate) -> None:
         index = route_index(message.route, self._local, sender.node)
@@ -335,11 +368,10 @@ class Join:
         lost = _lost_link(message)
         next_hop = self._next_hop(route, index)
         tree.height.raise_to(message.height + index)
-        if next_hop is None or (self._grants_locally and tree.height.reaches(message.height + index + 1)):
-            uplink = None if tree.parent is None else tree.links[tree.parent]
-            tree.start_repair(lost, tree.root_path)
-            if uplink is not None and len(tree.links) > self._config.max_links:  # free the link reserved for a parent
-                tree.close_link(uplink, "superseded", notify=True)
+        next_height = message.height + index + 1
+        is_too_high = self._grants_locally and tree.height.reaches(next_height)
+        if next_hop is None or is_too_high:
+            self._restart_repair(lost)
             return
         new = LinkId.between(route[-2], route[-1], message.link_token)
         is_near_end = index + 2 == len(route)
@@ -351,6 +383,13 @@ class Join:
         self._report_replacement(lost, new, message.path, route)
         if is_near_end:
             tree.open_link(new, parent=True)
+
+    def _restart_repair(self, lost: LinkId | None) -> None:
+        tree = self._tree
+        uplink = None if tree.parent is None else tree.links[tree.parent]
+        tree.start_repair(lost, tree.root_path)
+        if uplink is not None and len(tree.links) > self._config.max_links:  # free the link reserved for a parent
+            tree.close_link(uplink, "superseded", notify=True)
 
     def confirm_link(self, peer: NodeId, link_token: int) -> None:
         """Handle a link that is open at `peer`: open it if it was granted, or send LEAVE if it is unknown."""
@@ -370,35 +409,42 @@ class Join:
         if join_id is None:
             return
         near_end = link.other_end(self._local)
-        lost, path, *_ = self._incoming[near_end].pop(join_id)
-        if lost is not None and self._local in lost[:2]:  # the orphan may have detected the loss first
+        originator, _ = join_id
+        join = self._incoming[near_end].pop(join_id)
+        lost = join.lost
+        path = join.path
+        if lost is not None and lost.has_end(self._local):  # the orphan may have detected the loss first
             self._tree.close_link(lost, "replaced")
-        self._report_replacement(lost, link, path, (join_id[0], near_end, self._local))
+        self._report_replacement(lost, link, path, (originator, near_end, self._local))
         self._tree.open_link(link, parent=False)
         if lost is not None and self._local in path[:-1]:
-            self._relay.send(path[path.index(self._local) + 1], wire.Replaced(lost, link, path))
+            next_hop = path[path.index(self._local) + 1]
+            self._relay.send(next_hop, wire.Replaced(lost, link, path))
 
     def _find_grant(self, link: LinkId) -> JoinId | None:
         peer = link.other_end(self._local)
         for join_id, join in self._incoming_from(peer).items():
-            if join.link_token and join.link_token == link.link_token and join.expires_at > self._env.now():
+            is_granted = join.link_token != 0 and join.link_token == link.link_token
+            if is_granted and join.expires_at > self._env.now():
                 return join_id if self.has_capacity(peer) else None  # grants do not reserve capacity
         return None
 
     # ---- step 4: REPLACED
     def _report_replacement(self, lost: LinkId | None, new: LinkId, path: Route, route: Route) -> None:
         """Call `replaced` once per role. Reconcilers need this before the new link's `gained`."""
-        if lost is not None:
-            for role in roles(self._local, lost, route):
-                if role not in ("old_near", "old_far") or self._tree.has_lost(lost):
-                    self._listener.replaced(lost, lost, new, path or None, role)
+        if lost is None:
+            return
+        for role in roles(self._local, lost, route):
+            is_old_end = role in ("old_near", "old_far")
+            if not is_old_end or self._tree.has_lost(lost):
+                self._listener.replaced(lost, lost, new, path or None, role)
 
     def _on_replaced(self, sender: Peer, message: wire.Replaced) -> None:
         lost = LinkId(*message.reconfiguration_id)
         new = LinkId(*message.new)
         path = message.path
         index = route_index(path, self._local, sender.node)
-        if not index or {path[0], path[-1]} != {lost.low, lost.high}:
+        if not index or not lost.joins(path[0], path[-1]):
             self._endpoint.dropped("bad_route")
         elif index + 1 < len(path):
             self._listener.replaced(lost, lost, new, path, "on_path")

@@ -1,5 +1,7 @@
 """Merging of trees that come into contact. The tree with the higher leader id joins the other.
 
+Our addition: cugola-murphy-picco-mobile-environment describes merges only for fixed networks (section 5.1.2).
+
 1. A node that hears a neighbor with a lower leader id sends an OFFER up to its own leader, recording the route.
 2. The leader collects offers for `merge_wait`, then joins (join.py) over the best one.
 3. If the other leader is busy, it retries with exponential backoff.
@@ -14,8 +16,9 @@ from typing import NamedTuple
 
 from roamcast.node import wire
 from roamcast.node.overlay import Context
+from roamcast.node.overlay.maodv.dense_cell import DENSE_CELL, random_backoff
 from roamcast.node.overlay.maodv.join import Join
-from roamcast.node.overlay.maodv.repair import DENSE_CELL, link_cost, random_backoff
+from roamcast.node.overlay.maodv.parents import link_cost
 from roamcast.node.overlay.maodv.state import MAX_PATH, TreeNode, TreeState
 from roamcast.node.types import NodeId, Peer, Route, is_valid_route_record
 from roamcast.node.util.containers import BoundedDict
@@ -60,6 +63,13 @@ class Offer(NamedTuple):
         return len(self.route) + self.distance
 
 
+class _Window(NamedTuple):
+    """The offers that this node has lately forwarded for one other tree."""
+
+    started_at: float  # s
+    offers: int
+
+
 class Merge:
     """Detects neighboring trees and, at the leader, joins them."""
 
@@ -73,7 +83,7 @@ class Merge:
         self._tree = tree
         self._join = join
         self._statuses = tree.neighbor_statuses
-        self._windows: BoundedDict[NodeId, tuple[float, int]] = BoundedDict(MAX_WINDOWS)  # leader -> start, offers
+        self._windows: BoundedDict[NodeId, _Window] = BoundedDict(MAX_WINDOWS)  # by the other leader
         self._leader: NodeId | None = None  # at the last `tree_changed`
         self._former_leader: NodeId | None = None
         self._offers: list[Offer] = []
@@ -92,36 +102,54 @@ class Merge:
     def tree_changed(self) -> None:
         """Check all neighbors again if this node's leader has changed."""
         leader = self._tree.leader if self._tree.has_leader else None
-        if leader != self._leader:
-            self._leader = leader
-            # Neighbors that name the former leader have probably changed trees with this node.
-            for node in [node for node, other in self._statuses.items() if other.leader != self._former_leader]:
-                self._check_neighbor(node)
-            if leader is not None:
-                self._former_leader = leader
+        if leader == self._leader:
+            return
+        self._leader = leader
+        # Neighbors that name the former leader have probably changed trees with this node.
+        strangers = [node for node, other in self._statuses.items() if other.leader != self._former_leader]
+        for node in strangers:
+            self._check_neighbor(node)
+        if leader is not None:
+            self._former_leader = leader
 
     # ---- step 1: offers
     def _check_neighbor(self, node: NodeId) -> None:
         other = self._statuses[node]
-        tree = self._tree
-        if tree.suspended or other.leader == tree.leader or other.seeking or not tree.has_leader or node in tree.links:
+        if not self._should_join(node, other):
             return
-        should_join = other.leader < tree.leader or other.depth >= DEPTH_LIMIT
-        if should_join and tree.depth < DEPTH_LIMIT and node in self._neighbors.two_way:
-            neighbors = self._neighbors.two_way
-            if other.leader not in self._windows and len(neighbors) > DENSE_CELL and tree.leader in neighbors:
-                # The leader has probably heard the same beacon, so not every node needs to report it at once.
-                self._windows.put(other.leader, (self._env.now(), 1))
-            cost = self._cost(node)
-            if cost < LOSSY_COST or not self._has_better_link(other.leader, cost):
-                self._submit(wire.Offer(leader=other.leader, depth=other.depth, neighbor=node, route=(), cost=cost), 1)
+        neighbors = self._neighbors.two_way
+        shares_dense_cell_with_leader = len(neighbors) > DENSE_CELL and self._tree.leader in neighbors
+        if shares_dense_cell_with_leader and other.leader not in self._windows:
+            # The leader has probably heard the same beacon, so not every node needs to report it at once.
+            self._windows.put(other.leader, _Window(self._env.now(), 1))
+        cost = self._cost(node)
+        if cost < LOSSY_COST or not self._has_better_link(other.leader, cost):
+            offer = wire.Offer(leader=other.leader, depth=other.depth, neighbor=node, route=(), cost=cost)
+            self._submit(offer, limit=1)
+
+    def _should_join(self, node: NodeId, other: wire.Hello) -> bool:
+        """Return whether this tree should join that of a neighbor, whose latest beacon is `other`."""
+        tree = self._tree
+        if tree.suspended or not tree.has_leader or tree.depth >= DEPTH_LIMIT:
+            return False
+        if other.seeking or other.leader == tree.leader:
+            return False
+        if node in tree.links or node not in self._neighbors.two_way:
+            return False
+        is_too_deep_to_offer = other.depth >= DEPTH_LIMIT
+        return other.leader < tree.leader or is_too_deep_to_offer
 
     def _cost(self, node: NodeId) -> int:
-        return link_cost(self._neighbors.etx(node)) if self._config.parent_selection == "etx" else 1
+        if self._config.parent_selection != "etx":
+            return 1
+        return link_cost(self._neighbors.etx(node))
 
     def _has_better_link(self, leader: NodeId, cost: int) -> bool:
         """Return whether another neighbor in that tree is reached at less than half the cost."""
-        return any(other.leader == leader and 2 * self._cost(node) < cost for node, other in self._statuses.items())
+        for node, other in self._statuses.items():
+            if other.leader == leader and 2 * self._cost(node) < cost:
+                return True
+        return False
 
     def on_offer(self, sender: Peer, message: wire.Offer) -> None:
         if (
@@ -139,12 +167,12 @@ class Merge:
         if self._phase is Phase.JOINING:  # a stalled join over a long route must not delay a shorter one
             self._join.expire_early(self._to_offer(message).timeout_hops)
         now = self._env.now()
-        start, count = self._windows.get(message.leader, (now, 0))
-        if now - start >= OFFER_WINDOW * self._relay.slowdown():
-            start = now
-            count = 0
-        if count < limit:
-            self._windows.put(message.leader, (start, count + 1))
+        duration = OFFER_WINDOW * self._relay.slowdown()
+        window = self._windows.get(message.leader)
+        if window is None or now - window.started_at >= duration:
+            window = _Window(now, 0)
+        if window.offers < limit:
+            self._windows.put(message.leader, _Window(window.started_at, window.offers + 1))
             self._forward(message)
 
     def _forward(self, message: wire.Offer) -> None:
@@ -153,13 +181,18 @@ class Merge:
         if tree.parent is None:
             self._collect(self._to_offer(message))
         elif not message.route:  # triggered by a HELLO, which other nodes have received too
-            tree.relay_to_parent(message._replace(route=route), message.neighbor, len(self._neighbors.two_way))
+            receivers = len(self._neighbors.two_way)
+            tree.relay_to_parent(message._replace(route=route), message.neighbor, receivers)
         elif len(route) < DEPTH_LIMIT:
-            tree.relay_to_parent(message._replace(route=route), route[-2])
+            child = message.route[-1]
+            tree.relay_to_parent(message._replace(route=route), child)
 
     def _to_offer(self, message: wire.Offer) -> Offer:
         route = (self._local, *reversed(message.route), message.neighbor)
-        return Offer(message.cost >= LOSSY_COST, message.leader, len(route) - 2 + message.cost + message.depth, route)
+        hops_to_near_end = len(message.route)
+        distance = hops_to_near_end + message.cost + message.depth
+        is_lossy = message.cost >= LOSSY_COST
+        return Offer(is_lossy, message.leader, distance, route)
 
     # ---- steps 2 and 3, at the leader
     def _collect(self, offer: Offer) -> None:
@@ -198,19 +231,23 @@ class Merge:
             self._finish(outcome)
         elif outcome == "busy" and self._busy_retries < MAX_BUSY_RETRIES:
             self._busy_retries += 1
-            self._select_after(BUSY_BACKOFF * 2 ** min(self._busy_retries, 4) * self._env.random.uniform(0.5, 1.0))
+            backoff = BUSY_BACKOFF * 2 ** min(self._busy_retries, 4)
+            self._select_after(backoff * self._env.random.uniform(0.5, 1.0))
         else:
             self._failures += 1
             self._offers.remove(offer)
             if self._offers and self._failures < MAX_FAILURES:
-                self._select_after(BUSY_BACKOFF * 2**self._failures * (self._relay.slowdown() - 1))
+                congestion = self._relay.slowdown() - 1  # 0 on an idle channel
+                self._select_after(BUSY_BACKOFF * 2**self._failures * congestion)
             else:
                 self._finish("timeout" if outcome == "timeout" else "refused")
 
     def _finish(self, outcome: str) -> None:
         self._offers = []
         self._set_phase(Phase.IDLE)
-        attempts = self._failures + self._busy_retries + (outcome == "joined")
+        attempts = self._failures + self._busy_retries
+        if outcome == "joined":
+            attempts += 1
         seconds = self._env.now() - self._started_at
         self._env.record(
             "repair_ended", reconfiguration_id=None, cause="merge", outcome=outcome, attempts=attempts, seconds=seconds

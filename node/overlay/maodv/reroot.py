@@ -12,6 +12,8 @@ docs/development/loop-freedom.md shows why concurrent joins cannot close a cycle
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 from roamcast.node import wire
 from roamcast.node.overlay import Context, Plan, can_add_link
 from roamcast.node.overlay.maodv.join import Join
@@ -20,6 +22,13 @@ from roamcast.node.types import LinkId, NodeId
 from roamcast.node.util.containers import BoundedDict
 
 MAX_HEIGHTS = 16  # Most exchanges whose HEIGHT is remembered.
+
+
+class _OldLink(NamedTuple):
+    """The link that a plan removes, at one of its ends."""
+
+    plan: Plan
+    link: LinkId
 
 
 class Reroot:
@@ -34,7 +43,7 @@ class Reroot:
         self._plan: Plan | None = None  # held, but not yet committed
         self._below = False  # this broker is known to be below the old link of the held plan
         self._invalidated = False
-        self._old_link: tuple[Plan, LinkId] | None = None  # from the last plan in which this broker was an old end
+        self._old_link: _OldLink | None = None  # from the last plan in which this broker was an old end
         self._keeps_heights = "exchanges" not in ctx.endpoint.config.features()  # otherwise only roots grant joins
         self._base_heights: BoundedDict[tuple[NodeId, int], int] = BoundedDict(MAX_HEIGHTS)  # by sender and link token
 
@@ -55,7 +64,7 @@ class Reroot:
         self._invalidated = False
         self._below = plan.is_old_end and tree.parent == plan.inward
         if plan.is_old_end:
-            self._old_link = plan, tree.links[plan.inward]
+            self._old_link = _OldLink(plan, tree.links[plan.inward])
         if self._below:
             self._join.block_walks()
         return True
@@ -86,25 +95,35 @@ class Reroot:
             self._tree.close_link(self._tree.links[plan.inward], "exchange", notify=True)
 
     def missed(self, plan: Plan) -> None:
-        if self._old_link is not None and self._old_link[0] == plan:  # `on_turn` handles the other links
-            self._tree.close_link(self._old_link[1], "exchange", notify=True)
+        if self._old_link is not None and self._old_link.plan == plan:  # `on_turn` handles the other links
+            self._tree.close_link(self._old_link.link, "exchange", notify=True)
 
     def parent_changed(self) -> None:
         """Invalidate a held plan that depends on the direction of the parent pointer."""
         self._invalidated = self._plan is not None and (self._plan.is_old_end or self._below)
 
     def on_turn(self, link: LinkId, message: wire.Turn) -> None:
-        plan = self._plan
         peer = link.other_end(self._endpoint.local.node)
         if peer != self._tree.parent or self._tree.links.get(peer) != link:
             self._endpoint.dropped("not_parent")
-        elif plan and plan.new.link_token == message.link_token and plan.inward == peer and not plan.is_old_end:
+        elif self._expects_turn(peer, message):
             self._below = True
         else:  # each end is now the other's parent, and no commit will resolve that
             self._tree.close_link(link, "exchange", notify=True)
 
+    def _expects_turn(self, peer: NodeId, message: wire.Turn) -> bool:
+        plan = self._plan
+        if plan is None or plan.is_old_end:
+            return False
+        return plan.new.link_token == message.link_token and plan.inward == peer
+
     def on_height(self, link: LinkId, message: wire.Height) -> None:
-        self._base_heights.put((link.other_end(self._endpoint.local.node), message.link_token), message.height)
+        peer = link.other_end(self._endpoint.local.node)
+        self._base_heights.put((peer, message.link_token), message.height)
+
+    def _received_base(self, plan: Plan) -> int | None:
+        """Return the height of the old link's child end, if HEIGHT has brought it."""
+        return self._base_heights.get((plan.inward, plan.new.link_token))
 
     def _prepare_height(self, plan: Plan) -> bool:
         """Make room for the reversed path below the new parent. Return False if this broker cannot rise enough."""
@@ -117,12 +136,13 @@ class Reroot:
                 tree.pinned_link = tree.links[plan.inward]
                 self._send_height(plan, plan.inward, tree.height.value)
             return True
-        base = self._base_heights.get((plan.inward, plan.new.link_token))
+        base = self._received_base(plan)
         if base is None:
             return False
         if tree.parent != plan.outward:  # the rest of the cycle lies below this broker
             needed = base + plan.old + len(plan.cycle) - plan.at
-            if tree.parent == plan.inward or (tree.parent is None and not self._join.pending):
+            is_idle_root = tree.parent is None and not self._join.pending
+            if tree.parent == plan.inward or is_idle_root:
                 tree.height.raise_to(needed)
             if not tree.height.reaches(needed):
                 return False
@@ -133,10 +153,14 @@ class Reroot:
     def _reverse_height(self, plan: Plan) -> bool:
         """Rise just above the former parent. Return False if this broker is too high for its new parent."""
         height = self._tree.height
-        base = height.value if plan.is_old_end else self._base_heights.get((plan.inward, plan.new.link_token))
-        if base is None or height.reaches(base + plan.old - plan.at + 1):
+        base = height.value if plan.is_old_end else self._received_base(plan)
+        if base is None:
             return False
-        height.raise_to(base + plan.old - plan.at)
+        hops_from_old_end = plan.old - plan.at
+        needed = base + hops_from_old_end
+        if height.reaches(needed + 1):
+            return False
+        height.raise_to(needed)
         if not plan.is_new_end:
             self._send_height(plan, plan.outward, base)
         return True
@@ -146,7 +170,11 @@ class Reroot:
 
     def _is_feasible(self, plan: Plan) -> bool:
         links = self._tree.links
-        return plan.inward in links and (self.may_link(plan.outward) if plan.is_new_end else plan.outward in links)
+        if plan.inward not in links:
+            return False
+        if plan.is_new_end:
+            return self.may_link(plan.outward)
+        return plan.outward in links
 
     def _unlock(self) -> None:
         self._plan = None

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from enum import auto
-from typing import Protocol
+from typing import Final, Protocol
 
 from roamcast.node import wire
 from roamcast.node.overlay.maodv.height import Height
@@ -12,6 +12,7 @@ from roamcast.node.types import LinkId, NodeId, Route
 from roamcast.node.util.fsm import State, Transitions
 
 MAX_PATH = 64  # node ids in a root path, a reconfiguration path or the route of a JOIN
+REQUEST_MASK: Final = 0xFFFFFFFF  # the numbers of route requests and joins have 32 bits
 
 
 class TreeState(State):

@@ -8,7 +8,8 @@ import pytest
 
 from roamcast.experiments.studies.backends import measure_scenario
 from roamcast.node import wire
-from roamcast.node.overlay.maodv.repair import BACKOFF_SLOT, BUSY_BACKOFF, DENSE_CELL, DENSE_CELL_REPLIES, MAX_BACKOFF
+from roamcast.node.overlay.maodv.dense_cell import BACKOFF_SLOT, DENSE_CELL, DENSE_CELL_REPLIES, MAX_BACKOFF
+from roamcast.node.overlay.maodv.etx_repair import BUSY_BACKOFF
 from tests.node.support.intruder import Intruder
 from tests.node.support.radio_world import RadioWorld
 from tests.support.inputs.crowded_cell import cell, settling

@@ -3,7 +3,7 @@
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.overlay.maodv import repair
+from roamcast.node.overlay.maodv import etx_repair, repair
 from roamcast.node.overlay.maodv.state import TreeState
 from roamcast.node.types import Peer
 from tests.node.support.overlay.lone_tree import CHILD, HIGH, LEADER, LOCAL, PARENT, LoneTree
@@ -118,7 +118,7 @@ def test_a_likely_parent_is_shallow_has_a_leader_and_was_heard_lately_over_a_fai
     for neighbor in (2, PARENT, CHILD, LEADER):
         node.hear_hello(neighbor, **status)
     node.run(age)
-    assert node.tree.repair.alternative_parents() == ([LEADER, 2] if is_asked else [LEADER] * (etx == 3))
+    assert node.tree.parents.alternatives() == ([LEADER, 2] if is_asked else [LEADER] * (etx == 3))
 
 
 def test_silent_likely_parents_are_followed_by_a_broadcast_whose_first_reply_shortens_the_wait():
@@ -197,7 +197,7 @@ def test_a_candidate_without_a_leader_comes_last_and_does_not_shorten_the_wait()
         assert (join.route, waited) == ((LOCAL, 3), repair.REPLY_WINDOW)
         node.refuse(join, "busy")
         join, waited = node.wait_for(wire.Join)
-        assert (join.route, waited) == ((LOCAL, 2), repair.BUSY_BACKOFF)
+        assert (join.route, waited) == ((LOCAL, 2), etx_repair.BUSY_BACKOFF)
 
 
 def test_slow_joins_end_each_repair_at_its_deadline():
@@ -349,4 +349,4 @@ def test_a_poor_parent_link_is_given_up_for_a_much_better_one(etx, other_etx, co
     node.is_fading = lambda neighbor: "fading" in conditions
     node.relay.was_quiet = lambda: "loaded" not in conditions
     node.relay.is_busy = lambda: "busy" in conditions
-    assert node.tree.repair.has_better_parent(PARENT) == switches
+    assert node.tree.parents.has_better(PARENT) == switches
