@@ -124,4 +124,7 @@ class Reconciler(Component, ABC):
 
 def head_end_index(path: Path, new: LinkId) -> int | None:
     """Return the index of the near new end, or None if the path does not cross the new link."""
-    return next((i for i in range(len(path) - 1) if {path[i], path[i + 1]} == {new.low, new.high}), None)
+    for index in range(len(path) - 1):
+        if new.joins(path[index], path[index + 1]):
+            return index
+    return None

@@ -9,6 +9,7 @@ the new end continues with an empty P. An incomplete P costs messages, but never
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from itertools import chain
@@ -39,12 +40,13 @@ class OldEnd:
 
     def exclusive_filters(self, lost: LinkId) -> list[FilterHash]:
         """Return P: the hashes of the filters whose only subscriber was the lost link."""
-        keys = [deferred.hash for deferred in self._routing.deferred_filters(lost)[:MAX_FILTERS_PER_LINK]]
-        return [key for key in keys if not self._routing.is_needed(lost, key)]
+        deferred = self._routing.deferred_filters(lost)[:MAX_FILTERS_PER_LINK]
+        return [entry.hash for entry in deferred if not self._routing.is_needed(lost, entry.hash)]
 
     def save_filters(self, lost: LinkId) -> None:
         """Save P before the unsubscriptions are processed: FLUSH can arrive before the tree reports the new link."""
-        if exclusive := self.exclusive_filters(lost):
+        exclusive = self.exclusive_filters(lost)
+        if exclusive:
             self._saved.put(lost, exclusive)
 
     def send_activate(self, lost: LinkId, new: LinkId, path: Path) -> None:
@@ -54,14 +56,17 @@ class OldEnd:
         if head_end is None or local not in (path[0], path[-1]):
             self._endpoint.dropped("bad_path")
             return
-        route = path[: head_end + 1] if local == path[0] else path[:head_end:-1]
+        head = path[: head_end + 1]
+        tail = path[head_end + 1 :]
+        route = head if local == path[0] else tail[::-1]
         if len(route) == 1:
             return
         exclusive = self._saved.pop(lost, None) or self.exclusive_filters(lost)
         size = (FRAGMENT_BYTES - NODE_ID_BYTES * len(route)) // HASH_BYTES
-        fragments = [tuple(exclusive[i : i + size]) for i in range(0, len(exclusive), size)] or [()]
-        for index, fragment in enumerate(fragments):
-            self._source_router.send(route, wire.InformedActivate(lost, index, len(fragments), fragment))
+        count = max(math.ceil(len(exclusive) / size), 1)  # an empty P is sent too
+        for index in range(count):
+            fragment = tuple(exclusive[index * size : (index + 1) * size])
+            self._source_router.send(route, wire.InformedActivate(lost, index, count, fragment))
 
 
 @dataclass(slots=True)
@@ -72,9 +77,14 @@ class Reassembly:
     fragments: dict[int, tuple[FilterHash, ...]] = field(default_factory=dict)
 
     def add(self, message: wire.InformedActivate) -> None:
-        capacity = MAX_FILTERS_PER_LINK - sum(map(len, self.fragments.values()))
+        received = sum(map(len, self.fragments.values()))
+        capacity = MAX_FILTERS_PER_LINK - received
         self.fragments.setdefault(message.index, message.filters[:capacity])
         self.complete |= len(self.fragments) >= message.count
+
+    def filters(self) -> Iterable[FilterHash]:
+        """Return P, as far as it has arrived."""
+        return chain.from_iterable(self.fragments.values())
 
 
 class _WaitingLink(NamedTuple):
@@ -135,11 +145,12 @@ class NewEnd:
 
     def _activate_received(self, route: Path, message: wire.InformedActivate) -> None:
         lost = LinkId(*message.reconfiguration_id)
-        if route[0] not in (lost.low, lost.high) or message.index >= message.count:
+        if not lost.has_end(route[0]) or message.index >= message.count:
             self._endpoint.dropped("bad_path")
             return
-        self.reassemblies.put(lost, self.reassemblies.get(lost) or Reassembly())
-        self.reassemblies[lost].add(message)
+        reassembly = self.reassemblies.get(lost) or Reassembly()
+        reassembly.add(message)
+        self.reassemblies.put(lost, reassembly)
         self.activate_if_informed(lost)
 
     def inform_self(self, lost: LinkId) -> None:
@@ -148,13 +159,22 @@ class NewEnd:
 
     def activate_if_informed(self, lost: LinkId) -> None:
         """Activate the replacement of `lost`, if it is open and its ACTIVATE is complete."""
-        link = next((link for link, waiting in self._waiting.items() if waiting.replacement.lost == lost), None)
-        if link is not None and lost in self.reassemblies and self.reassemblies[lost].complete:
-            self.activate(link, chain(*self.reassemblies.pop(lost).fragments.values()), "informed")
+        link = self._waiting_replacement(lost)
+        reassembly = self.reassemblies.get(lost)
+        if link is not None and reassembly is not None and reassembly.complete:
+            del self.reassemblies[lost]
+            self.activate(link, reassembly.filters(), "informed")
+
+    def _waiting_replacement(self, lost: LinkId) -> LinkId | None:
+        for link, waiting in self._waiting.items():
+            if waiting.replacement.lost == lost:
+                return link
+        return None
 
     def activate(self, link: LinkId, exclusive: Iterable[FilterHash], cause: str) -> None:
         """Run steps 3 to 5 with P = `exclusive`, if the link is still waiting."""
-        if (waiting := self._stop_waiting(link)) is None:
+        waiting = self._stop_waiting(link)
+        if waiting is None:
             return
         lost = waiting.replacement.lost
         tagged = [key for key in exclusive if self._routing.is_needed(link, key) and not self._table.is_local(key)]

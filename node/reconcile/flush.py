@@ -54,28 +54,41 @@ class Flush:
 
     def _sub_flush_received(self, link: LinkId, message: wire.SubFlush) -> None:
         lost = LinkId(*message.reconfiguration_id)
-        if is_new := self.seen.add_if_new(lost):
+        is_new = self.seen.add_if_new(lost)
+        if is_new:
             self._routing.begin_piggyback(lost)
         self._routing.handle_sub(link, message.filters, message.since)
         if is_new:
-            self.forward(lost, (), link, self._routing.end_piggyback())
+            piggybacked = self._routing.end_piggyback()
+            self.forward(lost, (), link, piggybacked)
             self._on_flush(lost)
 
     def forward(self, lost: LinkId, path: Path, in_link: LinkId | None, piggybacked: Collection[LinkId] = ()) -> None:
         """[4] Send FLUSH to the next broker of the path, or else to all neighbors that lack it."""
         links = [link for link in self._routing.links if link != in_link and link not in piggybacked]
-        if self._local in path and in_link is not None:
-            index = path.index(self._local)
-            previous = in_link.other_end(self._local)
-            next_index = 2 * index - path.index(previous) if previous in path else -1  # in either direction
-            if abs(next_index - index) == 1:
-                if not 0 <= next_index < len(path):
-                    return  # this is an old end
-                if on_path := [link for link in links if link.other_end(self._local) == path[next_index]]:
-                    self._send_behind_subscriptions(on_path, wire.Flush(lost, path))
-                    return
+        next_index = self._next_index(path, in_link)
+        if next_index is not None:
+            if not 0 <= next_index < len(path):
+                return  # this is an old end
+            on_path = [link for link in links if link.other_end(self._local) == path[next_index]]
+            if on_path:
+                self._send_behind_subscriptions(on_path, wire.Flush(lost, path))
+                return
         if links:
             self._send_behind_subscriptions(links, wire.Flush(lost, ()))
+
+    def _next_index(self, path: Path, in_link: LinkId | None) -> int | None:
+        """Return the next position of a FLUSH that travels along the path, in either direction, or else None."""
+        if in_link is None or self._local not in path:
+            return None
+        index = path.index(self._local)
+        previous = in_link.other_end(self._local)
+        if previous not in path:
+            return None
+        direction = index - path.index(previous)
+        if abs(direction) != 1:
+            return None
+        return index + direction
 
     def _send_behind_subscriptions(self, links: list[LinkId], message: wire.Flush) -> None:
         self._routing.after_announcements(lambda: self._channels.send(links, message))

@@ -64,7 +64,7 @@ class Informed(Reconciler):
         self.new_end.wait(link, replacement, self._config.activate_wait, REMOTE_FILTERS)
         if path is None:
             self.new_end.activate(link, (), "no_path")
-        elif self._local in (lost.low, lost.high):
+        elif lost.has_end(self._local):
             self.new_end.activate(link, self.old_end.exclusive_filters(lost), "shared")
         else:
             self.new_end.activate_if_informed(lost)

@@ -23,6 +23,7 @@ far old end, and both use informed link activation. If the path breaks during RE
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import NamedTuple
 
 from roamcast.node import schema, wire
 from roamcast.node.environment import Timer
@@ -51,6 +52,13 @@ MAX_HOLD = 4  # times `path_wait`, in all, until a new link is activated; each r
 ACK_TIMEOUT = 20.0  # s until a REC counts as acknowledged; table digests do not check its link meanwhile
 
 
+class _Report(NamedTuple):
+    """The tree's report of a lost link's replacement."""
+
+    new: LinkId
+    path: Path
+
+
 class ReconfigurationPath(Reconciler):
     def __init__(self, ctx: Context[Routing]) -> None:
         super().__init__()
@@ -63,7 +71,7 @@ class ReconfigurationPath(Reconciler):
         self._local = ctx.endpoint.local.node
         self._opening: BoundedDict[LinkId, Replacement] = BoundedDict(MAX_RECONFIGURATIONS)  # by new link
         # At the far old end, by lost link. The tree's report of the new link and PATH_REFUSED arrive in any order.
-        self._reported: BoundedDict[LinkId, tuple[LinkId, Path]] = BoundedDict(MAX_RECONFIGURATIONS)
+        self._reported: BoundedDict[LinkId, _Report] = BoundedDict(MAX_RECONFIGURATIONS)
         self._refusals: BoundedDict[LinkId, Path] = BoundedDict(MAX_RECONFIGURATIONS)
         self._ack_timers: dict[tuple[LinkId, LinkId], Timer] = {}  # by next link and lost link
         # Padd of each REC whose timer has expired, by the same key.
@@ -105,7 +113,7 @@ class ReconfigurationPath(Reconciler):
             if self._refusals.pop(reconfiguration_id, None) == path:
                 self._fall_back(reconfiguration_id, new, path)
             else:
-                self._reported.put(reconfiguration_id, (new, path))
+                self._reported.put(reconfiguration_id, _Report(new, path))
 
     def gained(self, link: LinkId) -> None:
         replacement = self._opening.pop(link, None)
@@ -139,8 +147,14 @@ class ReconfigurationPath(Reconciler):
 
     def _fits_rec(self, add: Sequence[Filter]) -> bool:
         # All of Padd enters the table at once, which takes twice as long with covering.
-        max_steps = wire.MAX_FILTER_STEPS // (2 if self._config.forwarding == "covering" else 1)
-        return sum(len(entry.key) for entry in add) <= MAX_ADD_BYTES and sum(map(wire.filter_steps, add)) <= max_steps
+        max_steps = wire.MAX_FILTER_STEPS
+        if self._config.forwarding == "covering":
+            max_steps //= 2
+        size = sum(len(entry.key) for entry in add)
+        if size > MAX_ADD_BYTES:
+            return False
+        steps = sum(map(wire.filter_steps, add))
+        return steps <= max_steps
 
     def _on_refused(self, lost: LinkId, new: LinkId, path: Path, reason: str) -> None:
         self._env.record("path_refused", reconfiguration_id=str(lost), reason=reason)
@@ -149,10 +163,12 @@ class ReconfigurationPath(Reconciler):
 
     def _refusal_received(self, route: Path, message: wire.PathRefused) -> None:
         lost = LinkId(*message.reconfiguration_id)
-        if lost not in self._reported:
+        report = self._reported.get(lost)
+        if report is None:
             self._refusals.put(lost, route)
-        elif route == self._reported[lost][1]:
-            self._fall_back(lost, *self._reported.pop(lost))
+        elif route == report.path:
+            del self._reported[lost]
+            self._fall_back(lost, report.new, report.path)
         else:
             self._endpoint.dropped("bad_path")
 
@@ -161,7 +177,7 @@ class ReconfigurationPath(Reconciler):
         self.pending.restart(lost, self._config.unsubscription_timer)
         if self.new_end.is_waiting(new):
             self.new_end.activate(new, (), "refused")
-        elif self._local in (new.low, new.high):
+        elif new.has_end(self._local):
             self.new_end.inform_self(lost)
         else:
             self.old_end.send_activate(lost, new, path)
@@ -211,9 +227,11 @@ class ReconfigurationPath(Reconciler):
         else:
             routing.withdraw_deferred(lost, flush=False)
             self.pending.remove(lost, "rec")
-        withdrawn = routing.take_withdrawals(out_link, MAX_REMOVE) if state.index < state.head_end else ()  # P'del
+        withdrawn: tuple[FilterHash, ...] = ()  # P'del
+        if not state.is_near_new_end():
+            withdrawn = routing.take_withdrawals(out_link, MAX_REMOVE)
         routing.flush()
-        if state.index == state.head_end:
+        if state.is_near_new_end():
             self.new_end.announce_all(state.new)  # [2]
         self._channels.send([out_link], wire.Rec(lost, tuple(add), withdrawn))  # [1b], [3]
         routing.note_sent(out_link)
@@ -261,11 +279,13 @@ class ReconfigurationPath(Reconciler):
         if (link, lost) not in self._ack_timers:
             self._ack_timers[link, lost] = self._env.call_later(ACK_TIMEOUT, on_timeout)
         if len(self._ack_timers) > MAX_RECONFIGURATIONS:
-            self._confirm(*next(iter(self._ack_timers)))
+            oldest_link, oldest_lost = next(iter(self._ack_timers))
+            self._confirm(oldest_link, oldest_lost)
 
     def _rec_ack_received(self, link: LinkId, message: wire.RecAck) -> None:
         lost = LinkId(*message.reconfiguration_id)
-        if add := self._overdue.pop((link, lost), None):
+        add = self._overdue.pop((link, lost), None)
+        if add:
             # The peer counts Padd as announced from here on, but its earlier UNSUBs and snapshots were not ignored.
             self._routing.assume_subscribed(link, add, lost)
             self._routing.flush()
@@ -275,7 +295,8 @@ class ReconfigurationPath(Reconciler):
             self.reservation.release(state)
 
     def _confirm(self, link: LinkId, lost: LinkId) -> None:
-        if (timer := self._ack_timers.pop((link, lost), None)) is not None:
+        timer = self._ack_timers.pop((link, lost), None)
+        if timer is not None:
             timer.cancel()
         self._routing.confirm_assumed(link, lost)  # [1d]
 

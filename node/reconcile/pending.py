@@ -41,16 +41,19 @@ class Pending:
         if not count or lost in self._entries:
             return
         if len(self._entries) >= MAX_RECONFIGURATIONS:
-            self.process(next(iter(self._entries)), "timer")
+            oldest = next(iter(self._entries))
+            self.process(oldest, "timer")
         self._env.record("unsubscriptions_deferred", reconfiguration_id=str(lost), filters=count)
         self._entries[lost] = _Entry(self._env.now(), self._start_timer(lost, delay))  # [1]
 
     def restart(self, lost: LinkId, delay: float) -> None:
         """Reschedule the unsubscriptions for `delay` seconds after the loss."""
-        if entry := self._entries.get(lost):
-            entry.timer.cancel()
-            remaining = entry.lost_at + delay - self._env.now()
-            self._entries[lost] = entry._replace(timer=self._start_timer(lost, max(remaining, 0.0)))
+        entry = self._entries.get(lost)
+        if entry is None:
+            return
+        entry.timer.cancel()
+        remaining = max(entry.lost_at + delay - self._env.now(), 0.0)
+        self._entries[lost] = _Entry(entry.lost_at, self._start_timer(lost, remaining))
 
     def process(self, lost: LinkId, cause: str) -> None:
         """unsubTimerExpires(n, rId): run processUnsubFrom(n, p) for every <n, p> in pending[rId]."""
@@ -59,10 +62,12 @@ class Pending:
 
     def remove(self, lost: LinkId, cause: str) -> bool:
         """Stop the link's timer, and return whether it was pending. The caller must withdraw its filters."""
-        if entry := self._entries.pop(lost, None):
-            entry.timer.cancel()
-            self._env.record("unsubscriptions_processed", reconfiguration_id=str(lost), cause=cause)
-        return entry is not None
+        entry = self._entries.pop(lost, None)
+        if entry is None:
+            return False
+        entry.timer.cancel()
+        self._env.record("unsubscriptions_processed", reconfiguration_id=str(lost), cause=cause)
+        return True
 
     def _start_timer(self, lost: LinkId, delay: float) -> Timer:
         return self._env.call_later(delay, lambda: self.process(lost, "timer"))

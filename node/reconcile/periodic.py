@@ -25,7 +25,8 @@ class Periodic(Reconciler):
 
     def lost(self, link: LinkId) -> None:
         """Withdraw the link's subscriptions at the next refresh."""
-        if timer := self._silent.pop(link, None):
+        timer = self._silent.pop(link, None)
+        if timer is not None:
             timer.cancel()
         self.pending.defer(link, self._until_refresh())
 
@@ -41,7 +42,8 @@ class Periodic(Reconciler):
         """Do nothing."""
 
     def _until_refresh(self) -> float:
-        return self._interval - (self._env.now() - self._started_at) % self._interval
+        since_refresh = (self._env.now() - self._started_at) % self._interval
+        return self._interval - since_refresh
 
     def _refresh(self, link: LinkId) -> None:
         self._silent.pop(link, None)

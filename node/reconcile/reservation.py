@@ -40,6 +40,9 @@ class PathState:
     def is_on_head(self) -> bool:
         return self.index <= self.head_end
 
+    def is_near_new_end(self) -> bool:
+        return self.index == self.head_end
+
     def is_far_new_end(self) -> bool:
         return self.index == self.head_end + 1
 
@@ -80,7 +83,9 @@ class Reservation:
 
     def state_of(self, reconfiguration_id: tuple[int, int, int]) -> PathState | None:
         """Return the state if this reconfiguration holds the reservation."""
-        return self.state if self.state and self.state.lost == reconfiguration_id else None
+        if self.state is None or self.state.lost != reconfiguration_id:
+            return None
+        return self.state
 
     def link_opened(self, link: LinkId) -> None:
         if self.state and self.state.new == link:
@@ -115,32 +120,48 @@ class Reservation:
 
     def reserve_next(self, state: PathState) -> None:
         """Send RESERVE to the next broker. The near new end waits until the new link is open."""
-        if state.index == state.head_end:
+        if state.is_near_new_end():
             if state.new not in self._routing.links:
                 return
             state.next = state.new
             self.acquire(state)  # opening the link has started its timeout
         else:
-            links = (link for link in self._routing.links if link.other_end(self._local) == state.path[state.index + 1])
-            state.next = next((link for link in links if link != state.lost), None)
+            state.next = self._link_to_next_broker(state)
         if state.next is None:
             self._reply(state, "gone")
         else:
             self._channels.send([state.next], wire.Reserve(state.lost, state.new, state.path))
 
-    def _reserve_received(self, link: LinkId, message: wire.Reserve) -> None:
+    def _link_to_next_broker(self, state: PathState) -> LinkId | None:
+        next_broker = state.path[state.index + 1]
+        for link in self._routing.links:
+            if link.other_end(self._local) == next_broker and link != state.lost:
+                return link
+        return None
+
+    def _state_for(self, link: LinkId, message: wire.Reserve) -> PathState | None:
+        """Return this broker's state on the path of a RESERVE, or None if the path does not fit the links."""
         lost = LinkId(*message.reconfiguration_id)
         new = LinkId(*message.new)
         path = message.path
         index = route_index(path, self._local, link.other_end(self._local))
         head_end = head_end_index(path, new)
-        joins_old_ends = {*path[:1], *path[-1:]} == {lost.low, lost.high}
-        if head_end is None or not index or (index == head_end + 1) != (link == new) or not joins_old_ends:
+        if not index or head_end is None or not lost.joins(path[0], path[-1]):
+            return None
+        state = PathState(lost, new, path, index, head_end, link)
+        has_crossed_new_link = link == new
+        if has_crossed_new_link != state.is_far_new_end():
+            return None
+        return state
+
+    def _reserve_received(self, link: LinkId, message: wire.Reserve) -> None:
+        lost = LinkId(*message.reconfiguration_id)
+        state = self._state_for(link, message)
+        if state is None:
             self._channels.send([link], wire.Reserved(lost, "unknown"))
         elif self._routing.reconfiguring:
             self._channels.send([link], wire.Reserved(lost, "busy"))
         else:
-            state = PathState(lost, new, path, index, head_end, link)
             self.acquire(state)
             if not state.is_last():
                 self.reserve_next(state)
@@ -178,6 +199,7 @@ class Reservation:
         self._env.record("path_broken", reconfiguration_id=str(state.lost), begun=state.begun, reason=reason)
         self.release(state)
         links = [link for link in (state.prev, state.next) if link is not None and link in self._routing.links]
-        if out_links := [link for link in links if link != in_link]:
+        out_links = [link for link in links if link != in_link]
+        if out_links:
             self._channels.send(out_links, wire.Broken(state.lost, state.begun))
         self._on_broken(state, links, reason)
