@@ -5,6 +5,6 @@ Correctness is definition 5 of jaeger-self-managing-thesis. A *device* is such a
 state for one. A device's *previous brokers* may still buffer events for it; records call them holders.
 
     device side   device, broker_selection, uplink; client/roaming.py runs a device on a real interface
-    broker side   sessions, session, handoff
-    both sides    buffer, keepalive, solicitation
+    broker side   sessions, session, handoff, mesh_handoff, drain_sessions
+    both sides    previous_brokers, buffer, keepalive, solicitation
 """

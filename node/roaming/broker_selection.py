@@ -9,6 +9,7 @@ A broker is eligible after `hello_up` beacons, or for a moment after it has answ
 from __future__ import annotations
 
 import math
+from typing import NamedTuple
 
 from roamcast.node import wire
 from roamcast.node.base.interfaces import Radio
@@ -27,6 +28,23 @@ MIN_BACKOFF, MAX_BACKOFF = 2.0, 32.0  # s for which a broker that refused or did
 ANSWER_LIFETIME = 0.25
 # A beacon is missing once it is late by this share of its interval. The sender's jitter takes up to a tenth.
 BEACON_MARGIN = 0.12
+
+
+class Rank(NamedTuple):
+    """A sort key, highest for the best broker. It favors one coming into range over one that is about to leave it."""
+
+    is_present: bool
+    recent_quality: float
+    has_answered: bool
+    first_heard_at: float  # s
+    negative_id: int  # the lowest id wins a tie
+
+
+class Dwell(NamedTuple):
+    """The period for which some broker has been better than the current one."""
+
+    current: NodeId
+    since: float  # s
 
 
 class Candidate:
@@ -49,9 +67,11 @@ class Candidate:
 
     def quality(self, now: float, window: int = WINDOW, min_slots: int = MIN_SLOTS) -> float:
         """Return the share of the last `window` beacons that arrived. Overdue beacons count as lost."""
-        overdue = min(max(int((now - self.beacon_at) / self.entry.interval - 0.25), 0), WINDOW)
+        intervals = (now - self.beacon_at) / self.entry.interval
+        overdue = min(max(int(intervals - 0.25), 0), WINDOW)
         slots = min(max(self.slots + overdue, min_slots), window)
-        return ((self.entry.beacons << overdue) & (1 << window) - 1).bit_count() / slots * self.signal_quality
+        received = _count_received(self.entry.beacons << overdue, window)
+        return received / slots * self.signal_quality
 
     def forget_beacons(self, now: float) -> None:
         """Start a new history for a broker that is back in range, whose absence says nothing about the link."""
@@ -61,15 +81,19 @@ class Candidate:
 
     def add_signal(self, signal: int, weak_signal: float) -> None:
         """Update `signal_quality` with the signal (dBm) of a datagram. At `weak_signal`, the quality is a half."""
-        self._signal = signal if self._signal is None else self._signal + SIGNAL_GAIN * (signal - self._signal)
-        self.signal_quality = min(max(0.5 + (self._signal - weak_signal) / SIGNAL_RANGE, 0.1), 1.0)
+        if self._signal is None:
+            self._signal = signal
+        else:
+            self._signal += SIGNAL_GAIN * (signal - self._signal)
+        quality = 0.5 + (self._signal - weak_signal) / SIGNAL_RANGE
+        self.signal_quality = min(max(quality, 0.1), 1.0)
 
-    def rank(self, now: float) -> tuple[bool, float, bool, float, int]:
-        """Return a sort key that favors a broker coming into range over one that is about to leave it."""
+    def rank(self, now: float) -> Rank:
         has_answered = self.has_answered(now)
         is_present = has_answered or not self.is_suspected(now)
-        quality = self.quality(now, RECENT_WINDOW, RECENT_WINDOW - 1 if has_answered else 1)
-        return is_present, quality, has_answered, self.entry.first_heard_at, -self.peer.node
+        min_slots = RECENT_WINDOW - 1 if has_answered else 1
+        quality = self.quality(now, RECENT_WINDOW, min_slots)
+        return Rank(is_present, quality, has_answered, self.entry.first_heard_at, -self.peer.node)
 
     def has_answered(self, now: float) -> bool:
         return now - self.answered_at < ANSWER_LIFETIME
@@ -91,6 +115,12 @@ class Candidate:
         return now - self.entry.heard_at >= 1.25 * self.entry.interval
 
 
+def _count_received(history: int, window: int) -> int:
+    """Return how many of the last `window` beacons have arrived. The history's lowest bit is the latest beacon."""
+    mask = (1 << window) - 1
+    return (history & mask).bit_count()
+
+
 class BrokerSelector:
     """Tracks the brokers in range of a device."""
 
@@ -100,7 +130,7 @@ class BrokerSelector:
         self._config = endpoint.config
         self._candidates: dict[NodeId, Candidate] = {}
         self._binding = Binding(endpoint, lambda entry: entry.beacons != 0)
-        self._better_since: tuple[NodeId, float] | None = None
+        self._dwell: Dwell | None = None
 
     def accept(self, sender: Peer, counter: int, source: bytes) -> bool:
         """Note a datagram. Return False if it is a replay, or has a stale or conflicting identity."""
@@ -108,11 +138,7 @@ class BrokerSelector:
             return False
         candidate = self._candidates.get(sender.node)
         now = self._env.now()
-        if (
-            candidate is not None
-            and candidate.peer == sender
-            and (candidate.entry.source == source or self._endpoint.keyed)
-        ):
+        if candidate is not None and self._is_same_sender(candidate, sender, source):
             has_returned = now - candidate.entry.heard_at > candidate.entry.timeout
             is_accepted = self._binding.accept(candidate.entry, counter)
             if is_accepted and has_returned:
@@ -122,17 +148,23 @@ class BrokerSelector:
         if candidate is not None and not self._binding.takes_over(entry, candidate.entry):
             return False
         if candidate is None and len(self._candidates) >= MAX_CANDIDATES:
-            del self._candidates[min(self._candidates, key=lambda node: self._candidates[node].entry.heard_at)]
+            longest_silent = min(self._candidates, key=self.heard_at)
+            del self._candidates[longest_silent]
         self._candidates[sender.node] = Candidate(entry, now)
         return True
+
+    def _is_same_sender(self, candidate: Candidate, sender: Peer, source: bytes) -> bool:
+        return candidate.peer == sender and (candidate.entry.source == source or self._endpoint.keyed)
 
     def on_signal(self, sender: Peer, signal: int) -> None:
         """Note the signal (dBm) of an accepted datagram. Beacons cross links on which unicasts are slow and costly."""
         self._candidates[sender.node].add_signal(signal, self._config.weak_signal)
 
     def on_hello(self, sender: Peer, hello: wire.Hello) -> None:
-        if not self._binding.is_stale_hello(self._candidates[sender.node].entry, hello.sequence):
-            self._count_beacon(sender, hello.sequence, clamp_interval(hello.interval, self._config.hello_interval))
+        entry = self._candidates[sender.node].entry
+        if not self._binding.is_stale_hello(entry, hello.sequence):
+            interval = clamp_interval(hello.interval, self._config.hello_interval)
+            self._count_beacon(sender, hello.sequence, interval)
 
     def on_short_beacon(self, sender: Peer, message: wire.News | wire.Beat) -> None:
         entry = self._candidates[sender.node].entry
@@ -161,8 +193,7 @@ class BrokerSelector:
     def has_alternative(self, node: NodeId | None) -> bool:
         """Return whether another eligible broker has just answered a solicitation."""
         now = self._env.now()
-        others = (other for other in self._candidates.values() if other.peer.node != node)
-        return any(other.has_answered(now) and self._is_eligible(other, now) for other in others)
+        return any(other.has_answered(now) for other in self._eligible(now, exclude=node))
 
     def heard_at(self, node: NodeId) -> float:
         """Return the arrival time (s) of the broker's latest datagram, or minus infinity."""
@@ -179,16 +210,17 @@ class BrokerSelector:
     def incarnation(self, node: NodeId) -> Peer | None:
         """Return the broker's current incarnation, or None if it is out of range."""
         candidate = self._candidates.get(node)
-        return None if candidate is None or candidate.is_gone(self._env.now()) else candidate.peer
+        if candidate is None or candidate.is_gone(self._env.now()):
+            return None
+        return candidate.peer
 
     def best(self, exclude: NodeId | None = None) -> Peer | None:
         """Return the broker that a detached device should try, if any."""
         now = self._env.now()
-        eligible = [
-            other for other in self._candidates.values() if other.peer.node != exclude and self._is_eligible(other, now)
-        ]
-        best = max(eligible, key=lambda other: other.rank(now), default=None)
-        return None if best is None else best.peer
+        eligible = self._eligible(now, exclude)
+        if not eligible:
+            return None
+        return max(eligible, key=lambda other: other.rank(now)).peer
 
     def better(self, than: NodeId) -> Peer | None:
         """Return a broker that is worth moving to, or None to stay."""
@@ -197,17 +229,16 @@ class BrokerSelector:
         # Without padding, or the device would soon leave a broker that it has chosen for its answer.
         current_quality = 0.0 if current is None else current.quality(now, WINDOW, 1)
         threshold = current_quality + self._config.roam_margin
-        others = (other for other in self._candidates.values() if other.peer.node != than)
-        eligible = [other for other in others if self._is_eligible(other, now) and other.quality(now) >= threshold]
-        best = max(eligible, key=lambda other: (other.quality(now), -other.peer.node), default=None)
-        if best is None:
-            self._better_since = None
+        better = [other for other in self._eligible(now, exclude=than) if other.quality(now) >= threshold]
+        if not better:
+            self._dwell = None
             return None
-        if self._better_since is None or self._better_since[0] != than:
-            self._better_since = than, now
-        if now - self._better_since[1] < self._config.roam_dwell:
+        if self._dwell is None or self._dwell.current != than:
+            self._dwell = Dwell(than, now)
+        if now - self._dwell.since < self._config.roam_dwell:
             return None
-        self._better_since = None
+        self._dwell = None
+        best = max(better, key=lambda other: (other.quality(now), -other.peer.node))
         return best.peer
 
     def is_suspected(self, node: NodeId) -> bool:
@@ -220,9 +251,10 @@ class BrokerSelector:
         candidate = self._candidates.get(node)
         if candidate is None:
             return 0.0
-        entry = candidate.entry
+        loss = candidate.entry.loss
+        round_trip_loss = 1 - (1 - loss) ** 2
         missed = candidate.missed_beacons(self._env.now())
-        return entry.loss**missed * (1 - (1 - entry.loss) ** 2) ** tries
+        return loss**missed * round_trip_loss**tries
 
     def give_up(self, node: NodeId, probed_since: float) -> None:
         """Avoid an unresponsive broker: until it is heard again, or with backoff if the link is one-way."""
@@ -234,16 +266,21 @@ class BrokerSelector:
 
     def back_off(self, node: NodeId) -> None:
         """Avoid the broker for a time that doubles with each failure."""
-        if candidate := self._candidates.get(node):
+        candidate = self._candidates.get(node)
+        if candidate is not None:
             candidate.avoid_until = self._env.now() + candidate.backoff
             candidate.backoff = min(2 * candidate.backoff, MAX_BACKOFF)
 
     def reset_backoff(self, node: NodeId) -> None:
-        if candidate := self._candidates.get(node):
+        candidate = self._candidates.get(node)
+        if candidate is not None:
             candidate.backoff = MIN_BACKOFF
 
+    def _eligible(self, now: float, exclude: NodeId | None) -> list[Candidate]:
+        return [other for node, other in self._candidates.items() if node != exclude and self._is_eligible(other, now)]
+
     def _is_eligible(self, other: Candidate, now: float) -> bool:
-        recent = other.entry.beacons & (1 << self._config.hello_window) - 1
+        received = _count_received(other.entry.beacons, self._config.hello_window)
         weight = max(other.entry.interval / self._config.hello_interval, 1.0)  # or a backoff would delay attachments
-        is_proven = weight * recent.bit_count() >= self._config.hello_up or other.has_answered(now)
+        is_proven = weight * received >= self._config.hello_up or other.has_answered(now)
         return is_proven and not other.is_gone(now) and now >= other.avoid_until

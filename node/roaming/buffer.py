@@ -48,7 +48,9 @@ class Entry:
     @property
     def end(self) -> float:
         """The channel's position after the transmission; infinite until that is known."""
-        return self.message.end if self.message is not None and self.message.end else math.inf
+        if self.message is None or not self.message.end:
+            return math.inf
+        return self.message.end
 
     @property
     def size(self) -> int:
@@ -100,14 +102,21 @@ class Buffer:
         open_flows = {flow for flow in self._unsent_bytes if self._bytes_in_flight[flow] < WINDOW_BYTES}
         if not open_flows:
             return None
-        return next((entry for entry in islice(self._unsent, MAX_OVERTAKEN) if entry.flow in open_flows), None)
+        for entry in islice(self._unsent, MAX_OVERTAKEN):
+            if entry.flow in open_flows:
+                return entry
+        return None
 
     def drop_if_outlived(self, entry: Entry, now: float) -> bool:
         """Drop an unsent entry and return True, if its event's own lifetime has ended."""
-        age = now - (entry.since if entry.published_at is None else entry.published_at)
-        if outlived := entry.lifetime is not None and age * self._config.time_scale > entry.lifetime:
+        if entry.lifetime is None:
+            return False
+        published_at = entry.since if entry.published_at is None else entry.published_at
+        real_age = (now - published_at) * self._config.time_scale
+        is_outlived = real_age > entry.lifetime
+        if is_outlived:
             self._drop(entry, "age")
-        return outlived
+        return is_outlived
 
     def sent(self, entry: Entry, serial: int, message: QueuedMessage | None) -> None:
         """Mark the entry from `next` as in flight in this message."""
@@ -138,13 +147,19 @@ class Buffer:
         The rest are marked as unsent.
         """
         self.rewind()
-        sent = (entry for entry in self._entries if entry.message is not None)
-        position = next((entry.end for entry in sent if entry.serial == serial), 0)
+        position = self._position_after(serial)
         for entry in list(self._entries):
             if entry.end <= position < math.inf:
                 self._remove_unsent(entry)
                 self._remove(entry)
             entry.message = None
+
+    def _position_after(self, serial: int) -> float:
+        """Return the channel's position after the transmission with this serial, or 0 if there is none."""
+        for entry in self._entries:
+            if entry.message is not None and entry.serial == serial:
+                return entry.end
+        return 0
 
     def put_before(self, earlier: Sequence[Entry], now: float) -> int:
         """Insert earlier events at the front, sort each publisher's events, and return the number of duplicates.
@@ -181,8 +196,9 @@ class Buffer:
         self._unsent_bytes[entry.flow] += entry.size
         self.bytes += entry.size
         while self.bytes > self._config.client_buffer:
-            longest = self._unsent_bytes.most_common(1)[0][0]
-            self._drop(next(one for one in self._unsent if one.flow == longest), "bytes")
+            longest_flow = max(self._unsent_bytes, key=lambda flow: self._unsent_bytes[flow])
+            its_oldest = next(one for one in self._unsent if one.flow == longest_flow)
+            self._drop(its_oldest, "bytes")
 
     def _remove_unsent(self, entry: Entry) -> None:
         self._unsent.remove(entry)

@@ -16,13 +16,12 @@ from roamcast.node.base.component import Component
 from roamcast.node.base.interfaces import Channels, LocalNode, Neighborhood
 from roamcast.node.link.auth.signatures import Signatures
 from roamcast.node.link.unicast.source_route import SourceRouter
-from roamcast.node.roaming.buffer import Entry, record_dropped
-from roamcast.node.roaming.handoff import event_batch
+from roamcast.node.roaming.buffer import record_dropped
+from roamcast.node.roaming.handoff import entries_of, event_batch
 from roamcast.node.roaming.session import Session
 from roamcast.node.roaming.sessions import Sessions
 from roamcast.node.routing.table import batches
 from roamcast.node.types import LinkId, NodeId
-from roamcast.node.wire.events import unwrap_event
 
 
 class SessionDrain(Component):
@@ -73,7 +72,8 @@ class SessionDrain(Component):
     def transfer(self) -> bool:
         """Send a neighbor the remaining sessions and their new events. Return whether all sessions were sent before."""
         if self._adopter is None and self._sessions.by_device:
-            candidates = [link.other_end(self._local) for link in self._tree_links()] or list(self._neighbors.two_way)
+            tree_neighbors = [link.other_end(self._local) for link in self._tree_links()]
+            candidates = tree_neighbors or list(self._neighbors.two_way)
             self._adopter = min(candidates, key=self._neighbors.etx, default=None)
         if self._adopter is None:
             return True
@@ -93,7 +93,8 @@ class SessionDrain(Component):
                 self._send(adopter, part._replace(filters=filters))
         entries = session.buffer.clear()
         sent = 0
-        while events := event_batch(entries, sent, self._env.now()):
+        while sent < len(entries):
+            events = event_batch(entries, sent, self._env.now())
             if not self._send(adopter, part._replace(events=events)):
                 break
             sent += len(events)
@@ -108,8 +109,7 @@ class SessionDrain(Component):
 
     # ---- the adopter
     def _received(self, sender: NodeId, message: wire.Session) -> None:
-        valid = [event for event in message.events if not self._verifier or self._verifier.verify(event, sender)]
-        entries = [Entry(buffered) for event in valid if (buffered := unwrap_event(event, self._env.now()))]
+        entries = entries_of(message.events, sender, self._verifier, self._env.now())
         session = self._sessions.by_device.get(message.device) or self._adopt(sender, message)
         if (
             session is None
@@ -121,8 +121,7 @@ class SessionDrain(Component):
             self._sessions.subscribe(session, message.filters)
             session.merge(entries)
         else:  # the device has arrived before its session
-            for entry in entries:
-                session.deliver(*entry.buffered, late=True)
+            session.append_late(entries)
 
     def _adopt(self, sender: NodeId, message: wire.Session) -> Session | None:
         if "advertised" in self._endpoint.config.features() or not self._endpoint.limiter.allow("attachments"):

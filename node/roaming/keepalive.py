@@ -17,6 +17,7 @@ import math
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from enum import auto
+from typing import NamedTuple
 
 from roamcast.node import wire
 from roamcast.node.base.interfaces import Radio
@@ -58,6 +59,13 @@ TRANSITIONS: Transitions[Phase] = {
 }
 
 
+class _Target(NamedTuple):
+    """The attachment that is being kept alive."""
+
+    broker: Peer
+    link_token: int
+
+
 class Keepalive:
     """Probes a device's broker, and calls `on_timeout` once if it stops answering."""
 
@@ -79,7 +87,7 @@ class Keepalive:
         self._on_timeout = on_timeout
         self._digest = digest
         self._phase = Phase.IDLE
-        self._target: tuple[Peer, int] | None = None  # broker and link token, while attached
+        self._target: _Target | None = None
         self._timer: Timer | None = None
         self._tries = 0
         self._probing_since = 0.0
@@ -87,7 +95,7 @@ class Keepalive:
         self._jitter = 0.0  # s after a beacon's deadline
 
     def start(self, broker: Peer, link_token: int) -> None:
-        self._target = broker, link_token
+        self._target = _Target(broker, link_token)
         self._schedule_probe()
 
     def stop(self) -> None:
@@ -98,7 +106,7 @@ class Keepalive:
         """Probe as soon as the broker's beacon is missing. Call this twice per `hello_interval`."""
         if self._phase is not Phase.WAITING or self._target is None:
             return
-        node = self._target[0].node
+        node = self._target.broker.node
         delay = self._selector.beacon_deadline(node) + self._jitter - self._env.now()
         if delay >= self._config.hello_interval / 2:
             return
@@ -112,9 +120,11 @@ class Keepalive:
 
     def on_unanswered_data(self, sent_at: float) -> None:
         """Probe if the broker has been silent since the data was sent (s)."""
-        if self._phase is Phase.WAITING and self._target is not None:
-            if self._selector.heard_at(self._target[0].node) < sent_at and not self._load.is_saturated():
-                self._probe()
+        if self._phase is not Phase.WAITING or self._target is None:
+            return
+        heard_at = self._selector.heard_at(self._target.broker.node)
+        if heard_at < sent_at and not self._load.is_saturated():
+            self._probe()
 
     def on_link_up(self) -> None:
         """Probe anew, because earlier tries may not have left the device."""
@@ -128,7 +138,7 @@ class Keepalive:
             self._env.call_later(max(remaining, 0.0), self._move_if_silent)
 
     def on_served(self, sender: Peer, message: wire.Served) -> None:
-        if self._target == (sender, message.link_token) and self._phase is Phase.PROBING:
+        if self._target == _Target(sender, message.link_token) and self._phase is Phase.PROBING:
             self._solicitor.stop()
             self._schedule_probe()
 
@@ -156,7 +166,8 @@ class Keepalive:
         if self._should_move(broker.node) or self._is_unreachable(broker.node):
             self._give_up(broker.node)
             return
-        timeout = ACK_TIMEOUTS[min(self._tries, len(ACK_TIMEOUTS) - 1)] * self._env.random.uniform(0.85, 1.15)
+        stage = min(self._tries, len(ACK_TIMEOUTS) - 1)  # the last timeout repeats
+        timeout = ACK_TIMEOUTS[stage] * self._env.random.uniform(0.85, 1.15)
         self._tries += 1
         self._timer = self._env.call_later(timeout, self._send_alive)
         if self._tries == 2 and self._is_silent(broker.node) and not self._load.is_saturated():
@@ -164,8 +175,11 @@ class Keepalive:
         self._endpoint.unicast(broker.node, wire.Alive(link_token, self._digest()))
 
     def _move_if_silent(self) -> None:
-        if self._phase is Phase.PROBING and self._target is not None and self._should_move(self._target[0].node):
-            self._give_up(self._target[0].node)
+        if self._phase is not Phase.PROBING or self._target is None:
+            return
+        node = self._target.broker.node
+        if self._should_move(node):
+            self._give_up(node)
 
     def _give_up(self, node: NodeId) -> None:
         self._selector.give_up(node, self._probing_since)

@@ -16,9 +16,13 @@ from functools import partial
 from typing import Any
 
 from roamcast.node import wire
-from roamcast.node.base.interfaces import Neighborhood, SourceRouting
+from roamcast.node.base.interfaces import Neighborhood, Radio, SessionRouter, SourceRouting
+from roamcast.node.link.auth.signatures import Signatures
 from roamcast.node.link.recovery_budget import RecoveryBudget
-from roamcast.node.roaming.handoff import Handoffs
+from roamcast.node.link.reliable.channels import ChannelManager
+from roamcast.node.overlay.tree import Tree
+from roamcast.node.roaming.handoff import Handoffs, SessionTable
+from roamcast.node.roaming.previous_brokers import listed_in
 from roamcast.node.types import NodeId, Peer, Route
 from roamcast.node.util.containers import BoundedDict
 
@@ -28,10 +32,21 @@ JITTER = 0.01  # s before a rebroadcast, at most
 
 
 class MeshHandoffs(Handoffs):
-    """Handoffs over tree links where there are any, and over radio links. `args` are the arguments of `Handoffs`."""
+    """Handoffs over tree links where there are any, and over radio links."""
 
-    def __init__(self, neighbors: Neighborhood, router: SourceRouting, budget: RecoveryBudget, *args: Any) -> None:
-        super().__init__(*args)
+    def __init__(
+        self,
+        endpoint: Radio,
+        channels: ChannelManager,
+        routing: SessionRouter,
+        tree: Tree,
+        sessions: SessionTable,
+        verifier: Signatures | None,
+        neighbors: Neighborhood,
+        router: SourceRouting,
+        budget: RecoveryBudget,
+    ) -> None:
+        super().__init__(endpoint, channels, routing, tree, sessions, verifier)
         self._neighbors = neighbors
         self._router = router
         self._budget = budget
@@ -65,10 +80,13 @@ class MeshHandoffs(Handoffs):
 
     def _is_on_the_way(self, message: wire.Stop) -> bool:
         """Return whether this is the new broker, or a neighbor that may be needed to reach a previous broker."""
-        previous = [node for node, _, _ in message.previous_brokers if node != self._local]
-        if len(message.route) == 1:
+        hops_from_new_broker = len(message.route) - 1
+        if hops_from_new_broker == 0:
             return True
-        return bool(previous) and (len(message.route) == 2 or any(node in self._neighbors.two_way for node in previous))
+        sought = [previous.broker for previous in listed_in(message) if previous.broker != self._local]
+        if hops_from_new_broker == 1:
+            return bool(sought)
+        return not self._neighbors.two_way.keys().isdisjoint(sought)
 
     def _batch_bytes(self) -> int:
         return MESH_BATCH_BYTES if self._broadcasts() else super()._batch_bytes()
@@ -88,8 +106,10 @@ class MeshHandoffs(Handoffs):
         if not self._waiting:
             return
         _, message = self._waiting.popitem(last=False)
-        self._router.send(message.route[:2], message)
+        first_hop = message.route[:2]
+        self._router.send(first_hop, message)
         airtime = self._budget.load.count_unicast(len(wire.encode_message(message)))
-        self._budget.charge(airtime * (len(message.route) - 1))
+        hops = len(message.route) - 1
+        self._budget.charge(airtime * hops)
         if self._waiting:
             self._budget.request(self._send_waiting)

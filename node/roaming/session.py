@@ -14,6 +14,7 @@ from roamcast.node.filters import Filter
 from roamcast.node.link.reliable.channels import ChannelManager
 from roamcast.node.roaming.buffer import Buffer, Entry, record_dropped
 from roamcast.node.roaming.keepalive import DigestCheck
+from roamcast.node.roaming.previous_brokers import PreviousBroker
 from roamcast.node.types import DEVICE_PREFIX, Epoch, LinkId, NodeId, Route
 from roamcast.node.util.containers import SeenSet
 from roamcast.node.util.fsm import State, Transitions, transition
@@ -57,7 +58,7 @@ class Session:
         self.hop = f"{DEVICE_PREFIX}{device}"
         self.attach_sequence = 0
         self.link_token = 0
-        self.previous_brokers: tuple[tuple[NodeId, int, int], ...] = ()  # (broker, session id, last serial)
+        self.previous_brokers: tuple[PreviousBroker, ...] = ()
         self.paths: dict[NodeId, Route] = {}  # from each previous broker towards the root
         self.link: LinkId | None = None
         self.heard_at = self.away_since = self._env.now()  # s
@@ -101,8 +102,10 @@ class Session:
         self._recent.put(version, None)
         self.buffer.expire(self._env.now())
         buffered = BufferedEvent(event, published_at)
-        if not (event.options and self._defer(buffered)):
-            self.buffer.add(buffered, self._env.now(), late or published_at is not None)
+        is_deferred = bool(event.options) and self._defer(buffered)
+        if not is_deferred:
+            is_late = late or published_at is not None
+            self.buffer.add(buffered, self._env.now(), is_late)
         self.send_buffered()
         return True
 
@@ -112,7 +115,8 @@ class Session:
         if options.key is None:
             return False
         self._values.pop(options.key)
-        return options.is_value and buffered.published_at is not None and self._values.put(options.key, buffered)
+        is_stored_value = options.is_value and buffered.published_at is not None
+        return is_stored_value and self._values.put(options.key, buffered)
 
     def _next_entry(self) -> Entry | None:
         while self._values.events:
@@ -129,11 +133,22 @@ class Session:
             self._recent.put(entry.version, None)
         return self.buffer.put_before(earlier, self._env.now())
 
+    def append_late(self, earlier: list[Entry]) -> int:
+        """Queue fetched events that newer ones have overtaken, and return the number of duplicates."""
+        duplicates = 0
+        for entry in earlier:
+            if not self.deliver(entry.event, entry.published_at, late=True):
+                duplicates += 1
+        return duplicates
+
     def send_buffered(self) -> None:
         """Send buffered events while the window allows."""
         if self.link is None or not self.is_served:
             return
-        while (entry := self._next_entry()) is not None and self.link is not None:
+        while True:
+            entry = self._next_entry()
+            if entry is None or self.link is None:
+                return
             if self.buffer.drop_if_outlived(entry, self._env.now()):
                 continue
             self._serial += 1

@@ -98,24 +98,32 @@ class Uplink:
 
     def denied(self, keys: Iterable[bytes]) -> list[tuple[str, Filter]]:
         """Mark filters as denied, and return each (client, filter) that has yet to be notified."""
-        active = [key for key in dict.fromkeys(keys) if self._table.hops_of(key)]
-        new = [key for key in active if key not in self._denied]
         if not self._denied:
             self._retry_at = self._env.now() + self._retry_interval
-        self._denied.update(dict.fromkeys(new))
-        for key in active:
+        denials = []
+        for key in keys:
+            clients = self._table.hops_of(key)
+            if not clients:
+                continue
             self._requested.pop(key, None)
-        return [(str(client), self._table.filter(key)) for key in new for client in self._table.hops_of(key)]
+            if key in self._denied:
+                continue
+            self._denied[key] = None
+            for client in clients:
+                denials.append((str(client), self._table.filter(key)))
+        return denials
 
     def retry(self) -> None:
         """Request the next batch of denied filters, round robin, if a retry is due."""
         if self._link is None or not self._denied or self._env.now() < self._retry_at:
             return
         self._retry_at = self._env.now() + self._retry_interval
-        batch = next(batches(self._table.filter(key) for key in self._denied if key not in self._requested), ())
+        waiting = (self._table.filter(key) for key in self._denied if key not in self._requested)
+        batch = next(batches(waiting), ())
         for subscription in batch:
-            self._denied[subscription.hash] = self._denied.pop(subscription.hash)
-        if filters := self._admit(batch):
+            self._denied[subscription.hash] = self._denied.pop(subscription.hash)  # to the end of the order
+        filters = self._admit(batch)
+        if filters:
             self._announce(self._link, wire.Want(tuple(filters)))
 
     def expire(self) -> None:
@@ -159,8 +167,10 @@ class Uplink:
         """
         event, published_at = buffered
         is_new = self._seen.add_if_new(*key_of(event), published_at)
-        if is_new or (published_at is not None and not options_of(event).is_value):
-            for client in self._table.match(event.attributes)[1]:
+        is_stored_event = published_at is not None and not options_of(event).is_value
+        if is_new or is_stored_event:
+            _, clients = self._table.match(event.attributes)
+            for client in clients:
                 self._delivery.deliver(client, event, published_at, late)
         return is_new
 
@@ -190,10 +200,14 @@ class Uplink:
         self._delivery.denied([key for key in keys if key not in self._requested])
 
     def _send_publications(self) -> None:
-        while self._link is not None and self._serving and (entry := self._outbox.next()) is not None:
+        while self._link is not None and self._serving:
+            entry = self._outbox.next()
+            if entry is None:
+                return
             if self._outbox.drop_if_outlived(entry, self._env.now()):
                 continue
-            self._outbox.sent(entry, 1, self._channels.enqueue([self._link], wire.Publish(entry.event)))
+            queued = self._channels.enqueue([self._link], wire.Publish(entry.event))
+            self._outbox.sent(entry, 1, queued)
 
     def _record_dropped(self, entries: list[Entry], reason: str) -> None:
         for entry in entries:

@@ -7,6 +7,7 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.base import capacity
 from roamcast.node.filters import parse
+from roamcast.node.roaming.previous_brokers import PreviousBroker
 from roamcast.node.roaming.session import Session
 from roamcast.node.routing.duplicates import WINDOW
 from roamcast.node.types import Peer
@@ -110,7 +111,7 @@ def test_under_load_a_prompt_handoff_replaces_the_carried_events(payload, waited
     session = broker.sessions.hops["device-7"] = Session(broker.endpoint, broker.links, 7, 1, b"")
     session.hop = "device-7"
     session.filters[b""] = parse("n exists")
-    session.previous_brokers = ((1, 1, 0),)
+    session.previous_brokers = (PreviousBroker(1, 1, 0),)
     broker.session_served(session, waited)
     assert bool(session.buffer.bytes) == is_sent
 

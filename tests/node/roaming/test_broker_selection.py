@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from roamcast.node.roaming.broker_selection import MAX_BACKOFF, MIN_BACKOFF
+from roamcast.node.roaming.broker_selection import MAX_BACKOFF, MIN_BACKOFF, Dwell
 from tests.node.support.roaming_world import DEVICE, World, broker_of, last_record, world_with_device
 
 
@@ -64,11 +64,11 @@ def test_margin_and_dwell_time():
     for candidate in (here, other):
         candidate.slots = 16
         candidate.entry.beacons = 0xFFFF
-    beacons._better_since = here.peer.node, now - device.config.roam_dwell
+    beacons._dwell = Dwell(here.peer.node, now - device.config.roam_dwell)
     assert beacons.better(here.peer.node) is None, "no better"
     here.entry.beacons = 0
     assert beacons.better(here.peer.node) is None, "just now"
-    beacons._better_since = here.peer.node, now - device.config.roam_dwell
+    beacons._dwell = Dwell(here.peer.node, now - device.config.roam_dwell)
     assert beacons.better(here.peer.node) == other.peer
 
 

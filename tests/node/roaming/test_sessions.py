@@ -8,6 +8,7 @@ from roamcast.node.link.reliable.segment import QueuedMessage
 from roamcast.node.roaming.buffer import MAX_OVERTAKEN, MIN_ENTRY_BYTES, WINDOW_BYTES, Buffer, Entry
 from roamcast.node.roaming.device import MAX_PREVIOUS_BROKERS, Attachment, RemoteSession
 from roamcast.node.roaming.handoff import BATCH_EVENTS, Handoff, StoppedBuffer
+from roamcast.node.roaming.previous_brokers import PreviousBroker
 from roamcast.node.roaming.session import Phase
 from roamcast.node.types import LinkId, Peer
 from roamcast.node.wire.events import BufferedEvent, id_of
@@ -176,7 +177,7 @@ def test_a_full_buffer_drops_from_the_kind_with_the_most_bytes():
 def test_a_repeated_batch_counts_once():
     handoffs = world_with_device().sim.brokers[0].sessions.handoffs
     session = handoffs._sessions.by_device[DEVICE]
-    session.previous_brokers = ((3, 9, 0),)
+    session.previous_brokers = (PreviousBroker(3, 9, 0),)
     handoff = Handoff(session, 0.0, 1.0)
     holder = handoff.transfers[3]
     for _ in range(2):
