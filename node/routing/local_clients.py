@@ -25,7 +25,7 @@ from roamcast.node.filters import (
     parse,
     why_unsatisfiable,
 )
-from roamcast.node.filters.location.attributes import MAX_HOPS
+from roamcast.node.filters.location.attributes import has_hop_limit
 from roamcast.node.filters.location.locator import Locator
 from roamcast.node.link.auth.signatures import Signatures
 from roamcast.node.routing import hop_limit
@@ -264,7 +264,7 @@ class LocalClients:
             )
         if options is not NO_OPTIONS:
             options = self._complete(options, checked)
-        if MAX_HOPS in checked:
+        if has_hop_limit(checked):
             size = wire.event_bytes(checked, payload)
             if reason := hop_limit.why_refused(self._config, size, bool(options.retain)):
                 raise RequestError(f"max_hops: {reason}")

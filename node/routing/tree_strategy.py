@@ -16,7 +16,7 @@ from roamcast.node.base.interfaces import (
 )
 from roamcast.node.base.selfishness import withholds
 from roamcast.node.filters import Filter
-from roamcast.node.filters.location.attributes import MAX_HOPS
+from roamcast.node.filters.location.attributes import has_hop_limit
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.routing.announcements.announced import AnnouncedFilters
 from roamcast.node.routing.overrides import AllFilters
@@ -125,7 +125,7 @@ class TreeStrategy(Strategy):
             event, clients = self._recovery.process_event(event, in_link, clients, published_at)
         if self._carries or event.options:
             self._observe(event, published_at, False)
-        if self._backfill is not None and MAX_HOPS not in event.attributes:
+        if self._backfill is not None and not has_hop_limit(event.attributes):
             self._backfill.add(event, published_at, in_link, links)
         if links:
             self._forward(event, in_link, links, published_at)

@@ -92,6 +92,11 @@ def max_hops_of(attributes: Mapping[str, object]) -> int | None:
     return max_hops if type(max_hops) is int and max_hops > 0 else None
 
 
+def has_hop_limit(attributes: Mapping[str, object]) -> bool:
+    """Return whether an event is only for nearby hosts, so that no node may store it for others."""
+    return MAX_HOPS in attributes and max_hops_of(attributes) is not None
+
+
 def split_location(attributes: Attributes) -> tuple[Attributes, dict[str, Any]]:
     """Return an event's ordinary attributes, and those of `position`, `area`, `radius` and `max_hops` that it has."""
     location: dict[str, Any] = {}

@@ -22,7 +22,7 @@ from roamcast.node.base.group_commit import Database
 from roamcast.node.base.interfaces import Neighborhood, Radio, TreeView
 from roamcast.node.base.selfishness import withholds
 from roamcast.node.filters import Attributes, Filter
-from roamcast.node.filters.location.attributes import max_hops_of
+from roamcast.node.filters.location.attributes import has_hop_limit
 from roamcast.node.link.auth.signatures import Signatures
 from roamcast.node.link.recovery_budget import RecoveryBudget
 from roamcast.node.link.reliable.channels import ChannelManager
@@ -138,7 +138,7 @@ class Carrier(Component):
     def _take(self, event: AnyEvent, published_at: float, copies: int, previous_hop: Peer | None) -> None:
         version = version_of(event)
         key = options_of(event).key
-        if self._has_carried(version) or max_hops_of(event.attributes) is not None:
+        if self._has_carried(version) or has_hop_limit(event.attributes):
             return
         is_own = event.source == self._ctx.endpoint.local.node
         if self._config.carry != "none" and not is_own and self._env.now() - published_at < ROUTING_TIME:

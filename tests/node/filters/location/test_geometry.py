@@ -7,7 +7,7 @@ import pytest
 
 from roamcast.mobility.geo import Origin
 from roamcast.node.filters import FilterError
-from roamcast.node.filters.location.attributes import destination_attributes, destination_of
+from roamcast.node.filters.location.attributes import destination_attributes, destination_of, has_hop_limit
 from roamcast.node.filters.location.geometry import project
 
 
@@ -39,3 +39,8 @@ def test_a_bad_destination_is_refused(area, radius, message):
 @pytest.mark.parametrize("attributes", [{"@area": b"\0\0\1\1"}, {"@area": "nan"}, {"@radius": 5, "@x": "0", "@y": 0}])
 def test_a_malformed_destination_from_the_network_contains_nobody(attributes):
     assert not destination_of(attributes).contains(0, 0)
+
+
+@pytest.mark.parametrize(("value", "is_limited"), [(1, True), (255, True), (0, False), ("2", False), (True, False)])
+def test_only_a_limit_that_the_routing_obeys_counts_as_a_hop_limit(value, is_limited):
+    assert (has_hop_limit({"@max_hops": value}), has_hop_limit({"max_hops": value})) == (is_limited, False)
