@@ -137,11 +137,11 @@ def test_no_link_hides_a_due_event_despite_changes_lost_announcements_and_evicti
     rng = random.Random(seed)
     publisher = Publisher()
     subscribers = [publisher.subscribe(host, "a") for host in range(4)]
-    published = []  # kinds, and times by the subscribers' clocks
+    published = []  # the filter that each event matches, and its time by the subscribers' clocks
     proofs = 0
 
     def last_due(own):
-        starts = [(own.starts.get(filter_for(kind)), time) for kind, time in published]
+        starts = [(own.starts.get(matching), time) for matching, time in published]
         due = [number for number, (start, time) in enumerate(starts, 1) if start is not None and start <= time]
         return max(due, default=NO_EVENT)
 
@@ -157,7 +157,7 @@ def test_no_link_hides_a_due_event_despite_changes_lost_announcements_and_evicti
         kind = rng.choice("abcdefxyz")
         publisher.publish(kind, wait=0.0)
         assert all(publisher.owed_before_event(own) >= last_due(own) for own in subscribers)
-        published.append((kind, publisher.time + LEAD))
+        published.append((filter_for(kind), publisher.time + LEAD))
         publisher.run(rng.choice([0.001, 0.1, 2.0]))
         for own in subscribers:
             if (owed := publisher.last_owed(own)) is not None:
