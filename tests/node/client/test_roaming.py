@@ -17,6 +17,7 @@ from roamcast.emulation import addresses
 from roamcast.emulation.linux import kernel, netlink
 from roamcast.node import wire
 from roamcast.node.client import ClientError
+from roamcast.node.client.received import Received
 from roamcast.node.client.roaming import RoamingClient, _load_token
 from roamcast.node.config import NodeConfig
 from roamcast.node.host import DaemonError
@@ -167,6 +168,30 @@ def test_a_client_loses_as_many_events_of_each_burst_and_a_restarted_one_continu
                 client.publish({"n": n})
                 if n:
                     assert [client.receive(20).attributes["n"] for _ in range(2)] == [0, 1]
+        os.close(tap)
+
+    assert in_new_namespace(walk) == ""
+
+
+@as_root
+def test_a_device_has_the_options_and_areas_of_a_local_client():
+    def walk() -> None:
+        tap = kernel.open_tap(addresses.INTERFACE, addresses.INDEX)
+        netlink.set_up(7)
+        square = (0, 10, 20, 30)
+        with RoamingClient(addresses.INTERFACE, id=7) as client:
+            client.subscribe("n.m exists", square)
+            client.set_position(25, 5)
+            client.publish({"n": {"m": 1}})
+            client.set_position(5, 25)
+            for options in ({"area": square}, {"radius": 7.5}, {"max_hops": 2}, {"retain": "key", "clear": True}):
+                event_id = client.publish({"n": {"m": 2}}, b"data", **options)
+                assert client.receive(0)._replace(published=0.0) == Received(
+                    event_id, {"n": {"m": 2}}, b"data", 0, 0.0, position=(5, 25), **options
+                )
+            client.unsubscribe("n.m exists", square)
+            client.publish({"n": {"m": 3}})
+            assert client.receive(0) is None
         os.close(tap)
 
     assert in_new_namespace(walk) == ""

@@ -11,11 +11,14 @@ import pytest
 from roamcast.cli.commands import journal as command
 from roamcast.cli.errors import UserError
 from roamcast.node.broker.broker import Broker
+from roamcast.node.broker.faults import Injection
 from roamcast.node.filters import FilterError
+from roamcast.node.filters.location.geometry import Position
 from roamcast.node.host.recording.journal import JournaledBroker, code_digest, open_journal
 from roamcast.node.host.recording.journal_replay import JournalError, replay
 from roamcast.node.link.auth.keys import Key, Keyring
 from roamcast.node.routing.local_clients import RequestError
+from roamcast.node.wire.options import EventOptions
 from tests.node.support.radio_world import RadioWorld
 
 
@@ -367,3 +370,34 @@ def test_each_rotated_journal_is_checked_against_its_own_incarnation(run, tmp_pa
     for name, text in zip(("3.journal.1", "3.journal"), incarnations, strict=True):
         (tmp_path / name).write_text(marker + text)
         assert roamcast(tmp_path / name, "--check", records) == 0
+
+
+def test_a_replay_repeats_each_kind_of_input_with_its_arguments(tmp_path):
+    with open_journal(tmp_path / "journal") as file:
+        world = RadioWorld(1, make=partial(JournaledBroker, file), strategy="subscription")
+        broker = world.brokers[0]
+        updates = []
+        broker.attach("slow", lambda event: event.sequence % 2 == 0)
+        broker.subscribe("slow", "n > 0")
+        broker.inject(Injection("watch"))
+        broker.set_position(Position(3.0, 4.0))
+        for number in (1, 2):
+            world.run(1)
+            broker.publish("slow", {"n": number}, b"", EventOptions(lifetime=2.5, retain=f"key {number}"))
+            broker.when_committed(lambda error: None)
+        for start in (1.5, 0.5):
+            broker.attach("durable", lambda event: None)
+            broker.resume("durable", updates.append, max_wait=7.0)
+            if updates:
+                broker.seek("durable", updates[-1].cursor)
+            broker.subscribe("durable", "n > 0", start)
+            broker.grant("durable", 10_000)
+            world.run(1)
+            broker.detach("durable")
+        broker.drain(lambda: None)
+        world.run(6)
+        world.stop(0)
+    replayed = json.loads(json.dumps(list(replay(tmp_path / "journal"))))
+    assert replayed == originals(world, 0)
+    assert {"undelivered", "position", "retained", "table_watched", "planned_stop"} <= {row["kind"] for row in replayed}
+    assert any(update.event for update in updates)

@@ -56,3 +56,12 @@ def test_with_room_a_relay_repeats_its_best_copy_if_a_neighbor_depends_on_it(rea
     node.reach[1] = node.reach[2] = reached
     node.hear(2, 1)
     assert node.sent_hops == sent
+
+
+@pytest.mark.parametrize(("has_room", "transmissions"), [(False, 1), (True, 3)])
+def test_a_publisher_repeats_its_event_only_with_room(has_room, transmissions):
+    node = Relay(has_room)
+    event = node.event(1)
+    node.floods.first_copy(event._replace(message=event.message._replace(hop_count=0)), 1, None)
+    node.run(2)
+    assert node.sent_hops == [0] * transmissions

@@ -1,0 +1,115 @@
+"""The addresses and records of the UDP transport. The peers are sockets on other loopback addresses."""
+
+import select
+import socket
+from contextlib import ExitStack, closing
+from types import SimpleNamespace
+
+import pytest
+
+from roamcast.node import wire
+from roamcast.node.host.network import udp
+from roamcast.node.host.settings import Settings
+from roamcast.node.types import Peer
+from tests.node.support.host.field_hosts import PATIENCE, own_port
+
+CLOCK = SimpleNamespace(tick=lambda: 0.0)
+
+
+def datagram(node, counter=1):
+    return wire.encode(Peer(node, 7), counter, (wire.RelayAck(0),))
+
+
+class Host:
+    """A transport with its receiver."""
+
+    def __init__(self, resources):
+        settings = Settings(1, "lo", broadcast="127.255.255.255", port=own_port())
+        self.transport = resources.enter_context(closing(udp.UdpTransport(settings)))
+        self.records = []
+        self.transport.record = lambda kind, **fields: self.records.append((kind, *fields.values()))
+        self.established = set()
+        self.is_established = self.established.__contains__
+
+    def datagram_received(self, data, signal, source):
+        return self._handle()
+
+    def hear(self, address, node, counter=1, handle=lambda: True):
+        """Receive a datagram from a loopback address, and call `handle` as the broker."""
+        self._handle = handle
+        with socket.socket(type=socket.SOCK_DGRAM) as peer:
+            peer.bind((address, 0))
+            peer.sendto(datagram(node, counter), ("127.0.0.1", self.transport.port))
+        assert select.select([self.transport._socket], [], [], PATIENCE)[0]
+        self.transport.read(CLOCK, self)
+
+
+@pytest.fixture
+def host():
+    with ExitStack() as resources:
+        yield Host(resources)
+
+
+@pytest.fixture
+def unicasts(monkeypatch):
+    """The address of each datagram, which is not sent."""
+    addresses = []
+    monkeypatch.setattr(udp.UdpTransport, "_send", lambda self, data, address: addresses.append(address))
+    return addresses
+
+
+def test_only_an_accepted_datagram_moves_a_node_but_a_challenge_reaches_any_sender(host, unicasts):
+    def send():
+        host.transport.unicast(5, datagram(1))
+
+    send()
+    host.hear("127.0.0.2", 5)
+    host.hear("127.0.0.3", 5, handle=send)
+    send()
+    host.hear("127.0.0.4", 5)
+    send()
+    host.hear("127.0.0.1", 5)  # it would hear its own id from itself
+    send()
+    assert (unicasts, host.transport.unsent) == (["127.0.0.3", "127.0.0.2", "127.0.0.4"], 2)
+
+
+def test_strangers_do_not_displace_the_address_of_an_established_peer(monkeypatch, request, unicasts):
+    monkeypatch.setattr(udp, "MAX_ADDRESSES", 2)
+    host = request.getfixturevalue("host")
+    host.established.add(2)
+    for node in range(2, 6):
+        host.hear(f"127.0.0.{node}", node)
+    for node in range(2, 6):
+        host.transport.unicast(node, datagram(1))
+    assert unicasts == ["127.0.0.2", "127.0.0.5"]
+
+
+def test_sender_and_receiver_record_the_same_datagrams_to_align_their_clocks(host, unicasts):
+    for counter in (udp.SAMPLE - 1, udp.SAMPLE, 2 * udp.SAMPLE):
+        host.transport.broadcast(datagram(1, counter))
+        host.hear("127.0.0.2", 5, counter)
+    host.hear("127.0.0.2", 5, 3 * udp.SAMPLE, handle=lambda: False)
+    assert host.records == [
+        record
+        for counter in (udp.SAMPLE, 2 * udp.SAMPLE)
+        for record in (("datagram_sent", counter), ("datagram_heard", 5, 7, counter))
+    ]
+
+
+def test_each_change_of_the_interface_is_recorded_once_and_the_last_address_stays(host, monkeypatch, capsys):
+    up = host.transport.state
+    moved = up._replace(address="127.0.0.9")
+    for state in (up._replace(up=False), up, moved, up._replace(address=None), None):
+        monkeypatch.setattr(udp, "interface_state", lambda *arguments, state=state: state)
+        for _ in range(2):
+            host.transport.refresh(CLOCK.tick)
+        host.records[-1] = (*host.records[-1][2:], host.transport.address)
+    assert host.records == [
+        ("down", "127.0.0.1", "127.0.0.1"),
+        ("up", "127.0.0.1", "127.0.0.1"),
+        ("up", "127.0.0.9", "127.0.0.9"),
+        ("down", None, "127.0.0.9"),
+        ("gone", None, "127.0.0.9"),
+    ]
+    said = "is down", "is up again", "now has the address", "has no IPv4 address", "has vanished"
+    assert all(text in line for text, line in zip(said, capsys.readouterr().err.splitlines(), strict=True))
