@@ -136,6 +136,8 @@ def draw(charts: Sequence[Chart], appearance: Appearance = Appearance(), ax: Axe
         if len({tuple(chart.points["x"].unique()) for chart in charts}) == 1 and not is_ordered(charts[0].points["x"]):
             for index, axes in enumerate(figure.axes):  # a row of dot plots names its categories once
                 axes.tick_params(labelleft=index % columns == 0)
+        for axes in figure.axes:
+            axes.xaxis.label.set_wrap(True)  # The layout makes no room for a label that is wider than its panel.
         if appearance.title:
             figure.suptitle(appearance.title)
         if any(styles):

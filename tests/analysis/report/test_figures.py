@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from dataclasses import replace
 from itertools import pairwise
 
 import pandas as pd
@@ -114,6 +115,19 @@ def test_error_bars_end_at_100_percent_unless_the_mean_is_higher(values, length)
 
 
 @pytest.mark.expensive
+def test_the_label_of_a_narrow_last_panel_stays_in_the_figure():
+    charts = []
+    for table, settings in (("repairs", 3), ("handoffs", 2), ("disruptions", 3)):
+        chart = summarize(RUNS, x="setting")
+        metric = replace(chart.metric, key=table, label=f"median phases of {table}")
+        points = chart.points.head(settings).assign(line="detection")
+        charts.append(replace(chart, metric=metric, points=points, kind="phases"))
+    figure = figures.draw(charts)
+    figure.draw_without_rendering()
+    for axes in figure.axes:
+        assert figure.bbox.count_contains(axes.xaxis.label.get_window_extent().corners()) == 4
+
+
 def test_saved_files_are_reproducible(tmp_path):
     chart = summarize(RUNS.assign(pace=RUNS["pace"] + 2.0**20), x="pace", by="reconcile")
     first, second = (list(figures.export([chart], tmp_path / name, ["a, note"]).values()) for name in "ab")
