@@ -84,6 +84,7 @@ def playback_data(result: RunResult) -> Playback:
         ],
         "box": box,
         "uptime": layer("uptime intervals", result.uptime, ["node", "up", "down"]),
+        "unknownSince": {str(host): round(t * TIME_SCALE) for host, t in result.unknown_since.items()},
         "radio": layer("radio links", result.contacts, ["i", "j", "up", "down"]),
         "tree": layer("tree links", result.tree_links, ["i", "j", "up", "down"]),
         "clients": sorted({*run.roaming, *attached["device"].tolist()}),

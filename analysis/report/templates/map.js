@@ -97,7 +97,8 @@
     const x0 = (width - zoom * (right - left)) / 2;
     const y0 = (height - footer - zoom * (top - bottom)) / 2;
     const t = player.now;
-    const up = hostsAt(data.uptime, t);
+    const up = hostsAt(data.uptime, t); // merely assumed for an unknown host
+    const isUnknown = (h) => t >= (data.unknownSince?.[h] ?? Infinity);
     const broadcasting = hostsAt(data.broadcasting, t);
     const pixels = data.waypoints.map((_, h) => {
       const p = positionAt(h, t);
@@ -169,7 +170,15 @@
       else if (clients.has(h)) diamond(ctx, p, size + 1);
       else if (leads) star(ctx, p, size + 7);
       else ctx.arc(...p, size, 0, 2 * Math.PI);
-      if (!up[h]) {
+      if (isUnknown(h)) {
+        ctx.fillStyle = theme["host-edge"];
+        ctx.fill();
+        ctx.strokeStyle = theme.alone;
+        ctx.lineWidth = 1;
+        ctx.stroke();
+        ctx.fillStyle = theme.ink;
+        ctx.fillText("?", p[0], p[1] + 4);
+      } else if (!up[h]) {
         ctx.strokeStyle = theme.alone;
         ctx.lineWidth = 1;
         ctx.setLineDash([2, 2]);
@@ -214,7 +223,7 @@
     const running = [...up.keys()].filter((h) => up[h]);
     const brokers = running.filter((h) => !nonBrokers.has(h));
     const island = components(links[0].filter((ends) => !ends.some((h) => nonBrokers.has(h))));
-    $("count-hosts").textContent = running.length;
+    $("count-hosts").textContent = running.filter((h) => !isUnknown(h)).length;
     $("count-partitions").textContent = data.radio.length ? new Set(brokers.map((h) => island[h])).size : "–";
     const onTree = brokers.filter((h) => !broadcasting[h]);
     if (!data.treeless) $("count-fragments").textContent = new Set(onTree.map((h) => fragment[h])).size;

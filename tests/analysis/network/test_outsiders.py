@@ -9,6 +9,7 @@ import pytest
 from roamcast.analysis.io.run import read
 from roamcast.analysis.network.outsiders import outsiders
 from roamcast.analysis.pipeline.driver import analyse_run
+from roamcast.analysis.report.map import playback_data
 from roamcast.analysis.report.text import Summary
 from tests.analysis.support.rundirs import Log
 
@@ -54,6 +55,11 @@ def test_a_relay_without_records_misroutes_nothing_and_hides_the_tree(tmp_path):
     assert summary["misrouted_share"] == 0
     assert math.isnan(summary["tree_share"])
     assert any("brokers without records (h1)" in note for note in summary.notes)
+
+
+def test_the_map_marks_a_device_without_records_as_unknown(tmp_path):
+    result = analyse_run(without(1, chain(3), tmp_path / "run", interface="eth1"))
+    assert playback_data(result).data["unknownSince"] == {"1": 0}
 
 
 @pytest.mark.parametrize(

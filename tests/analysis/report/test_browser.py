@@ -377,3 +377,26 @@ def test_a_lost_and_a_slow_event_of_a_flood_show_their_hops(browser, report, tmp
         assert [entry for entry in browser.get_log("browser") if entry["level"] == "SEVERE"] == []
     finally:
         browser.get(report.as_uri())
+
+
+def test_a_device_without_records_is_drawn_as_neither_up_nor_down(browser, report, tmp_path):
+    log = network(4, 10.0, 4, radius=200.0, side=200.0, kinds=2)
+    log.scenario["hosts"]["1"] = {"interface": "eth1"}
+    path = log.write(tmp_path / "run")
+    (path / "nodes" / "1.jsonl").unlink()
+    analyse_run(path, report=True)
+    browser.get((path / "report.html").as_uri())
+    try:
+        browser.execute_script("""
+            player.setPlaying(false);
+            window.written = [];
+            const ctx = document.getElementById("map").getContext("2d");
+            const write = ctx.fillText.bind(ctx);
+            ctx.fillText = (text, x, y) => (written.push(text), write(text, x, y));""")
+        move_slider(browser, 500)
+        written = browser.execute_script("return written")
+        assert {written[index + 1] for index, text in enumerate(written) if text == "?"} == {"h1"}
+        assert browser.find_element(By.ID, "count-hosts").text == "3"
+        assert "host without records" in browser.find_element(By.CLASS_NAME, "legend").text
+    finally:
+        browser.get(report.as_uri())
