@@ -205,6 +205,7 @@ class Roaming(NamedTuple):
     """Facts about roaming clients."""
 
     attachments: pd.DataFrame  # roaming.moves
+    handoffs: int  # the number of `moves`, or 0 with `handoff = false`
     control: int  # messages of all brokers and devices
     dropped: int  # events that buffers dropped
 

@@ -43,7 +43,7 @@ def build_table(
 
     The further column `reunited` tells whether tree links ended an outage, whose length is otherwise a lower bound.
     """
-    reactions = Reactions(records)
+    reactions = Reactions(records, run.hands_off)
     deliveries = Deliveries(tables, run.deadline)
     rows = []
     for index, episode in enumerate(episodes):

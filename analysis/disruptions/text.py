@@ -22,6 +22,7 @@ OUTCOMES = {
     "merge": "a merge of two trees",
     "exchange": "a planned exchange",
     "handoff": "a handoff",
+    "reattachment": "an attachment",
     "return": "a return to the same broker",
     "restart": "the host had restarted and joined",
     "contact": "radio contact was back",

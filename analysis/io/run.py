@@ -179,6 +179,11 @@ class Run:
         return tuple(self._setting("workload", "roam", ()))
 
     @property
+    def hands_off(self) -> bool:
+        """Whether a roaming client's new broker fetches its buffer from the former one."""
+        return bool(self._setting("node", "handoff", True))
+
+    @property
     def epoch(self) -> float | None:
         """The Unix time of the run's time 0, or None without a manifest."""
         if (epoch := self.manifest.get("epoch")) is not None:

@@ -258,7 +258,8 @@ TABLES = {
                 "outcome",
                 "string",
                 "",
-                "`repair`, `merge` after an election, `exchange`, `handoff`, `return` to the same broker, `restart`, "
+                "`repair`, `merge` after an election, `exchange`, `handoff`, `reattachment` to another broker with "
+                "`handoff = false`, `return` to the same broker, `restart`, "
                 "`formed` after a start-up, `contact` came back, `left_tree`, `host_down` for the last broker or the "
                 "client that was cut off, or still `open`",
             ),
@@ -319,7 +320,8 @@ TABLES = {
         ),
     ),
     "handoffs": Table(
-        "one row per move of a roaming client from one broker to another. Its messages count as in `repairs`",
+        "one row per move of a roaming client from one broker to another, except with `handoff = false`. "
+        "Its messages count as in `repairs`",
         (
             Column("id", "string", "", "the name for `roamcast explain`, such as `handoff-3`; null outside the window"),
             _DISRUPTION,

@@ -205,7 +205,7 @@ def _optional(result: RunResult) -> Iterator[object]:
     yield result.order.facts if result.order else None
     yield result.healing
     yield tree.exchange_facts(result.ingest.tables, window, result.run.exchanges)
-    yield roaming.roaming_facts(result.moves, window, result.sent, result.sums.counts)
+    yield roaming.roaming_facts(result.run, result.moves, result.sent, result.sums.counts)
     yield recovery.recovery_facts(result.recoveries, result.sent)
     yield result.signals.signals
     yield result.signals.fades

@@ -16,10 +16,11 @@ import pandas as pd
 
 from roamcast.analysis.definitions.facts import Roaming
 from roamcast.analysis.network.intervals import Tables, iter_rows
-from roamcast.analysis.network.timeline import Window, within
+from roamcast.analysis.network.timeline import within
 from roamcast.node.schema.record_values import message_families
 
 if TYPE_CHECKING:
+    from roamcast.analysis.io.run import Run
     from roamcast.mobility import Movement
 
 # The message types of a move, without keepalives, events and routing updates.
@@ -192,15 +193,16 @@ def _seconds_away(disruptions: pd.DataFrame, associations: pd.DataFrame) -> dict
 
 
 def roaming_facts(
-    moves: pd.DataFrame | None, window: Window, sent: pd.DataFrame, counts: Mapping[str, int]
+    run: Run, moves: pd.DataFrame | None, sent: pd.DataFrame, counts: Mapping[str, int]
 ) -> Roaming | None:
     """Return None if no client attached. `sent` is from `overhead.by_type`, and `counts` has the records by kind."""
     if moves is None or moves.empty:
         return None
     control = int(sent.loc[sent["type"].isin(CONTROL), "messages"].sum())
-    return Roaming(
-        within(moves, window, "at"), control, counts.get("buffer_dropped", 0) + counts.get("publication_dropped", 0)
-    )
+    measured = within(moves, run.window, "at")
+    handoffs = int(measured["moved"].sum()) if run.hands_off else 0
+    dropped = counts.get("buffer_dropped", 0) + counts.get("publication_dropped", 0)
+    return Roaming(measured, handoffs, control, dropped)
 
 
 def by_speed(moves: pd.DataFrame) -> list[dict[str, object]]:

@@ -30,15 +30,18 @@ _LATER_TIMES = {
 
 def title(disruption: Row, names: Names) -> str:
     """Return a phrase such as "client fay lost its broker stand-5, until a handoff to stand-11"."""
-    text = f"{describe(disruption, names)}, until {OUTCOMES[disruption['outcome']]}"
-    if disruption["outcome"] == "formed" and disruption["host"] is None and disruption["new_host"] is not None:
-        return f"{text}, host {_name(disruption['new_host'], names)} last"
-    if disruption["outcome"] not in ("handoff", "repair", "merge", "exchange"):
-        return text
-    ends = [_name(disruption[end], names) for end in ("new_host", "new_peer")]
-    if disruption["outcome"] == "handoff":
-        return f"{text} to {ends[disruption['new_host'] == disruption['host']]}"
-    return f"{text} over {'–'.join(ends)}"
+    outcome = disruption["outcome"]
+    new_host = disruption["new_host"]
+    new_peer = disruption["new_peer"]
+    text = f"{describe(disruption, names)}, until {OUTCOMES[outcome]}"
+    if outcome == "formed" and disruption["host"] is None and new_host is not None:
+        return f"{text}, host {_name(new_host, names)} last"
+    if outcome in ("handoff", "reattachment"):
+        broker = new_peer if new_host == disruption["host"] else new_host
+        return f"{text} to {_name(broker, names)}"
+    if outcome in ("repair", "merge", "exchange"):
+        return f"{text} over {_name(new_host, names)}–{_name(new_peer, names)}"
+    return text
 
 
 def replacement_title(replacement: Replacement, names: Names) -> str:

@@ -5,7 +5,7 @@ The kinds are:
     repair    a search for a parent after a loss, which found one
     search    any other search: one that ended in an election, or a merge of two trees
     link      the closing or opening of a tree link for which nobody searched, such as that of a fallen leaf
-    handoff   a client's move to another broker
+    handoff   a client's move to another broker, except with `handoff = false`
     return    any other time that a client spent without a broker
 """
 
@@ -305,8 +305,9 @@ def _attachment(history: History, record: Row, previous: Row | None, served: flo
     until = _left_at(history, client, at)
     admissions = history.between("device_admitted", "node", client, at, until)
     times_served = [one["t"] for one in admissions if one["attach_sequence"] == record["attach_sequence"]]
+    is_handoff = history.run.hands_off and old_peer not in (None, broker)
     return Replacement(
-        kind="return" if old_peer in (None, broker) else "handoff",
+        kind="handoff" if is_handoff else "return",
         host=client,
         old_peer=old_peer,
         new_link=(client, broker),

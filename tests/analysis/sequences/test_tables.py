@@ -11,6 +11,7 @@ import roamcast
 from roamcast import topologies
 from roamcast.analysis.captures.datagrams import decode_datagram
 from roamcast.analysis.pipeline.driver import analyse_run
+from roamcast.analysis.report.sequence_text import title
 from roamcast.analysis.sequences.activities import AFTERMATH
 from roamcast.emulation import runner
 from roamcast.emulation.capture import pcap
@@ -104,6 +105,16 @@ def test_a_repair_after_a_radio_loss_has_all_messages_but_the_events_and_the_bea
     shutil.rmtree(result.run.path / "captures")
     without = table(analyse_run(result.run.path), "repairs")
     assert without.dropna(axis=1).equals(repairs.filter(regex="^(?!.*_(messages|bytes)$)"))
+
+
+def test_a_move_is_no_handoff_if_handoffs_are_switched_off(tmp_path):
+    result = analyse_run(handoff(tmp_path, {"handoff": False}))
+    [_, row] = result.tables.read("disruptions").to_pylist()
+    assert row["outcome"] == "reattachment"
+    assert title(row, {}) == "client 3 lost its broker 0, until an attachment to 2"
+    assert len(table(result, "handoffs")) == result.numbers["roam_moves"] == 0
+    assert row["control_messages"] > 0
+    assert result.numbers["roam_first"] > 0
 
 
 def test_a_handoff_has_all_messages_but_those_of_normal_service(tmp_path):
