@@ -127,9 +127,10 @@ def _read(
         rows = _read_messages(path, naming)
         start = options.start or 0.0
     else:
-        times, rows = (
-            _read_json_lines(source, naming) if format == "jsonl" else _read_table(source, naming, filter_words)
-        )
+        if format == "jsonl":
+            times, rows = _read_json_lines(source, naming)
+        else:
+            times, rows = _read_table(source, naming, filter_words)
         start = _start(times, options.start, trace_start)
     if start:
         shifted = [row._replace(time=round(row.time - start, 6)) for row in rows if row.time >= start]
