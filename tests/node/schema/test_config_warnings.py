@@ -15,7 +15,7 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.host import settings
 from roamcast.node.link.reliable.channel import MIN_TRIES
 from roamcast.node.overlay.maodv.repair import MAX_REQUEST_ROUTE
-from roamcast.node.schema import config, secret
+from roamcast.node.schema import config, config_warnings, secret
 from tests.node.support.radio_world import RadioWorld
 
 PARK = "run.duration = 60\nhosts.count = 3\nmobility.area = [300, 200]\n"
@@ -168,3 +168,16 @@ def test_order_without_exchanges_gets_a_warning():
 @pytest.mark.parametrize("text", ["roamcast-walk.keys", "/home/pi/Documents/walk.keys", "keys/park-walk.keys"])
 def test_a_secret_that_looks_like_a_key_file(text):
     assert "looks like a path" in secret.warning(text)
+
+
+@pytest.mark.parametrize("rate", ["base_rate", "data_rate"])
+def test_a_slow_radio_gets_the_time_scale_that_silences_its_warning(rate):
+    [(key, message)] = config_warnings.check(asdict(NodeConfig(**{rate: 1e4})), roaming=False)
+    assert (key, message.endswith("use about 100")) == ("time_scale", True)
+    assert not list(config_warnings.check(asdict(NodeConfig(**{rate: 1e4}, time_scale=100)), roaming=False))
+
+
+@pytest.mark.parametrize("roaming", [False, True])
+def test_a_buffer_that_expires_during_a_handoff_matters_only_with_devices(roaming):
+    warnings = config_warnings.check(asdict(NodeConfig(client_age=1.0)), roaming)
+    assert [key for key, _ in warnings] == ["client_age"] * roaming

@@ -2,9 +2,14 @@
 
 import pytest
 
+from roamcast.node import wire
 from roamcast.node.filters.location.attributes import destination_attributes
 from roamcast.node.filters.location.geometry import Position
+from roamcast.node.strategies.mesh import node_set
+from roamcast.node.strategies.mesh.structureless import Header
 from tests.node.support.client_world import ClientWorld
+from tests.node.support.strategies.mesh_node import MeshNode
+from tests.node.support.strategies.mesh_world import MeshWorld
 
 TREES = ["adaptive", "subscription", "hierarchical", "event", "leased", "wrapped"]
 FLOODS = ["flood", "counter_flood", "probabilistic_flood", "mpr_flood"]
@@ -65,3 +70,35 @@ def test_a_relay_repeats_two_seconds_of_the_flood_rate_at_once_and_still_deliver
 @pytest.mark.parametrize("strategy", FLOODS[:3] + BASELINES)
 def test_a_strategy_that_needs_no_neighbors_sends_beacons_only_if_forced(strategy, force_beacons):
     assert bool(row(strategy, settle=2.5, force_beacons=force_beacons).sent("HELLO")) == force_beacons
+
+
+@pytest.mark.parametrize(("flood_copies", "is_cancelled"), [(2, True), (3, False)])
+@pytest.mark.parametrize(("strategy", "header"), [("counter_flood", None), ("structureless", Header(()))])
+def test_the_second_copy_cancels_a_rebroadcast_only_if_two_suffice(strategy, header, flood_copies, is_cancelled):
+    node = MeshNode(strategy, flood_copies=flood_copies)
+    for sender in (1, 2):
+        node.receive_event(sender, header=header)
+    node.run(1)
+    assert len(node.of_kind("event_sent")) == (not is_cancelled)
+
+
+@pytest.mark.parametrize("strategy", ["structureless", "semi_probabilistic"])
+def test_filters_are_announced_with_the_first_beacon_after_each_interval(strategy):
+    node = MeshNode(strategy, announce_interval=7.0)
+    node.broker.subscribe("app", "n > 0")
+    times = []
+    for _ in range(16):
+        node.run(1)
+        times += [node.time for _ in node.strategy.beacon_messages()]
+    assert times == [1, 8, 15]
+
+
+@pytest.mark.parametrize(("weak_signal", "listed"), [(-85, {1, 2}), (-70, {1})])
+@pytest.mark.parametrize("strategy", ["mpl", "shortest_path"])
+def test_a_flood_relies_only_on_links_above_the_weak_signal(strategy, weak_signal, listed):
+    world = MeshWorld(
+        3, (1, 0, 2), strategy=strategy, signals={(0, 1): -70, (0, 2): -72}, weak_signal=weak_signal, settle=2.5
+    )
+    world.run(1)
+    lists = [message.nodes for sender, message in world.sent(wire.Neighbors) if sender == 0]
+    assert set(node_set.decode(lists[-1], 8)) == listed

@@ -179,3 +179,13 @@ def test_each_link_without_a_channel_is_closed_at_the_next_tick():
         node.attach()
         node.run(2)
         assert losses(node) == [(CHILD, "no_channel")]
+
+
+@pytest.mark.parametrize("leader_losses", [2, 6])
+def test_a_member_leaves_a_parent_that_passes_on_no_beacons_for_the_set_number_of_intervals(leader_losses):
+    node = LoneTree(leader_interval=1.0, leader_losses=leader_losses)
+    node.attach()
+    node.run(leader_losses + 1.4)  # its depth and its jitter add 1.5 intervals
+    assert node.tree.parent == PARENT
+    node.run(1.2)
+    assert node.tree.parent is None

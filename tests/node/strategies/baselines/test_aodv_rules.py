@@ -303,3 +303,12 @@ def test_a_workload_must_address_the_broker_that_subscribes():
     assert why(3) is None
     assert "workload.flows" in why(4)
     assert "roaming clients" in why(None)
+
+
+def test_the_route_timeout_is_a_setting():
+    node = BaselineNode("aodv", aodv_route_timeout=10.0)
+    node.tell(UPSTREAM, REQUEST._replace(destination=0))
+    assert [reply.lifetime for _, reply in node.take(9.9)] == [20_000]
+    assert next_hop(node, UPSTREAM) == UPSTREAM
+    node.run(10.1)
+    assert next_hop(node, UPSTREAM) is None
