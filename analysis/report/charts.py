@@ -309,7 +309,7 @@ def losses_of_runs(runs: Mapping[str, pd.Series]) -> Drawing:
         return _export(axes, "Pairs not delivered in time, by reason, for each run", data)
 
 
-def metric_against_key(chart: points.Drawing) -> Drawing:
+def metric_against_key(chart: points.Chart) -> Drawing:
     """Draw the lines of a chart with their 95 % intervals, as a paper's figure has them."""
     from roamcast.analysis.report import figures
 
