@@ -18,7 +18,7 @@ from tests.support.command import here
 
 @pytest.fixture(scope="module")
 def study(tmp_path_factory):
-    return small_study.sweep(tmp_path_factory.mktemp("rows"))
+    return small_study.copy(tmp_path_factory) / "studies/small"
 
 
 @pytest.fixture(scope="module")

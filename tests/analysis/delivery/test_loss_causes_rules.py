@@ -1,5 +1,7 @@
 """Each rule of the loss classifier on both sides of its conditions. The subscriber is host 2 of support/chain.py."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from roamcast.analysis.delivery.event import PublishedEvent
@@ -7,6 +9,7 @@ from roamcast.analysis.delivery.evidence import LinkProgress, Rejections
 from roamcast.analysis.delivery.loss_causes import LossClassifier
 from roamcast.analysis.network.routing import TableHop
 from roamcast.analysis.network.table_audit import MissingRoutes, TableError
+from roamcast.analysis.network.transmission import Transmission
 from tests.analysis.support.chain import END, EVENT, A, B, associations, chain, congestion, delivery, forest, radio
 
 ON_A = {"forwarded": [(10, 0, None, [A])]}
@@ -344,3 +347,26 @@ def test_among_the_hosts_that_have_yet_to_leave_it_the_event_is_followed_through
 def test_an_event_that_was_dropped_before_the_tree_was_left_is_lost_to_congestion():
     assert cause(**TREELESS, **dropped("link_lost")).startswith("not_forwarded")
     assert cause(**TREELESS, **dropped("congestion")).startswith("congestion")
+
+
+def on_the_air(*frames, **facts):
+    """Return the cause of a loss on link B, where each frame of host 1 has its start and its outcome at host 2."""
+    state, records = chain(**ON_B, retransmits=False, **facts)
+    sent = [Transmission(t, t, 1, [2], 1, "EVENT", {outcome: [2]}, {2: 7}) for t, outcome in frames]
+    event = PublishedEvent(EVENT, records)
+    classifier = LossClassifier(
+        state, state.evidence, event, frozenset({"all"}), 10, SimpleNamespace(of=lambda _: sent)
+    )
+    return classifier.classify((2, "app"), 10, False)[1]
+
+
+def test_the_last_frame_before_the_deadline_tells_how_a_hop_failed():
+    assert "collided at host 2 with a frame of host 7" in on_the_air((11, "faded"), (12, "collided"), (16, "faded"))
+    assert "faded before host 2" in on_the_air((11, "collided"), (12, "faded"))
+
+
+@pytest.mark.parametrize(
+    ("host", "recipients", "is_cause"), [(1, None, True), (1, [2], True), (1, [0], False), (0, None, False)]
+)
+def test_a_full_radio_is_the_cause_only_on_the_failed_hop(host, recipients, is_cause):
+    assert ("queue" in on_the_air((12, "faded"), radio_dropped=[(host, recipients, "overflow")])) == is_cause

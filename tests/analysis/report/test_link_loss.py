@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
 import pandas as pd
 import pytest
 
@@ -55,3 +57,15 @@ def test_a_walk_measures_the_true_ratios_for_its_replay_and_its_report(tmp_path)
     replayed = topologies.load(path / "scenario.toml").link_table()
     assert replayed.complete
     assert replayed.rows.tobytes() == mobility.read(path / "links.csv").link_table.window(0, 150).rows.tobytes()
+
+
+def test_a_links_loss_covers_the_time_in_which_both_hosts_ran(tmp_path, monkeypatch):
+    changes = [(0, 0, 1, 1.0), (20, 0, 1, 0.5), (40, 0, 1, 0.0), (0, 1, 0, 0.25)]
+    (tmp_path / "links.csv").write_text("time,src,dst,pdr\n" + "".join("{},{},{},{}\n".format(*row) for row in changes))
+    places = [mobility.Trajectory.fixed((x, 0)) for x in (0, 45)]
+    monkeypatch.setattr("roamcast.analysis.report.link_loss.read_trajectories", lambda run: (places, ""))
+    run = SimpleNamespace(links_observed=True, path=tmp_path, ended=100.0, hosts={0: "0", 1: "1"})
+    uptime = pd.DataFrame({"node": [0, 1, 1], "up": [0, 0, 30], "down": [100, 20, 60]})
+    loss = link_loss(run, uptime)
+    assert loss.by_link.round(3).to_numpy().tolist() == [["1", "0", 50, 0.75, 0.75, 45], ["0", "1", 30, 0.167, 0.5, 45]]
+    assert loss.by_distance[["link_seconds", "loss"]].to_numpy().tolist() == [pytest.approx([100, 0.625])]

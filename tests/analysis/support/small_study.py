@@ -2,8 +2,14 @@
 
 from __future__ import annotations
 
+import fcntl
+import os
+import shutil
+from contextlib import chdir
 from pathlib import Path
 from unittest.mock import patch
+
+import pytest
 
 import roamcast
 from roamcast.experiments.studies import engine
@@ -27,11 +33,25 @@ def run_here(run, runs, on_result, *_):
         on_result(params, run(params))
 
 
-def sweep(folder: Path) -> Path:
-    """Write the traces and the study into a folder, sweep it in this process, and return the study's folder."""
+def copy(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Return a new folder with the traces, and with the study in studies/small. All test processes share one sweep."""
+    shared = tmp_path_factory.getbasetemp()
+    if "PYTEST_XDIST_WORKER" in os.environ:
+        shared = shared.parent
+    original = shared / "small-study"
+    with (shared / "small-study.lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not original.exists():
+            folder = tmp_path_factory.mktemp("sweep")
+            _sweep(folder)
+            folder.rename(original)  # the study and its traces have moved together
+    return shutil.copytree(original, tmp_path_factory.mktemp("study") / "project")
+
+
+def _sweep(folder: Path) -> None:
     options = ["--hosts", "8", "--duration", "30", "--set", "area=[260,260]", "--set", "speed=[10,14]"]
     target = "traces/{seed}.ns_movements"
     here("trace", "generate", "random_waypoint", target, *options, "--seeds", "1-3", cwd=folder).check_returncode()
     (folder / "small.toml").write_text(STUDY)
-    with patch.object(engine, "run_all", run_here):
-        return roamcast.sweep(folder / "small.toml", folder / "studies/small").folder
+    with chdir(folder), patch.object(engine, "run_all", run_here):
+        roamcast.sweep(folder / "small.toml", folder / "studies/small")

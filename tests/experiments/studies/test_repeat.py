@@ -19,18 +19,9 @@ STUDY = "studies/small"
 KEYS = ("--where", "reconcile=informed", "--seed", "2")
 
 
-@pytest.fixture(scope="module")
-def original(tmp_path_factory):
-    folder = tmp_path_factory.mktemp("repeat")
-    with pytest.MonkeyPatch.context() as patch:
-        patch.chdir(folder)
-        small_study.sweep(folder)
-    return folder.rename(f"{folder}-moved")  # the study and its traces have moved together
-
-
 @pytest.fixture
-def folder(original, tmp_path):
-    return shutil.copytree(original, tmp_path / "project")
+def folder(tmp_path_factory):
+    return small_study.copy(tmp_path_factory)
 
 
 def selected(folder):

@@ -158,3 +158,26 @@ def test_the_worlds_records_have_their_scheduled_times_however_late_the_medium_i
     assert medium.counts(fidelity.NEIGHBORS) == [1, 1, 0]
     assert (medium.process.report()["ended"], medium.process.report()["receptions"]) == (2, 0)
     assert medium.plan.positions.worst >= 999
+
+
+@pytest.mark.parametrize(
+    ("overrides", "receivers"),
+    [
+        ({"radio.delay": 0.2}, []),
+        ({"radio.range": 250}, [1, 2]),
+        ({"hosts.0.range": 250}, [1, 2]),
+        ({"radio.links": [{"from": 0, "to": 1, "loss": 1.0}]}, []),
+        ({"faults": [{"at": 5, "action": "start", "host": 1}]}, []),
+    ],
+    ids=str,
+)
+def test_the_scenarios_radio_applies_as_in_the_simulator(bench, overrides, receivers):
+    assert bench(overrides).begin().carry(0, frame(0)) == receivers
+
+
+def test_the_supervisor_learns_of_an_empty_battery_once(bench):
+    powers = {f"radio.{state}_consumption": 1.0 for state in ("tx", "rx", "idle")}
+    medium = bench(powers | {"hosts.1.battery": 0.55}).begin()
+    assert medium.supervisor.receive(0) == {}
+    medium.process.scheduler.advance(0.6)
+    assert [medium.supervisor.receive(0) for _ in range(2)] == [{"battery_empty": 1}, {}]
