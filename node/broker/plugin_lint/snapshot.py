@@ -30,7 +30,7 @@ class Snapshot:
         self._source = source
         self._initializer = initializer
         self._generator = generator
-        self._is_own = cache(source.is_own)
+        self._is_own: Callable[[type], bool] = cache(source.is_own)
         self._unchanged: list[tuple[str, Callable[[], bool]]] = []  # a test for each name
         self._generators: list[tuple[str, Any, object]] = []  # the name, the generator and its state
         visited = {}  # keeps the objects alive, so that their ids stay unique
