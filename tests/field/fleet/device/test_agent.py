@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from roamcast.field.fleet import device, ssh
+from tests.field.fleet.scripted import RUN_ID, UNIX_OFFSET, LaptopTime
 
 
 @pytest.fixture
@@ -62,3 +63,14 @@ def test_the_radios_state_counts_only_for_the_current_settings(agent, lag, error
 def test_a_checksum_covers_only_the_part_that_was_downloaded(agent, tmp_path):
     (tmp_path / "records").write_bytes(b"first second")
     assert agent.checksum(str(tmp_path / "records"), 5) == hashlib.sha256(b"first").hexdigest()
+
+
+def test_the_start_is_stored_on_the_devices_wall_clock_however_wrong_that_is(agent, monkeypatch):
+    monkeypatch.setattr(agent.runs, "time", LaptopTime())
+    agent.CURRENT_RUN.mkdir(parents=True)
+    times = {"id": RUN_ID, "begins": 1.7e9, "duration": 60.0, "monotonic": 5002.0}
+    agent.set_start_time(times, {"contacts": []})
+    start = UNIX_OFFSET + 5002
+    assert agent.state()["run"].items() >= (times | {"start": start}).items()
+    assert json.loads(agent.SCHEDULE.read_text()) == {"start": start, "contacts": []}
+    assert (agent.CURRENT_RUN / "run.json").read_bytes() == agent.RUN_FILE.read_bytes()

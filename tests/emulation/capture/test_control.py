@@ -1,0 +1,26 @@
+"""Which datagrams a capture of the control messages keeps."""
+
+from types import SimpleNamespace
+
+from roamcast.emulation.capture.control import ControlCaptures
+from roamcast.emulation.radio.frame import Frame
+from tests.analysis.support.captures import data_message, datagram, hello, message
+
+
+def kept(*frames):
+    numbers = []
+    captures = ControlCaptures(SimpleNamespace(sent=lambda frame, time: numbers.append(time)))
+    for number, frame in enumerate(frames):
+        captures.sent(frame, number)
+    return numbers
+
+
+def test_a_hosts_first_broadcast_is_kept_because_it_tells_the_hosts_address():
+    beacons = [Frame(host, None, hello(host, 1)) for host in (1, 2, 1, 2)]
+    assert kept(Frame(1, 2, datagram(1, 1, data_message(1, to=2))), *beacons) == [1, 2]
+
+
+def test_one_control_message_in_an_envelope_keeps_its_datagram():
+    event = data_message(1, to=2)
+    control = message("DATA", recipients=[[2, 9, 2]], message=message("UNSUB"))
+    assert kept(*(Frame(1, 2, datagram(1, 1, event, other)) for other in (event, control))) == [1]
