@@ -114,11 +114,10 @@ def test_error_bars_end_at_100_percent_unless_the_mean_is_higher(values, length)
     assert math.dist(*axes.collections[0].get_segments()[0]) == pytest.approx(length, abs=0.1)
 
 
-@pytest.mark.expensive
 def test_the_label_of_a_narrow_last_panel_stays_in_the_figure():
     charts = []
     for table, settings in (("repairs", 3), ("handoffs", 2), ("disruptions", 3)):
-        chart = summarize(RUNS, x="setting")
+        chart = summarize(RUNS.assign(setting="reconcile=" + RUNS["reconcile"] + ",fast"), x="setting")
         metric = replace(chart.metric, key=table, label=f"median phases of {table}")
         points = chart.points.head(settings).assign(line="detection")
         charts.append(replace(chart, metric=metric, points=points, kind="phases"))
@@ -128,6 +127,7 @@ def test_the_label_of_a_narrow_last_panel_stays_in_the_figure():
         assert figure.bbox.count_contains(axes.xaxis.label.get_window_extent().corners()) == 4
 
 
+@pytest.mark.expensive
 def test_saved_files_are_reproducible(tmp_path):
     chart = summarize(RUNS.assign(pace=RUNS["pace"] + 2.0**20), x="pace", by="reconcile")
     first, second = (list(figures.export([chart], tmp_path / name, ["a, note"]).values()) for name in "ab")
