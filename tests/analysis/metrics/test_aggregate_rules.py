@@ -113,6 +113,7 @@ def test_each_return_of_a_host_waits_for_its_own_first_delivery():
     pairs.append(delivered(14, 0.0625, local=True))
     facts = returns.return_facts(returns.samples(table(*pairs)), frame("node up down", *lives), WINDOW)
     assert (facts.returns, facts.wait_median, facts.first_pairs, facts.first_delivered) == (3, 1.5, 2, 1)
+    assert math.isnan(facts.wait_p95)  # The host went down again during the longest wait.
 
 
 def test_a_hosts_energy_is_that_of_the_window_and_its_battery_that_of_the_run():

@@ -1,4 +1,4 @@
-"""`roamcast pub -l` at a real node: a sensor's pipe outlasts bad lines and the node's absence."""
+"""`roamcast pub` at a real node: its options, and a sensor's pipe that outlasts bad lines and the node's absence."""
 
 from __future__ import annotations
 
@@ -76,3 +76,22 @@ def test_an_option_that_no_line_can_have_is_refused_at_once(tmp_path, options):
     done = here("pub", "-l", "--no-reconnect", "--control", "none", *options.split(), cwd=tmp_path, stdin="1\n")
     assert done.returncode == 2
     assert options.split()[0][2:].replace("-", "_") in done.stderr
+
+
+def test_each_option_reaches_the_subscriber(node, tmp_path):
+    expected = {
+        "-m hello": {"payload": b"hello", "retain": None},
+        "--retain-key door": {"retain": "door", "clear": False},
+        "--retain-key door --clear": {"retain": "door", "clear": True},
+        "--position 1,2 --radius 30": {"position": (1, 2), "radius": 30},
+        "--area 0,1,20,30": {"area": (0, 1, 20, 30)},
+    }
+    node.start()
+    node.ready()
+    with Client(node.socket) as reader:
+        reader.subscribe("*")
+        for options, fields in expected.items():
+            done = here("pub", "--no-sync", "--control", node.socket, *options.split(), "kind=a", cwd=tmp_path)
+            event = reader.receive(PATIENCE)
+            assert event.id == done.stdout.strip()
+            assert {name: getattr(event, name) for name in fields} == fields
