@@ -115,7 +115,7 @@ def test_an_advertisement_limits_its_clients_events_until_it_ends(serve, connect
 
 
 def test_a_retained_value_has_its_age_by_another_clock_and_ends_with_its_lifetime(serve, connect):
-    world = serve()
+    world = serve(time_scale=2.0)
     world.call(world.publish, 0, 1, retain="old")
     client = connect()
     client.publish({"n": 2}, retain="brief", lifetime=5)

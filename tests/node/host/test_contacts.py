@@ -2,15 +2,17 @@
 
 import pytest
 
+from roamcast.node import wire
 from roamcast.node.host.contacts import ContactRecorder
+from roamcast.node.types import Peer
 from tests.node.support.radio_world import RadioWorld
 
 
 class RecordedWorld(RadioWorld):
     """Host 0 records its contacts. It gets only every `period`-th datagram of host 1."""
 
-    def __init__(self, hosts, period=1):
-        super().__init__(hosts, strategy="flood", force_beacons=True)
+    def __init__(self, hosts, period=1, **config):
+        super().__init__(hosts, strategy="flood", force_beacons=True, **config)
         self.recorder = ContactRecorder(self.brokers[0], self.brokers[0].neighbors, self.envs[0], self.config)
         self.period = period
         self.arrivals = []  # times of host 1's datagrams
@@ -42,10 +44,11 @@ def test_each_contact_with_one_host_has_its_own_times_and_counts_no_beacon_of_th
         assert world.beacons(1) == [(5, 5), (rest, rest)]
 
 
-def test_losses_are_counted_by_peer():
-    world = RecordedWorld(3, period=2)
+@pytest.mark.parametrize("time_scale", [1, 10])
+def test_losses_are_counted_by_peer(time_scale):
+    world = RecordedWorld(3, period=2, time_scale=time_scale)
     world.link(1, 0, 2)
-    world.run(15)
+    world.run(15 * time_scale)
     assert (world.beacons(1), world.beacons(2)) == ([(3, 5), (10, 20)], [(5, 5), (20, 20)])
 
 
@@ -63,3 +66,12 @@ def test_a_rejected_datagram_is_no_contact():
     world = RecordedWorld(1)
     assert not world.recorder.datagram_received(b"noise", None, b"")
     assert world.of_kind("contact_up") == []
+
+
+@pytest.mark.parametrize("time_scale", [1, 10])
+def test_other_traffic_keeps_a_contact_up_while_its_beacons_count_as_lost(time_scale):
+    world = RecordedWorld(1, time_scale=time_scale)
+    for counter in range(1, 17):
+        world.recorder.datagram_received(wire.encode(Peer(1, 1), counter, (wire.RelayAck(0),)), None, b"")
+        world.run(0.2 * time_scale)
+    assert world.beacons(1) == [(0, 5)]

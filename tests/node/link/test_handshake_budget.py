@@ -8,6 +8,8 @@ import pytest
 
 from roamcast.experiments.studies import backends
 from roamcast.node import wire
+from roamcast.node.link.handshake_budget import HandshakeBudget
+from tests.node.support.lone_node import LoneNode
 from tests.node.support.radio_world import RadioWorld
 
 
@@ -44,3 +46,15 @@ def test_a_hundred_moving_hosts_deliver_with_a_key_at_one_megabit():
     }
     result = backends.measure_keys(keys)
     assert result["numbers"]["ratio_to_bound"] > 0.97
+
+
+def test_the_nodes_in_range_count_for_their_period_and_the_next():
+    node = LoneNode(base_rate=1e6)
+    budget = HandshakeBudget(node)
+    counts = []
+    for senders in ([1, 2, 3, 2], [1], [1], [4, 5]):
+        for sender in senders:
+            budget.beacon_heard(sender)
+        counts.append(budget.broadcast_interval(2500) ** 0.5)  # which takes a second for each pair
+        node.run(5.1)
+    assert counts == pytest.approx([4, 4, 2, 3])

@@ -89,3 +89,11 @@ def test_an_event_that_leaves_the_store_while_it_waits_is_skipped_and_counted(se
     sender.backfill.request_received(FIRST, wire.EventRequest(0))
     assert sender.offers == [(FIRST, [1]), (FIRST, [3])]
     assert [record["skipped"] for record in sender.records if record["kind"] == "backfilled"] == [1]
+
+
+@pytest.mark.parametrize(("wait", "offers"), [(119, [(FIRST, [1])]), (121, [])])
+def test_a_late_event_stays_for_the_window_after_its_arrival(sender, wait, offers):
+    sender.route(1, published_at=sender.time - 90)
+    sender.run(wait)
+    sender.backfill.start(FIRST, EVERYTHING, 0.0)
+    assert sender.offers == offers

@@ -7,7 +7,9 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.base import capacity
 from roamcast.node.recovery.overhearing import HOLD_TIME
+from roamcast.node.types import Peer
 from roamcast.node.wire.events import size_of
+from tests.node.support.client_world import subscriber
 from tests.node.support.radio_world import send_on_link, tree_of
 
 EVENT = wire.Event(9, 1, 1, 0.5, 1, {"kind": "a"}, b"")
@@ -55,3 +57,12 @@ def test_each_burst_of_overheard_events_finds_the_same_room(monkeypatch):
             world.brokers[0].endpoint.broadcast(wire.Data(((77, 7, 0),), EVENT._replace(sequence=sequence)))
         world.run(2 * HOLD_TIME)
         assert len(world.of_kind("delivered", 1)) == 3
+
+
+def test_an_overheard_late_event_reaches_only_a_client_that_had_subscribed_at_its_publication():
+    world, broker = subscriber()  # subscribed two seconds ago
+    for number, age in [(1, 2500), (2, 1500)]:
+        late = wire.Late(age, EVENT._replace(sequence=number, attributes={"n": number}))
+        broker.datagram_received(wire.encode(Peer(9, 1), number, (wire.Data(((77, 7, number),), late),)))
+    world.run(2 * HOLD_TIME)
+    assert world.numbers(0) == [2]

@@ -100,3 +100,15 @@ async def test_a_message_that_ages_in_the_mesh_is_dropped_with_a_notice():
             send(a, ("old", "x"), ("fresh", "y"))
             await trio.sleep(6)
     assert (letters(b), b.notices()) == ("y", [("expired", "old")])
+
+
+@virtual_time
+async def test_heartbeats_date_the_first_message_and_its_wait_in_the_bridge_counts():
+    async with mesh() as (a, b):
+        a.is_congested = True  # each message then waits in the bridge for a second
+        with delaying(a, {"x": BEST_EFFORT_LIFETIME - 1}):
+            send(a, ("old", "x"))
+            await trio.sleep(5)
+        send(a, ("fresh", "y"))
+        await trio.sleep(2)
+    assert (letters(b), b.notices()) == ("y", [("expired", "old")])

@@ -6,6 +6,7 @@ from roamcast.node.filters import parse
 from roamcast.node.filters.location.attributes import destination_attributes
 from roamcast.node.filters.location.geometry import Position
 from roamcast.node.filters.location.locator import Locator
+from roamcast.node.recovery.durable.cursor import Cursor
 from roamcast.node.recovery.durable.own_filters import OwnFilters
 from roamcast.node.recovery.durable.scheduler import FetchScheduler
 from roamcast.node.recovery.durable.subscriber import Context, Subscriber
@@ -107,3 +108,14 @@ def test_the_longest_wait_and_the_lag_are_in_real_seconds():
     assert reader.subscriber.lags()[0].last_heard == pytest.approx(190)
     reader.run(2)
     assert reader.output() == ["timeout", (2, pytest.approx(200, abs=10))]
+
+
+@pytest.mark.parametrize(("age", "outcome"), [(9, (1, 90)), (11, "replaced")])
+def test_of_two_publishers_values_the_later_one_wins_by_its_age(age, outcome):
+    reader = Reader()
+    retained = EventOptions(retain="key").encode()
+    reader.subscriber.seek(Cursor.decode("[8, [1, 0], [], []]"), must_fetch=False)
+    reader.offer(1, age=4, options=retained)
+    reader.run(6)
+    reader.offer(1, age, source=8, options=retained)
+    assert reader.output() == [(1, 40), outcome]

@@ -7,7 +7,7 @@ from roamcast.node.recovery.gossip.combined import Combined
 from roamcast.node.recovery.gossip.publisher_pull import PublisherPull
 from roamcast.node.recovery.gossip.push import Push
 from roamcast.node.recovery.gossip.subscriber_pull import SubscriberPull
-from tests.node.support.recovery.recovery_harness import RecoveryHarness, tagged
+from tests.node.support.recovery.recovery_harness import LOCAL, RecoveryHarness, tagged
 
 PULLS = [SubscriberPull, PublisherPull, Combined]
 
@@ -15,6 +15,7 @@ PULLS = [SubscriberPull, PublisherPull, Combined]
 def with_a_loss(algorithm, **config):
     """Return a broker that has events 1 and 3 of host 9, and has another subscriber behind the link to 1."""
     harness = RecoveryHarness(algorithm, **config).subscribe("app", "a").subscribe(1, "a")
+    harness.run(1000)
     harness.recovery.start()
     for number in (1, 3):
         harness.process(tagged(number, [("a", number)], route=(9,)), in_link=9, clients=["app"])
@@ -53,3 +54,17 @@ def test_counters_are_announced_only_with_their_setting(algorithm, gossip_counte
     harness.run(3)
     told = {hop for hops, message in harness.take_sent() if type(message) is wire.Counters for hop in hops}
     assert told == ({1, 2} if gossip_counters else set())
+
+
+@pytest.mark.parametrize("algorithm", PULLS)
+def test_each_recovery_is_recorded_with_the_rounds_and_the_seconds_since_its_own_loss(algorithm):
+    harness = with_a_loss(algorithm)
+    harness.run(2.5)
+    harness.process(tagged(5, [("a", 5)], route=(9,)), in_link=9, clients=["app"])
+    harness.run(1)
+    for number in (4, 2):
+        harness.receive_routed((1, LOCAL), wire.GossipAnswer(4000, tagged(number, [("a", number)])))
+    recoveries = [
+        (fields["rounds"], fields["seconds"]) for kind, fields in harness.records if kind == "event_recovered"
+    ]
+    assert recoveries == [(1, 1.0), (3, 3.5)]

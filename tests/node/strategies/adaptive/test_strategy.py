@@ -10,6 +10,7 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.routing import message_codec
 from roamcast.node.strategies.mesh.mpl.header import Header
+from tests.node.support.client_world import subscriber
 from tests.node.support.radio_world import RadioWorld
 from tests.node.support.roaming_world import World
 from tests.node.support.strategies.adaptive_world import AdaptiveChain, leave_tree
@@ -316,3 +317,15 @@ def test_random_histories_that_merge_a_tree_with_a_partition_without_one_deliver
     network.link(rng.choice(left), rng.choice(right))
     play(network, rng, [range(6)], rng.choices(["publish", "subscribe"], [6, 1], k=10))
     check_that_all_arrives(network)
+
+
+def test_an_event_that_is_routed_to_a_node_on_the_tree_waits_and_ages_until_that_leaves_too():
+    world, broker = subscriber()  # subscribed two seconds ago
+    for number, age in [(1, 2500), (2, 1500)]:
+        header = message_codec.encode(Header(False, (0,)))
+        event = wire.Event(9, 1, number, 0.5, 1, {"n": number}, b"")
+        broker.routed_message((9, 0), wire.StrategyEvent(header, age, event))
+    world.run(3)
+    assert world.numbers(0) == []
+    leave_tree(broker)
+    assert world.numbers(0) == [2]

@@ -30,6 +30,11 @@ STEP = 0.5  # s by which the nodes advance at a time
 _numbers = count()
 
 
+def uptime():
+    """Return the hosts' uptime (s), which is far from trio's clock, as on a real host."""
+    return 70_000 + trio.current_time()
+
+
 class ModelBroker:
     """Retained messages, and the session of one bridge. `seen` has the messages that a subscriber would get."""
 
@@ -365,8 +370,8 @@ async def mesh(hosts=2, bridged=True, **config):
 
     with (
         patch("roamcast.node.client.inbox.monotonic", trio.current_time),
-        patch.object(outbox, "uptime", trio.current_time),
-        patch.object(bridge, "uptime", trio.current_time),
+        patch.object(outbox, "uptime", uptime),
+        patch.object(bridge, "uptime", uptime),
         patch.multiple(
             bridge, Connection=connect, AsyncClient=NodeClient, CheckpointFile=lambda checkpoint: checkpoint
         ),

@@ -20,7 +20,7 @@ class ServedWorld(ClientWorld):
     def __init__(self, path, hosts, **config):
         super().__init__(hosts, range(hosts), **config)
         self.path = path
-        self.run(4)
+        self.run(4 * self.config.time_scale)
 
     def call(self, action, *arguments, **options):
         return trio.from_thread.run_sync(partial(action, *arguments, **options), trio_token=self._token)

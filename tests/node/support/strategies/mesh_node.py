@@ -19,7 +19,7 @@ class MeshNode(RadioWorld):
         self.broker.neighbors.two_way |= {node: Peer(node, 1) for node in neighbors}
         self.sent = []  # time and message
         self._counter = 0
-        self.strategy.random.random = lambda: 0.5
+        getattr(self.strategy, "random", self.envs[0].random).random = lambda: 0.5
         self.envs[0].broadcast = lambda datagram: self.sent.append((self.time, wire.decode(datagram).messages[0]))
 
     def receive(self, node, message=wire.RelayAck(0)):
