@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import math
 
+import pandas as pd
 import pytest
 
 from roamcast.analysis.io.run import read
-from roamcast.analysis.network.outsiders import outsiders
+from roamcast.analysis.network.outsiders import Outsiders, outsiders
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report.map import playback_data
 from roamcast.analysis.report.text import Summary
@@ -75,6 +76,14 @@ def test_the_map_marks_a_device_without_records_as_unknown(tmp_path):
 def test_classification(tmp_path, settings, linked, attached, kind):
     classes = outsiders(read(without(1, chain(3), tmp_path / "run", **settings)), [0, 2], linked, attached)
     assert {name: hosts for name, hosts in classes._asdict().items() if hosts} == {kind: {1}}
+
+
+def test_a_radio_link_carries_events_unless_either_end_is_a_bystander():
+    classes = Outsiders(bystanders=frozenset({1, 2}), brokers=frozenset({3}), devices=frozenset({4}))
+    links = pd.DataFrame([(0, 1), (1, 0), (1, 2), (0, 3), (4, 0), (0, 5)], columns=["tail", "head"])
+    links["up"] = 1  # equals a bystander's number
+    usable = classes.without_bystanders(links)
+    assert list(zip(usable["tail"], usable["head"], strict=True)) == [(0, 3), (4, 0), (0, 5)]
 
 
 @pytest.mark.extended

@@ -97,6 +97,33 @@ def test_a_stopped_broker_has_no_entries():
     assert [(error.hop, error.missing) for error in replay.errors()] == [(TOWARD_CLIENT[1], True)]
 
 
+@pytest.mark.parametrize("advertised", [False, True])
+def test_a_stopped_broker_loses_all_its_sessions_and_advertisements_and_no_other_does(advertised):
+    replay = TableReplay(chain(advertisements="on"))
+    sources = [(TableHop(node, None, "@9", advertised), key) for node in (0, 1) for key in ("x", "y")]
+    for _ in range(2):
+        for source in sources:
+            replay.count(replay.routing.sources, source, 1)
+        replay.clear(1)
+        assert list(replay.routing.sources) == sources[:2]
+        replay.clear(0)
+        assert not replay.routing.sources
+
+
+def test_a_route_to_the_session_of_a_stopped_broker_is_extra_and_none_is_missing():
+    replay = settled()
+    session, route = TableHop(0, client="@9"), TableHop(1, "A")
+    replay.count(replay.routing.sources, (session, "x"), 1)
+    for hop in (session, route, TableHop(2, "B")):
+        replay.edit(hop, ["x"], [])
+    replay.check(5.0, False)
+    assert replay.errors() == []
+    replay.clear(0)
+    replay.check(10.0, False)
+    errors = {error.hop: error.missing for error in replay.errors() if error.hop != TOWARD_CLIENT[0]}
+    assert errors == {route: False, TableHop(2, "B"): False}
+
+
 def test_only_a_route_that_a_fault_has_removed_blocks_an_event():
     error = TableError(TOWARD_CLIENT[1], PROBES["x"], True, 10.0, 20.0, True)
     missing = MissingRoutes([error], PROBES)

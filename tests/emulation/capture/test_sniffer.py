@@ -77,6 +77,29 @@ def test_ring_overflow_is_counted(tmp_path):
     assert in_new_namespace(job) == ""
 
 
+def test_each_overflow_is_counted_once_and_the_ring_is_whole_again(tmp_path):
+    size = 60_000  # bytes; a few such frames fill a block
+    burst = 2 * BLOCK * BLOCKS // size
+
+    def job() -> None:
+        tap = device()
+        sniffer = Sniffer(addresses.INTERFACE, tmp_path / "bursts.pcap")
+        for first in (0, burst):
+            for number in range(first, first + burst):
+                os.write(tap, frame(number, size))
+            sniffer.take()
+            dropped = sniffer.dropped
+            sniffer.take()
+            assert sniffer.dropped == dropped
+        sniffer.close()
+        kept = seen(tmp_path / "bursts.pcap")
+        lost = 2 * burst - len(kept)
+        assert {0, burst} <= set(kept)
+        assert 0 < lost <= sniffer.dropped <= lost + 20  # the kernel sends a few frames of its own
+
+    assert in_new_namespace(job) == ""
+
+
 def link(state: str) -> None:
     subprocess.run(["ip", "link", "set", addresses.INTERFACE, state], check=True)
 

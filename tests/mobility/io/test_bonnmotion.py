@@ -115,6 +115,14 @@ def test_params_declare_the_duration_of_a_gzipped_file(tmp_path):
     assert mobility.read(tmp_path / "x.movements.gz").duration == 300.0
 
 
+@pytest.mark.parametrize("ends", [(30, 10, 20), (10, 30, 20), (10, 20, 30)])
+@pytest.mark.parametrize("node", ["0 1 2 {} 11 2\n", "0\n1\n2\n0\n{}\n11\n2\n0\n"], ids=["lines", "DisasterArea"])
+def test_without_params_a_trace_lasts_until_the_last_waypoint_of_any_node(tmp_path, node, ends):
+    movement = read(tmp_path, "".join(map(node.format, ends)), "x.movements")
+    assert movement.duration == 30
+    assert tuple(trajectory.times[-1] for trajectory in movement.trajectories) == ends
+
+
 def test_an_ambiguous_jump_in_disaster_area_needs_the_number_of_nodes(tmp_path):
     still_then_moving = "0\n1\n2\n0\n0\n3\n3\n0\n10\n4\n4\n0\n"  # of two nodes, or of one that jumps
     assert ":5: found a second place at 0 s" in refusal(tmp_path, still_then_moving, "x.movements")

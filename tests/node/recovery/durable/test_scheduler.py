@@ -14,6 +14,7 @@ from roamcast.node.recovery.durable.scheduler import (
     MESSAGE_BYTES,
     MIN_BATCH_BYTES,
     MIN_PAUSE,
+    PATIENCE,
     RETRY_DELAYS,
     TURN_TIME,
 )
@@ -42,6 +43,42 @@ def test_an_unanswered_request_is_repeated_at_doubling_intervals_and_then_given_
     intervals = [later - earlier for earlier, later in pairwise(node.request_times)]
     assert intervals == pytest.approx([0.875 * delay for delay in RETRY_DELAYS])  # the mean jitter
     assert [request.is_retry for request in node.requests] == [False, True, True, True, True]
+
+
+def test_a_backlog_is_fetched_for_as_long_as_it_advances():
+    node = LoneSubscriber(must_fetch=True)
+    batches = int(2 * PATIENCE)
+    for _ in range(batches):
+        answer_after(node, 0.5)
+    assert node.request_times[-1] == pytest.approx(batches)
+    assert not any(request.is_retry for request in node.requests)
+
+
+@pytest.mark.parametrize("has_new_event", [False, True])
+def test_an_event_behind_the_hole_renews_the_patience(has_new_event):
+    node = LoneSubscriber(is_linked=False)
+    node.receive(2)
+    node.run(PATIENCE - 1)
+    if has_new_event:
+        node.receive(3)
+    node.run(100)
+    assert node.request_times[-1] // PATIENCE == has_new_event
+
+
+def test_a_reply_restores_the_shortest_delay_before_a_retry():
+    node = LoneSubscriber(must_fetch=True)
+    for _ in range(2):
+        node.run(7)
+        answer_after(node, 0.0)
+        node.run(RETRY_DELAYS[0])
+        assert [request.is_retry for request in node.requests[-2:]] == [False, True]
+
+
+def test_a_retry_asks_for_the_smallest_batch():
+    node = LoneSubscriber(must_fetch=True)
+    answer_after(node, 0.05)
+    node.run(RETRY_DELAYS[0])
+    assert [request.max_bytes / MIN_BATCH_BYTES for request in node.requests] == [1, 2, 1]
 
 
 @pytest.mark.parametrize(("round_trip", "pause"), [(0.0, MIN_PAUSE), (0.2, 0.2), (0.8, 0.8)])
