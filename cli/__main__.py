@@ -47,6 +47,9 @@ def main() -> int:
 
 
 def _tune_for_batch() -> None:
+    from roamcast.analysis.spark import server_lease
+
+    server_lease.is_wanted = True
     collect_rarely()
     atexit.register(gc.freeze)  # spares the last collection
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")  # or each import of NumPy and SciPy spins on every core

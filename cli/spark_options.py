@@ -7,25 +7,21 @@ import os
 from collections.abc import Callable
 from functools import cache
 
-from roamcast.cli.bootstrap import extras
 from roamcast.cli.console import info
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Add --master and --remote."""
     choice = parser.add_mutually_exclusive_group()
-    choice.add_argument("--master", metavar="URL", help="Spark master, such as spark://HOST:7077 (default: embedded)")
+    choice.add_argument("--master", metavar="URL", help="Spark master, such as spark://HOST:7077 (default: local)")
     choice.add_argument("--remote", metavar="URL", help="Spark Connect server, such as sc://HOST:15002")
 
 
 def check(args: argparse.Namespace) -> None:
-    """Raise RoamcastError unless the deployment is reachable. Install Spark Connect's client if it is needed."""
+    """Raise RoamcastError unless the deployment is reachable."""
     from roamcast.analysis.spark import requirements
 
-    remote = _remote(args)
-    requirements.check(args.master, remote)
-    if remote:
-        extras.require("connect")
+    requirements.check(args.master, _remote(args))
 
 
 def is_local(args: argparse.Namespace) -> bool:

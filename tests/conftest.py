@@ -15,6 +15,8 @@ from hypothesis import HealthCheck, settings
 
 # Many tests replace methods and constants, which compiled code would not notice. tests/cli/compiler tests the build.
 os.environ.setdefault("ROAMCAST_PURE_PYTHON", "1")
+# Commands must leave no Spark behind, nor replace the developer's. Only test_shared_server.py starts servers.
+os.environ["ROAMCAST_SPARK_IDLE"] = "0"
 
 # No deadlines, so that a busy machine fails no test. cli/commands/test.py selects the profile of each tier.
 settings.register_profile("thorough", max_examples=100, deadline=None, suppress_health_check=[HealthCheck.too_slow])

@@ -5,7 +5,7 @@ from __future__ import annotations
 import importlib.util
 import os
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -40,9 +40,12 @@ def bundled_spark_home() -> Path | None:
 
 
 @contextmanager
-def applied() -> Iterator[None]:
-    """Set the variables for starting the embedded Spark. Restore the user's afterwards, for their own sessions."""
-    values: dict[str, str | None] = dict.fromkeys(IGNORED_VARIABLES)
+def applied(more: Mapping[str, str | None] = {}) -> Iterator[None]:
+    """Set the variables for starting the embedded Spark. Restore the user's afterwards, for their own sessions.
+
+    In `more`, None removes a variable.
+    """
+    values: dict[str, str | None] = {**dict.fromkeys(IGNORED_VARIABLES), **more}
     values["PYSPARK_PYTHON"] = sys.executable
     values["SPARK_LOCAL_IP"] = "127.0.0.1"  # or Spark resolves the host name, which may fail
     if home := bundled_spark_home():

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import importlib.util
 import re
 import socket
 
@@ -10,6 +11,7 @@ from roamcast.analysis.spark import embedded_environment, versions
 
 CONNECT_PORT = 15002  # Spark Connect's default
 CONNECT_TIMEOUT = 5.0  # s; Spark itself would retry silently for minutes
+NO_CONNECT_CLIENT = "Spark Connect's client is not installed; run pip install 'roamcast[connect]'"
 _MASTER = re.compile(
     r"local(\[([0-9]+|\*)(, *[0-9]+)?\])?|local-cluster\[ *[0-9]+ *, *[0-9]+ *, *[0-9]+ *\]|yarn"
     r"|spark://[^\s/:,]+:[0-9]+(,[^\s/:,]+:[0-9]+)*|k8s://\S+"
@@ -27,6 +29,8 @@ def check(master: str | None = None, remote: str | None = None) -> None:
             address = remote.partition(";")[0]  # the parameters may hold a token
             raise AnalysisError(f"{address!r} is not a Spark Connect URL; give sc://HOST or sc://HOST:PORT")
         _check_listening("Spark Connect server", "`remote=`", [f"{url['host']}:{url['port'] or CONNECT_PORT}"])
+        if not has_connect_client():
+            raise AnalysisError(NO_CONNECT_CLIENT)
         return
     if master is not None and not _MASTER.fullmatch(master):
         raise AnalysisError(
@@ -39,6 +43,11 @@ def check(master: str | None = None, remote: str | None = None) -> None:
     _check_localhost()
     if master is not None and master.startswith("spark://"):
         _check_listening("Spark master", "`master=`", master.removeprefix("spark://").split(","))
+
+
+def has_connect_client() -> bool:
+    """Return whether the libraries of Spark Connect's client are installed."""
+    return all(map(importlib.util.find_spec, ("grpc", "grpc_status", "zstandard")))
 
 
 def _check_listening(server: str, option: str, addresses: list[str]) -> None:

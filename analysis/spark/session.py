@@ -23,7 +23,15 @@ from pyspark.errors import AnalysisException, PySparkException
 from pyspark.sql import SparkSession
 
 from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.spark import host_setup, launch, requirements, versions
+from roamcast.analysis.spark import (
+    embedded_environment,
+    host_setup,
+    launch,
+    requirements,
+    server_lease,
+    shared_server,
+    versions,
+)
 from roamcast.util.stages import PROGRESS
 
 CONNECT_PARALLELISM = 8  # assumed, because Spark Connect does not reveal the number of cores
@@ -52,8 +60,8 @@ def get_session(
 ) -> SparkSession:
     """Return `spark`, else a session on `remote` or `master`, else this process's session, else a new one.
 
-    A new session follows SPARK_REMOTE or `spark-submit`. Otherwise it is embedded, on `cores` processors (default:
-    all), and tuned for captures of `input_bytes`, if given.
+    A new session follows SPARK_REMOTE or `spark-submit`. Otherwise it is local, on `cores` processors (default: all):
+    on the shared server if a command can have that, or else embedded, and tuned for captures of `input_bytes`.
     Raises AnalysisError if the server is unreachable, Spark cannot start, or it already runs on another master.
     """
     if spark is not None:
@@ -68,7 +76,11 @@ def get_session(
         if master is None:
             remote = remote or os.environ.get("SPARK_REMOTE")
         requirements.check(master, remote)
-        return _connect(remote) if remote else launch.start(master, cores, input_bytes=input_bytes)
+        if remote:
+            return _connect(remote)
+        is_default = master is None and input_bytes is None and embedded_environment.is_embedded(master)
+        shared = shared_server.borrow(cores) if is_default else None
+        return shared or launch.start(master, cores, input_bytes=input_bytes)
 
 
 def is_connect(spark: SparkSession) -> bool:
@@ -78,11 +90,15 @@ def is_connect(spark: SparkSession) -> bool:
 
 def is_embedded(spark: SparkSession) -> bool:
     """Return whether tasks run on this machine."""
-    return not is_connect(spark) and str(spark.sparkContext.master).startswith("local")
+    if is_connect(spark):
+        return spark is shared_server.current
+    return str(spark.sparkContext.master).startswith("local")
 
 
 def parallelism(spark: SparkSession) -> int:
     """Return the number of tasks that can run at once. Over Spark Connect, this is `spark.default.parallelism`."""
+    if spark is shared_server.current:
+        return shared_server.processors()
     if is_connect(spark):
         return int(spark.conf.get("spark.default.parallelism", None) or CONNECT_PARALLELISM)
     return spark.sparkContext.defaultParallelism
@@ -117,7 +133,7 @@ def _connect(url: str) -> SparkSession:
     try:
         from pyspark.sql.connect.client.retries import DefaultPolicy
     except ImportError:
-        raise AnalysisError("Spark Connect's client is not installed; run pip install 'roamcast[connect]'") from None
+        raise AnalysisError(requirements.NO_CONNECT_CLIENT) from None
     warnings.filterwarnings("ignore", r"\[RETRIES_EXCEEDED\]")  # an error follows
     with translate_errors():
         spark = SparkSession.builder.remote(url).create()
@@ -245,13 +261,17 @@ def translate_errors() -> Iterator[None]:
 
 def _translate(error: Exception) -> AnalysisError:
     text = str(error).strip()
-    if not isinstance(error, PySparkException | Py4JJavaError) and "Trace:" not in text:
+    if "OutOfMemoryError" in text:
+        server_lease.is_reusable = False
+    is_unanswered = not isinstance(error, PySparkException | Py4JJavaError) and "Trace:" not in text
+    is_unavailable = re.search(r"RETRIES_EXCEEDED|StatusCode\.UNAVAILABLE", text)
+    if is_unanswered or (is_unavailable and shared_server.current):
         return AnalysisError(
             "Spark no longer answers: its Java was killed, or ran out of memory; free some memory and try again"
         )
     if match := re.search(r"(?m)^\s*roamcast\.[\w.]+\.AnalysisError: (.+)", text):  # raised in a task
         return AnalysisError(match[1])
-    if re.search(r"RETRIES_EXCEEDED|StatusCode\.UNAVAILABLE", text):
+    if is_unavailable:
         return AnalysisError("the Spark Connect server does not answer; check its address and that it is running")
     if match := re.search(r"""Cannot run program "[^"\n]*"|No module named '[^'\n]*'""", text):
         return AnalysisError(

@@ -15,6 +15,7 @@ MINIMUM = {
     "the analysis": (3, 5),  # job tags, and nested columns in Arrow functions
     "reading captures": (4, 0),  # Python data sources
     "Spark Connect": (4, 0),  # retry policies and progress handlers
+    "the shared server": (4, 3),  # pyspark.sql.connect.local_server
 }
 
 
@@ -31,6 +32,11 @@ def installed() -> str:
 def is_spark_4() -> bool:
     """Return whether PySpark has version 4.0 or later."""
     return _release(installed()) >= (4, 0)
+
+
+def supports(feature: str) -> bool:
+    """Return whether PySpark has a feature in MINIMUM."""
+    return _release(installed()) >= MINIMUM[feature]
 
 
 def require(feature: str = "the analysis", server: str | None = None) -> None:

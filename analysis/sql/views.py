@@ -70,18 +70,26 @@ class Views:
                 frames[name] = self.table(name)
         if "filter_matches" in code:
             functions.register(self.spark)
-        if not is_connect(self.spark) or not frames or code.startswith(("desc", "explain")):
+        if is_connect(self.spark) and frames and not code.startswith(("desc", "explain")):
             try:
-                with ExitStack() as stack:
-                    for name, frame in frames.items():
-                        frame.createTempView(name)
-                        stack.callback(self.spark.catalog.dropTempView, name)
-                    return self.spark.sql(query)
-            except AnalysisException as error:
-                if "[TEMP_TABLE_OR_VIEW_ALREADY_EXISTS]" not in str(error):
-                    raise
-        # Either the caller has a view of the same name, or Spark Connect would look up the views again at each action.
-        # A WITH clause avoids both problems, but shifts the positions in error messages.
+                return self._with_clause(query, frames)  # Spark Connect would look up views again at each action
+            except AnalysisException:
+                pass  # views give an error its true position, and admit statements such as INSERT
+        try:
+            return self._with_views(query, frames)
+        except AnalysisException as error:
+            if "[TEMP_TABLE_OR_VIEW_ALREADY_EXISTS]" not in str(error):
+                raise
+        return self._with_clause(query, frames)  # the caller has a view of the same name
+
+    def _with_views(self, query: str, frames: Mapping[str, DataFrame]) -> DataFrame:
+        with ExitStack() as stack:
+            for name, frame in frames.items():
+                frame.createTempView(name)
+                stack.callback(self.spark.catalog.dropTempView, name)
+            return self.spark.sql(query)
+
+    def _with_clause(self, query: str, frames: Mapping[str, DataFrame]) -> DataFrame:
         definitions = ", ".join(f"`{name}` AS (SELECT * FROM {{{name}}})" for name in frames)
         escaped = query.replace("{", "{{").replace("}", "}}")
         result = self.spark.sql(f"WITH {definitions} ({escaped}\n)", None, **frames)

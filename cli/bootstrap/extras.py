@@ -11,12 +11,10 @@ from roamcast.cli.errors import UserError
 
 # By extra of pyproject.toml, the modules that show it to be installed.
 MODULES = {
-    "connect": ("grpc", "grpc_status", "zstandard"),
     "notebook": ("jupyterlab", "ipykernel"),
     "mqtt": ("paho",),
     "middleware": ("paho", "zenoh"),
     "test-extended": (
-        "grpc",
         "jupyterlab",
         "nbclient",
         "moto",

@@ -35,6 +35,7 @@ class Arguments(argparse.Namespace):
     config: Path | None
     interface: str | None
     json: bool
+    stop_spark: bool
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -50,10 +51,13 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--config", type=Path, metavar="FILE", help=f"the device's node file (default: {NODE_FILE})")
     parser.add_argument("--interface", metavar="NAME", help="the device's interface (default: the node file's)")
     parser.add_argument("--json", action="store_true", help="print the device's checks as JSON")
+    parser.add_argument("--stop-spark", action="store_true", help="only stop the Spark that waits for the next command")
 
 
 def run(args: Arguments) -> int:
     """Return 1 if the device or a named world is not ready, otherwise 0."""
+    if args.stop_spark:
+        return _stop_spark()
     has_device_options = args.config or args.interface or args.json
     if has_device_options and args.world in WORLDS:
         raise UserError(f"{args.world}: --config, --interface and --json check a device; leave the world out")
@@ -75,6 +79,7 @@ def run(args: Arguments) -> int:
     if not args.world:
         state = "out of date" if compiled.is_stale() else "not in use"
         print("compiled build:", "in use" if compiled.is_active() else f"{state} (optional: roamcast compile)")
+        print("shared Spark:", _describe_shared_spark())
         print("To check this machine's radio, clock and disk for a field test: roamcast doctor device")
     return FAILED if args.world and not ready else 0
 
@@ -201,7 +206,7 @@ def _check_analysis() -> list[str]:
 
 
 def _try_spark() -> list[str]:
-    """Start Spark as `run` does, and let a worker import Roamcast. Return the error, if any."""
+    """Start an embedded Spark, and let a worker import Roamcast. Return the error, if any."""
     from roamcast.analysis import AnalysisError
     from roamcast.analysis.spark import session
 
@@ -216,6 +221,32 @@ def _try_spark() -> list[str]:
     except AnalysisError as error:
         return [str(error)]
     return []
+
+
+def _describe_shared_spark() -> str:
+    from roamcast.analysis.spark import server_lease, shared_server
+
+    if is_linux() and (pid := server_lease.java_pid(server_lease.default_folder())):
+        return f"running as process {pid} (to stop it: roamcast doctor --stop-spark)"
+    if obstacle := shared_server.obstacle():
+        return f"not in use, because {obstacle}"
+    return "not running; the next analysis or query starts it"
+
+
+def _stop_spark() -> int:
+    from roamcast.analysis.spark import server_lease
+
+    if not is_linux() or not server_lease.processes(server_lease.default_folder()):
+        print("shared Spark: not running")
+        return 0
+    try:
+        lease = server_lease.Lease(server_lease.default_folder())
+    except BlockingIOError:
+        raise UserError("--stop-spark: another command is using Spark; wait for it, or end it") from None
+    lease.stop_server()
+    lease.release()
+    print("shared Spark: stopped")
+    return 0
 
 
 def _check_world(name: str, virtual_time: bool) -> tuple[str, list[str]]:

@@ -9,6 +9,7 @@ import os
 import re
 import sys
 from collections.abc import Sequence
+from itertools import accumulate, chain
 from numbers import Number
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -26,6 +27,9 @@ if TYPE_CHECKING:
 
 HELP = "query the tables, records and captures of runs with SQL"
 MAX_ROWS = 1000  # in the format `table`
+# Bytes of input. The shared server holds a whole result in memory, so a larger input is exported by an embedded Spark.
+MAX_SHARED_EXPORT = 16 << 20
+_READS_ONLY = re.compile(r"(?is)(?:[\s(]|--[^\n]*|/\*.*?\*/)*+(?:select|with|from|table|values|show|desc|explain)")
 _CREATE_VIEW = re.compile(r"(?is)create\s+(?:or\s+replace\s+)?(?:temp(?:orary)?\s+)?view\s+(\w+)\s+as\b(.*)")
 
 
@@ -62,7 +66,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
-    from roamcast.analysis.spark import versions
+    from roamcast.analysis.spark import server_lease, versions
 
     versions.require()
     views = {path.stem: _read_view(path) for path in args.view}
@@ -74,14 +78,18 @@ def run(args: Arguments) -> int:
             raise UserError(f"{path}: found a file in place of a query; give it as input, with `< {path}`")
         if not _is_path(path):
             raise UserError(f"found the query {path!r} in place of a path; give runs or a study before the query")
+    if args.format != "table" and not _is_small(paths):
+        server_lease.is_wanted = False
     results = load(args, paths)
 
     def execute(statement: str) -> None:
         if view := _CREATE_VIEW.match(statement):  # Spark's own views would not find the tables in a later query
             results.sql(f"SELECT * FROM {view[1]}", views | {view[1]: view[2]})
             views[view[1]] = view[2]
-        else:
-            _print_result(results, results.sql(statement, views), args.format)
+            return
+        if not _READS_ONLY.match(statement):  # later commands must not find its tables or its cache
+            server_lease.is_reusable = False
+        _print_result(results, results.sql(statement, views), args.format)
 
     if query is None or query == "-":
         _print_warnings(results)
@@ -95,6 +103,14 @@ def run(args: Arguments) -> int:
 def _is_path(argument: str) -> bool:
     """Return whether the last argument is a further path. Every query has a space."""
     return argument != "-" and (len(argument.split()) == 1 or os.path.exists(argument) or bool(glob.glob(argument)))
+
+
+def _is_small(paths: Sequence[str]) -> bool:
+    """Return whether the paths are local, and their files have at most MAX_SHARED_EXPORT bytes."""
+    folders = [glob.glob(path) for path in paths]
+    files = (file for folder in chain(*folders) for file in Path(folder).rglob("*") if file.is_file())
+    totals = accumulate(file.stat().st_size for file in files)
+    return all(folders) and all(total <= MAX_SHARED_EXPORT for total in totals)
 
 
 def _print_warnings(results: Results) -> None:
