@@ -78,7 +78,8 @@ def _serve_connect(spark: SparkSession) -> tuple[int, str]:
     settings.set("spark.connect.grpc.binding.address", "127.0.0.1")
     settings.set("spark.connect.grpc.binding.port", "0")
     settings.set("spark.connect.authenticate.token", token)
-    service = context._jvm.org.apache.spark.sql.connect.service.SparkConnectService
+    scala_object = getattr(context._jvm, "org.apache.spark.sql.connect.service.SparkConnectService$")
+    service = getattr(scala_object, "MODULE$")
     service.start(context._jsc.sc())
     return service.localPort(), token
 
