@@ -25,6 +25,7 @@ from pathlib import Path
 from typing import IO
 
 from roamcast.analysis.errors import AnalysisError
+from roamcast.compiled import PACKAGE
 
 IDLE_VARIABLE = "ROAMCAST_SPARK_IDLE"  # minutes; 0 turns the server off
 IDLE_MINUTES = 10.0
@@ -83,9 +84,9 @@ class Lease:
         self.files.mkdir(exist_ok=True)
         _send(signal.SIGCONT, list(processes(self.folder)))  # Ctrl-Z suspends it with the script that started it
         # In a session of its own, the timer outlasts Ctrl-C and the terminal.
-        timer = [sys.executable, "-P", "-m", __name__, str(self.folder), str(idle_seconds)]
+        timer = [sys.executable, "-m", __name__, str(self.folder), str(idle_seconds)]
         null = subprocess.DEVNULL
-        subprocess.Popen(timer, stdin=null, stdout=null, stderr=null, start_new_session=True)
+        subprocess.Popen(timer, cwd=PACKAGE.parent, stdin=null, stdout=null, stderr=null, start_new_session=True)
 
     def hand_back(self, circumstances: str) -> None:
         """Leave the server to the next command. Its Python workers end, because they have loaded the plug-ins."""

@@ -11,7 +11,6 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.analysis import load
 from roamcast.analysis.spark import server_lease, shared_server
 from tests.support.command import ENVIRONMENT
 from tests.support.inputs.study import write_study
@@ -121,7 +120,7 @@ def test_later_commands_keep_the_server_but_not_its_plugins(user):
     for answer in (20, 300):
         (user.home / "plugin.py").write_text(PLUGIN.format(answer))
         user.run("analyse", "run")
-        assert load(user.home / "run").runs[0].metrics["answer"] == answer
+        assert json.loads((user.home / "run/summary.json").read_text())["numbers"]["answer"] == answer
         time.sleep(0.5)
         processes.append(server_lease.processes(user.folder))
     assert user.server() == server
