@@ -82,6 +82,7 @@ def borrow(cores: int | None) -> SparkSession | None:
     except OSError:
         return None
     try:
+        lease.files.mkdir(exist_ok=True)  # or the settings would name another folder for Java's libraries
         settings = launch.local_settings(temporary=str(lease.files)) | SETTINGS
         circumstances = _circumstances(settings)
         lease.take_over(circumstances, server_lease.idle_seconds())
