@@ -15,7 +15,7 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
@@ -41,7 +41,7 @@ class Size(NamedTuple):
     events: int  # for `pub -l`
 
 
-SIZES = {"small": Size(10, 60, 2, 20, 100), "large": Size(40, 150, 10, 400, 5000)}
+SIZES = {"small": Size(10, 60, 2, 20, 100), "large": Size(40, 300, 10, 400, 5000)}
 
 
 class Step(NamedTuple):
@@ -57,7 +57,7 @@ def command(words: str, floor: str, makes: str = "", grows: bool = True) -> Step
 
 
 def call(expression: str, floor: str, makes: str = "", grows: bool = True) -> Step:
-    return Step(expression, python("from roamcast import *", expression), floor, makes, grows)
+    return Step(expression, python("import roamcast", f"roamcast.{expression}"), floor, makes, grows)
 
 
 PYTHON = "start Python"
@@ -107,7 +107,9 @@ STEPS = [
     command("reproduce overlay", NUMPY, grows=False),
     call("run('SCENARIO.toml')", SPARK, grows=False),
     call("sweep('STUDY.toml')", SPARK, grows=False),
-    call("record(Scenario('SCENARIO.toml', run={'journal': True}), 'JOURNAL')", "", makes="JOURNAL", grows=False),
+    call(
+        "record(roamcast.Scenario('SCENARIO.toml', run={'journal': True}), 'JOURNAL')", "", makes="JOURNAL", grows=False
+    ),
     command("journal JOURNAL/journals/0.journal", PYTHON, grows=False),
     call("load('RUN').to_pandas('outcomes')", OUTCOMES),
     call("load('RUN').trace('2.1.3')", OUTCOMES),
@@ -153,10 +155,21 @@ def prepare(folder: Path, size: Size, seed: int) -> dict[str, str]:
         "PATH": os.pathsep.join([str(measured.ROOT), os.path.dirname(sys.executable), os.environ["PATH"]]),
         "PYTHONPATH": str(measured.ROOT / "src"),
         "JAVA_HOME": str(measured.ROOT / ".venv/java"),
+        "TMPDIR": str(folder),  # for a Spark server of its own, because the user's would not be counted
+        "ROAMCAST_SPARK_IDLE": "10",
         "ROAMCAST_CONTROL_SOCKET": str(folder / CONTROL),
         "SEED": str(seed),
         "MODEL": f"--hosts {size.trace_hosts} --duration 3600 --seed {seed} --set area=[{side},{side}]",
     }
+
+
+@contextmanager
+def spark_server(environment: dict[str, str]) -> Iterator[None]:
+    """Stop the server that the commands have shared."""
+    try:
+        yield
+    finally:
+        subprocess.run(["roamcast", "doctor", "--stop-spark"], env=environment, stdout=subprocess.DEVNULL, check=True)
 
 
 @contextmanager
@@ -188,7 +201,7 @@ def time_steps(pattern: str, size: str, seed: int) -> dict[Step, tuple[float, fl
                 print(error, file=sys.stderr)
                 return math.nan
 
-        for steps, context in (STEPS, nullcontext()), (NODE_STEPS, node(folder, environment)):
+        for steps, context in (STEPS, spark_server(environment)), (NODE_STEPS, node(folder, environment)):
             with context:
                 for step in select(steps, pattern):
                     if size == "small" or step.grows:
