@@ -116,7 +116,7 @@ STEPS = [
     call("load('STUDY').delivery()", RUNS),
     call("load('STUDY').flows()", RUNS),
     call("load('STUDY').write_report('report.html')", RUNS),
-    call("load('STUDY').table('delivery_ratio').toPandas()", SPARK),
+    call("load('STUDY').table('loss_causes').toPandas()", SPARK),
     command("key new keys", PYTHON, grows=False),
 ]
 NODE_STEPS = [  # their times include the node's
