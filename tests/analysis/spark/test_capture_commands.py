@@ -91,6 +91,9 @@ def test_frames_agree_with_the_records_of_a_chain(folder, output, run):
 @pytest.mark.expensive
 def test_missing_frames_are_reported(ingested, output):
     assert set(output("damaged", "disagreements").node) == {4}
+    missing = output("damaged", "disagreements").set_index("what")
+    assert 0 < missing.records["HELLO messages sent"] < missing.records["HELLO bytes sent"]
+    assert missing.frames["HELLO messages sent"] == missing.frames["HELLO bytes sent"] == 0
     for warning in ("datagrams sent (nodes 4)", "events delivered from other hosts (nodes 4)", "malformed, in 4.pcap"):
         assert ingested.stderr.count(warning) == 1
 
