@@ -21,7 +21,7 @@ from roamcast.node.link.airtime import broadcast_cost, transfer_cost
 from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.discovery.neighbors import MAX_NEIGHBORS
 from roamcast.node.types import NodeId, Peer
-from roamcast.node.util.containers import BoundedDict
+from roamcast.node.util.recency import put_newest
 
 # A neighborhood that takes this share of the time, with back-offs and acknowledgements, has no room for more. It is
 # below 1 because collisions and the hosts that are too far to report take time too.
@@ -54,17 +54,17 @@ class Load(NamedTuple):
         return self.fresh + self.recovery
 
 
-class _Report(NamedTuple):
-    load: Load
-    received_at: float
+class _Report:
+    """A neighbor's load."""
+
+    def __init__(self, message: wire.Load, received_at: float) -> None:
+        self.fresh = message.fresh * UNIT
+        self.recovery = message.recovery * UNIT
+        self.received_at = received_at
 
 
 class ChannelLoad(Component):
-    """Keeps this node's load and its neighbors' reports.
-
-    Attributes:
-        own: This node's moving averages. Its recovery includes the replies that it has asked for.
-    """
+    """Keeps this node's load and its neighbors' reports."""
 
     def __init__(self, node: Broadcaster, neighbors: Neighborhood, monitor: CongestionMonitor) -> None:
         super().__init__()
@@ -74,15 +74,20 @@ class ChannelLoad(Component):
         self._data_rate = node.config.data_rate
         self._neighbors = neighbors
         self._monitor = monitor
-        self._reports: BoundedDict[NodeId, _Report] = BoundedDict(MAX_NEIGHBORS)  # oldest first
+        self._reports: dict[NodeId, _Report] = {}  # oldest first
         self._was_reporting = False
         self._saturated_since = math.inf
         self._sampled_at = self._env.now()
         self._broadcast_time = self._unicast_time = 0.0  # the node's totals at that time
         self._recovery_time = self._demand_time = 0.0  # since that time
         self._fresh = 0.0  # negative while recovery that is already counted waits in a queue
-        self.own = Load(0.0, 0.0)
+        self._recovery = 0.0
         self.hop_handlers = {wire.Load: self._report_received}
+
+    @property
+    def own(self) -> Load:
+        """This node's moving averages. Its recovery includes the replies that it has asked for."""
+        return Load(max(self._fresh, 0.0), self._recovery)
 
     # ---- prices
     def unicast_airtime(self, size: int) -> float:
@@ -116,20 +121,19 @@ class ChannelLoad(Component):
         if self._monitor.routed:
             return Load(0.0, 0.0)
         self._sample()
-        reports = self._reports
-        while reports and self._env.now() - next(iter(reports.values())).received_at > REPORT_LIFETIME:
-            reports.popitem(last=False)
-        fresh, recovery = self.own
-        for report in reports.values():
-            fresh += report.load.fresh
-            recovery += report.load.recovery
+        self._expire_reports()
+        fresh = max(self._fresh, 0.0)
+        recovery = self._recovery
+        for report in self._reports.values():
+            fresh += report.fresh
+            recovery += report.recovery
         return Load(fresh, recovery)
 
     def is_saturated(self) -> bool:
         """Return whether the channel has no room for more, or one neighbor takes more time than LOAD can state."""
         if self.neighborhood().total() >= SATURATION:
             return True
-        return any(report.load.fresh >= 0xFF * UNIT for report in self._reports.values())
+        return any(report.fresh >= 0xFF * UNIT for report in self._reports.values())
 
     def is_heavy_sender(self) -> bool:
         """Return whether fresh traffic fills the channel around here, and this node sends at least an equal part."""
@@ -149,7 +153,7 @@ class ChannelLoad(Component):
             return 1.0, 1
         heard = self._neighbors.heard_within(MAX_SILENCE)
         silent = self.silent_neighbors()
-        reported = [one.load.recovery for node, one in self._reports.items() if node not in silent]
+        reported = [one.recovery for node, one in self._reports.items() if node not in silent]
         senders = 1.0 + len(silent)
         for recovery in reported:
             senders += min(recovery / SENDER_LOAD, 1.0)
@@ -167,14 +171,25 @@ class ChannelLoad(Component):
         load = self.neighborhood()
         self._monitor.reported_load = load.total()
         self._record_saturation(load)
-        fresh = min(int(self.own.fresh / UNIT), 0xFF)
-        recovery = min(int(self.own.recovery / UNIT), 0xFF)
+        own = self.own
+        fresh = min(int(own.fresh / UNIT), 0xFF)
+        recovery = min(int(own.recovery / UNIT), 0xFF)
         was_reporting = self._was_reporting
         self._was_reporting = bool(fresh or recovery)
         return (wire.Load(fresh, recovery),) if was_reporting or self._was_reporting else ()
 
     def _report_received(self, sender: Peer, message: wire.Load) -> None:
-        self._reports.put(sender.node, _Report(Load(message.fresh * UNIT, message.recovery * UNIT), self._env.now()))
+        put_newest(self._reports, sender.node, _Report(message, self._env.now()), MAX_NEIGHBORS)
+
+    def _expire_reports(self) -> None:
+        now = self._env.now()
+        expired = []
+        for node, report in self._reports.items():
+            if now - report.received_at <= REPORT_LIFETIME:
+                break
+            expired.append(node)
+        for node in expired:
+            del self._reports[node]
 
     def _record_saturation(self, load: Load) -> None:
         """Record a lasting saturation. Only fresh traffic counts, since recovery is meant to fill the room left."""
@@ -200,7 +215,7 @@ class ChannelLoad(Component):
         recovery = max(self._recovery_time, self._demand_time) / elapsed
         gain = 1 - math.exp(-elapsed / TIME_CONSTANT)
         self._fresh += gain * (fresh - self._fresh)
-        self.own = Load(max(self._fresh, 0.0), self.own.recovery + gain * (recovery - self.own.recovery))
+        self._recovery += gain * (recovery - self._recovery)
         self._broadcast_time = self._node.broadcast_time
         self._unicast_time = self._node.unicast_time
         self._recovery_time = self._demand_time = 0.0

@@ -32,7 +32,9 @@ class SeenSet(BoundedDict[K, None]):
         """Add the key and return True, or return False if it is present."""
         if key in self:
             return False
-        self.put(key, None)
+        self[key] = None
+        if len(self) > self.capacity:
+            self.popitem(last=False)
         return True
 
 

@@ -28,6 +28,7 @@ from roamcast.node.link.congestion import MAX_SLOWDOWN, RADIO_TRIES, CongestionM
 from roamcast.node.link.unicast.delayed_acks import DELAY_UNIT, NUMBER_MASK, DelayedAcks, earlier_numbers
 from roamcast.node.types import Epoch, NodeId, Peer
 from roamcast.node.util.containers import BoundedDict, ExpiringSet
+from roamcast.node.util.recency import put_newest
 
 # On an idle channel, the tries wait these numbers of seconds for their acknowledgement. The first is the shortest,
 # because every lost frame costs that time. All five find a departed neighbor within a quarter of a second.
@@ -107,7 +108,7 @@ class Relay(Component):
         self._number = 0
         self._in_flight: dict[int, _SentMessage] = {}
         self._finished: BoundedDict[tuple[NodeId, int], float] = BoundedDict(MAX_IN_FLIGHT)  # time of the last try
-        self._seen: BoundedDict[NodeId, ExpiringSet[tuple[Epoch, int]]] = BoundedDict(MAX_PEERS)
+        self._seen: dict[NodeId, ExpiringSet[tuple[Epoch, int]]] = {}
         self._timeouts: BoundedDict[NodeId, int] = BoundedDict(MAX_PEERS)  # since the neighbor's last ACK
         self._block_started_at: BoundedDict[NodeId, float] = BoundedDict(MAX_PEERS)  # s
         self._acks = DelayedAcks(endpoint)
@@ -289,6 +290,6 @@ class Relay(Component):
             return
         self._acks.acknowledge(sender.node, envelope)
         seen = self._seen.get(sender.node) or ExpiringSet(DUPLICATE_WINDOW)
-        self._seen.put(sender.node, seen)
+        put_newest(self._seen, sender.node, seen, MAX_PEERS)
         if seen.add_if_new((sender.epoch, envelope.number), self._env.now()):
             handler(sender, envelope.message)

@@ -137,12 +137,15 @@ class MeshForwarding(Strategy):
             self._endpoint.dropped("not_repeated")
             return None
         try:
-            data = b"" if header is None else message_codec.encode(header)
+            data = b"" if header is None else self._envelope_header(header)
         except wire.TooLong as error:
             self._endpoint.limiter.limit_reached("strategy_message_bytes", message_codec.MAX_BYTES, str(error))
             return None
         onward = wire.forwarded(event.message)
         return wire.StrategyEvent(data, age_of(event.published_at, self._env.now()), onward)
+
+    def _envelope_header(self, header: Any) -> bytes:
+        return message_codec.encode(header)
 
     def _record_event_sent(self, event: Event, recipient: object) -> None:
         self._env.record("event_sent", **record_fields(event.message), recipient=recipient)

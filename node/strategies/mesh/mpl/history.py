@@ -7,13 +7,10 @@ each, a list of short hashes is smaller.
 from __future__ import annotations
 
 import math
-from bisect import bisect_left
 from collections import deque
 from collections.abc import Sequence
 from functools import lru_cache
 from hashlib import blake2s
-from itertools import islice
-from operator import attrgetter
 from typing import Final
 
 from roamcast.node import schema, wire
@@ -93,5 +90,9 @@ class History:
 
     def received_since(self, since: float) -> list[Entry]:
         """Return the entries that arrived at or after `since` (s), latest first."""
-        count = len(self.entries) - bisect_left(self.entries, since, key=attrgetter("received_at"))
-        return list(islice(reversed(self.entries), count))
+        recent = []
+        for entry in reversed(self.entries):
+            if entry.received_at < since:
+                break
+            recent.append(entry)
+        return recent

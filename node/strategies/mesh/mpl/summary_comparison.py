@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 from roamcast.node.strategies.mesh.mpl.history import Tag
 from roamcast.node.strategies.mesh.mpl.requests import Listing
 from roamcast.node.types import NodeId
-from roamcast.node.util.containers import BoundedDict
+from roamcast.node.util.recency import put_newest
 
 # The latest summaries of this many neighbors are kept. Each new summary is compared with all of them, so the limit
 # bounds that work.
@@ -28,12 +28,14 @@ class SummaryComparison:
     """Keeps the latest summary of a few neighbors."""
 
     def __init__(self) -> None:
-        self._summaries: BoundedDict[NodeId, Summary] = BoundedDict(MAX_SUMMARIES)
+        self._summaries: dict[NodeId, Summary] = {}
 
     def add(self, neighbor: NodeId, summary: Summary) -> Iterator[tuple[NodeId, Tag, Listing]]:
         """Yield the holder, tag and listing of each skipped event that another summary lacks."""
-        self._summaries.put(neighbor, summary)
+        put_newest(self._summaries, neighbor, summary, MAX_SUMMARIES)
         for other, earlier in self._summaries.items():
+            if not summary.skipped and not earlier.skipped:
+                continue
             for holder, having, lacking in ((neighbor, summary, earlier), (other, earlier, summary)):
                 for tag, listing in having.skipped.items():
                     if listing.published_at >= lacking.since and tag not in lacking.tags:
