@@ -110,7 +110,7 @@ class Relay(Component):
         self._finished: BoundedDict[tuple[NodeId, int], float] = BoundedDict(MAX_IN_FLIGHT)  # time of the last try
         self._seen: dict[NodeId, ExpiringSet[tuple[Epoch, int]]] = {}
         self._timeouts: BoundedDict[NodeId, int] = BoundedDict(MAX_PEERS)  # since the neighbor's last ACK
-        self._block_started_at: BoundedDict[NodeId, float] = BoundedDict(MAX_PEERS)  # s
+        self._block_started_at: dict[NodeId, float] = {}  # s
         self._acks = DelayedAcks(endpoint)
         self.hop_handlers = {wire.Relay: self._on_relay, wire.RelayAck: self._on_ack}
 
@@ -142,7 +142,7 @@ class Relay(Component):
             delayed = wire.Relay(self._number, message, bytes([round(ACK_DELAY / DELAY_UNIT)]))
             envelope = delayed if wire.fits(delayed) else envelope
         elif may_delay_ack:
-            self._block_started_at.put(destination, self._env.now())
+            put_newest(self._block_started_at, destination, self._env.now(), MAX_PEERS)
         sent = _SentMessage(destination, envelope, failed, ACK_TIMEOUTS[:tries], self._env.now())
         if not wire.fits(sent.envelope):
             self._endpoint.dropped("oversize")
