@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import partial
 from typing import Any
 
 from roamcast.emulation.runner import check
@@ -45,13 +44,13 @@ class _ListenerRecorders:
         self._listener = listener
 
     def world_records(self) -> Callable[..., None]:
-        return partial(self._record, -1)
+        return self.node_records(-1)
 
     def node_records(self, node: int) -> Callable[..., None]:
-        return partial(self._record, node)
+        def record(kind: str, **fields: object) -> None:
+            self._listener(round(self._clock.time, 6), node, kind, fields)
+
+        return record
 
     def flush(self) -> None:
         """There is nothing to write."""
-
-    def _record(self, node: int, kind: str, **fields: object) -> None:
-        self._listener(round(self._clock.time, 6), node, kind, fields)

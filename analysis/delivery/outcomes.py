@@ -185,7 +185,8 @@ def _outcomes(
         return
     kind = event.kind
     source_down = not state.uptime.was_up(source, published, deadline)
-    arrivals = state.radio.earliest_arrivals(source, event.published, deadline, state.devices)
+    hosts = [host for (host, _), _ in expected]
+    arrivals = state.radio.earliest_arrivals(source, event.published, deadline, state.devices, hosts)
     classifier = None  # built at the first loss
     for client, node_down in expected:
         host, name = client

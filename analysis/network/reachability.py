@@ -7,7 +7,7 @@ that it carries. No protocol delivers more over the recorded links (docs/concept
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
 import numpy as np
@@ -67,19 +67,22 @@ class ContactGraph:
             self._search(rows, source, at, at).time[target] < self._search(two_way, source, at, at).time[target]
         )
 
-    def earliest_arrivals(self, source: int, start: float, end: float, leaves: Collection[int] = ()) -> Arrivals:
+    def earliest_arrivals(
+        self, source: int, start: float, end: float, leaves: Collection[int] = (), targets: Sequence[int] = ()
+    ) -> Arrivals:
         """Return when an event that `source` has at `start` can reach each host, if it can by `end` (s).
 
-        The hosts in `leaves` relay nothing, and have no links among themselves.
+        The hosts in `leaves` relay nothing, and have no links among themselves. With `targets`, the search may end
+        early, and only their results are valid.
         """
         rows = self._timeline.rows(start, round_time(end))
         if leaves:
             tail, head = self._tail[rows], self._head[rows]
             from_leaf, to_leaf = np.isin(tail, list(leaves)), np.isin(head, list(leaves))
             rows = rows[~from_leaf | ((tail == source) & ~to_leaf)]
-        return self._search(rows, source, start, end)
+        return self._search(rows, source, start, end, targets)
 
-    def _search(self, rows: np.ndarray, source: int, start: float, end: float) -> Arrivals:
+    def _search(self, rows: np.ndarray, source: int, start: float, end: float, targets: Sequence[int] = ()) -> Arrivals:
         """Run Bellman-Ford over the links in `rows`, relaxing all of them at once in each round."""
         time = np.full(self._hosts, np.inf)
         hops = np.zeros(self._hosts, dtype=np.int64)
@@ -101,5 +104,7 @@ class ContactGraph:
                 break
             time[heads] = best
             rounds.append(best)
+            if targets and all(time.item(target) == start for target in targets):
+                break
         hops[heads] = (np.array(rounds) > start).sum(axis=0)  # round k covers the paths of up to k hops
         return Arrivals(time, hops)

@@ -69,3 +69,12 @@ def test_hops_ignore_a_shortcut_that_appears_later():
     graph = ContactGraph(*np.array([[0, 1, 0, 9], [1, 2, 0, 9], [2, 3, 0, 9], [0, 3, 2, 9]]).T, 4)
     assert graph.earliest_arrivals(0, 1.0, 5.0).hops.tolist() == [0, 1, 2, 3]
     assert graph.earliest_arrivals(0, 2.0, 5.0).hops.tolist() == [0, 1, 2, 1]
+
+
+@pytest.mark.parametrize("targets", [[0], [1], [2, 1], [3], [1, 4]])
+def test_a_search_for_some_hosts_gives_their_full_results(targets):
+    graph = ContactGraph(*np.array([[0, 1, 0, 9], [1, 2, 0, 9], [2, 3, 0, 9], [0, 3, 2, 9], [3, 4, 4, 9]]).T, 5)
+    full = graph.earliest_arrivals(0, 1.0, 5.0)
+    early = graph.earliest_arrivals(0, 1.0, 5.0, targets=targets)
+    assert early.time[targets].tolist() == full.time[targets].tolist()
+    assert early.hops[targets].tolist() == full.hops[targets].tolist()

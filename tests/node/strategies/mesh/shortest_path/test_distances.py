@@ -106,3 +106,11 @@ def test_a_neighbor_that_is_no_nearer_is_no_next_hop():
     table.hear(2, {9: 3})
     assert select_branches(table, {2: 1.0}, [9, 8]) == ({}, [9, 8])
     assert select_branches(table, {1: 9.0, 2: 1.0}, [9]) == ({1: [9]}, [])
+
+
+def test_a_vector_lists_only_the_hosts_for_which_it_has_a_distance():
+    table = Table()
+    table.received(1, 1.0, (1, 8, 9), bytes([0, 4]))
+    assert [table.is_known_to(1, host) for host in (1, 8, 9)] == [True, True, False]
+    assert not table.is_known_to(2, 8)
+    assert table.beacon(after=1.0) == {0: 0, 1: 2, 8: 3}
