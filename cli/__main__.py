@@ -53,6 +53,8 @@ def _tune_for_batch() -> None:
     collect_rarely()
     atexit.register(gc.freeze)  # spares the last collection
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")  # or each import of NumPy and SciPy spins on every core
+    if "--measure" in sys.argv:
+        gc.disable()  # the simulation collects its own garbage, and its nodes can stay until the process ends
 
 
 if __name__ == "__main__":
