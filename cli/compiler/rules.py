@@ -73,6 +73,9 @@ def violations(root: Path, compiled_files: Iterable[Path], other_files: Iterable
     found: list[str] = []
     for file in sorted(compiled):
         found += _shared_exception_names(sources, file)
+        for statement in sources.tree(file).body:
+            if isinstance(statement, ast.ClassDef):
+                found += _repeated_initializers(sources, Class(file, statement), compiled)
     for file in sorted(set(other_files) - compiled):
         for statement in sources.tree(file).body:
             if isinstance(statement, ast.ClassDef):
@@ -113,11 +116,30 @@ def _closed_bases(sources: Sources, child: Class, compiled: set[Path]) -> Iterat
     if any(hasattr(builtins, root) for root in roots):  # such as an exception, which Python itself instantiates
         return
     for base in sources.bases(child):
-        decorators = " ".join(map(ast.unparse, base.statement.decorator_list))
-        if base.file in compiled and not any(option in decorators for option in OPEN_DECORATORS):
+        if base.file in compiled and not _is_open(base):
             problem = f"the uncompiled {child.statement.name} extends the compiled {base.statement.name}"
             remedy = f"put `@mypyc_attr({OPEN_DECORATORS[0]})` before {sources.place(*base)}"
             yield f"{sources.place(*child)}: {problem}; {remedy}"
+
+
+def _repeated_initializers(sources: Sources, child: Class, compiled: set[Path]) -> Iterator[str]:
+    """A closed class runs `__init__` as it is allocated, and an open base class then runs its own once more."""
+    if _is_open(child) or _has_initializer(child):
+        return
+    owner = next(filter(_has_initializer, sources.ancestors(child)), None)
+    if owner is not None and owner.file in compiled and _is_open(owner):
+        problem = f"{child.statement.name} would run the `__init__` of {owner.statement.name} twice"
+        yield f"{sources.place(*child)}: {problem}; put `@mypyc_attr({OPEN_DECORATORS[0]})` before it"
+
+
+def _is_open(cls: Class) -> bool:
+    """Return whether uncompiled classes may extend this one."""
+    decorators = " ".join(map(ast.unparse, cls.statement.decorator_list))
+    return any(option in decorators for option in OPEN_DECORATORS)
+
+
+def _has_initializer(cls: Class) -> bool:
+    return any(isinstance(one, ast.FunctionDef) and one.name == "__init__" for one in cls.statement.body)
 
 
 def _hidden_overrides(sources: Sources, child: Class, compiled: set[Path]) -> Iterator[str]:

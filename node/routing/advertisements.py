@@ -15,6 +15,7 @@ from dataclasses import replace
 from roamcast.node import wire
 from roamcast.node.base.interfaces import PUBLISHERS, Digest
 from roamcast.node.filters import Filter
+from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.routing.channel_adapter import ChannelAdapter
 from roamcast.node.routing.damage import Damage, Entries
 from roamcast.node.routing.overrides import AllFilters
@@ -150,6 +151,7 @@ def _inverted(digests: Sequence[Digest]) -> list[Digest]:
     return [(neighbor, link_token ^ 0xFFFFFFFF, position, digest) for neighbor, link_token, position, digest in digests]
 
 
+@mypyc_attr(allow_interpreted_subclasses=True)
 class _AdvertisementAdapter(ChannelAdapter):
     """Channels that send each message about subscriptions as its counterpart for advertisements."""
 

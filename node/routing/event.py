@@ -7,11 +7,13 @@ filters only, so a tree that changes leaves nothing to reconcile.
 
 from __future__ import annotations
 
+from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.routing.tree_strategy import TreeStrategy
 from roamcast.node.types import LinkId
 from roamcast.node.wire.events import AnyEvent
 
 
+@mypyc_attr(allow_interpreted_subclasses=True)
 class EventForwarding(TreeStrategy):
     def next_hops(self, event: AnyEvent, in_link: LinkId | None) -> tuple[list[LinkId], list[str]]:
         return list(self.links), self.table.match(event.attributes)[1]

@@ -84,6 +84,20 @@ def test_an_uncompiled_subclass_needs_a_prepared_base(tmp_path, source, problem)
     assert [line.startswith("node/plain.py:") and problem in line for line in found] == [True] * bool(problem)
 
 
+@pytest.mark.parametrize(
+    ("child", "is_refused"),
+    [
+        ("class B(A): pass", True),
+        ("class B(A):\n    def __init__(self): pass", False),
+        ("@mypyc_attr(allow_interpreted_subclasses=True)\nclass B(A): pass", False),
+    ],
+)
+def test_a_closed_class_must_not_inherit_the_initializer_of_an_open_one(tmp_path, child, is_refused):
+    base = "@mypyc_attr(allow_interpreted_subclasses=True)\nclass A:\n    def __init__(self): pass\n"
+    found = violations(tmp_path, native=base + child)
+    assert [line.startswith("node/native.py:4: B would run") for line in found] == [True] * is_refused
+
+
 def test_a_broken_rule_stops_a_build_before_the_compiler(tmp_path, monkeypatch):
     violations(tmp_path, plain="from roamcast.node import Closed\nclass A(Closed): pass")
     (tmp_path / "cli/compiler").mkdir(parents=True)
