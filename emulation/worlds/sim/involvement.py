@@ -16,6 +16,7 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Environment, EnvironmentWrapper, Timer
 from roamcast.node.link.endpoint import Decode
 from roamcast.node.link.reliable.channels import ChannelManager
+from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.types import LinkId, NodeId
 
 ROUTING_MESSAGES = (
@@ -103,6 +104,7 @@ class _TrackedEnvironment(EnvironmentWrapper):
         return self._env.call_later(delay, lambda: tracker.run_with_cause(cause, action))
 
 
+@mypyc_attr(allow_interpreted_subclasses=True)
 class _TrackedLinks(ChannelManager):
     """Channels that tag each queued message with the current cause."""
 
@@ -120,6 +122,7 @@ class _TrackedLinks(ChannelManager):
                 self.tracker.queued(link, self._local, after)
 
 
+@mypyc_attr(allow_interpreted_subclasses=True)
 class _TrackedCore(RoutingCore):
     """A core that handles each message and each change of the tree under its cause."""
 
