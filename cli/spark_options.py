@@ -18,9 +18,10 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def check(args: argparse.Namespace) -> None:
-    """Raise RoamcastError unless the deployment is reachable."""
-    from roamcast.analysis.spark import requirements
+    """Raise RoamcastError unless the deployment is reachable, and its settings are valid."""
+    from roamcast.analysis.spark import requirements, server_lease
 
+    server_lease.idle_seconds()
     requirements.check(args.master, _remote(args))
 
 

@@ -88,7 +88,7 @@ def is_connect(spark: SparkSession) -> bool:
     return type(spark).__module__.startswith("pyspark.sql.connect")
 
 
-def is_embedded(spark: SparkSession) -> bool:
+def is_local(spark: SparkSession) -> bool:
     """Return whether tasks run on this machine."""
     if is_connect(spark):
         return spark is shared_server.current
@@ -265,7 +265,8 @@ def _translate(error: Exception) -> AnalysisError:
         server_lease.is_reusable = False
     is_unanswered = not isinstance(error, PySparkException | Py4JJavaError) and "Trace:" not in text
     is_unavailable = re.search(r"RETRIES_EXCEEDED|StatusCode\.UNAVAILABLE", text)
-    if is_unanswered or (is_unavailable and shared_server.current):
+    is_stopped = "stopped SparkContext" in text or "SparkContext was shut down" in text
+    if is_unanswered or (shared_server.current and (is_unavailable or is_stopped)):
         return AnalysisError(
             "Spark no longer answers: its Java was killed, or ran out of memory; free some memory and try again"
         )

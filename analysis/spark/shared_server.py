@@ -36,8 +36,8 @@ SETTINGS = {
     "spark.connect.execute.manager.detachedTimeout": "365d",
     "spark.connect.grpc.keepAlive.enabled": "false",
 }
-# Shells change these variables from one command to the next.
-VOLATILE_VARIABLES = ("_", "OLDPWD", "SHLVL", "COLUMNS", "LINES", "ATUIN_HISTORY_ID")
+# Shells change these variables from one command to the next, and the last concerns only the command's timer.
+VOLATILE_VARIABLES = ("_", "OLDPWD", "SHLVL", "COLUMNS", "LINES", "ATUIN_HISTORY_ID", server_lease.IDLE_VARIABLE)
 _TOKEN = "SPARK_CONNECT_AUTHENTICATE_TOKEN"
 _CONNECT_MODE = "SPARK_CONNECT_MODE_ENABLED"
 _LISTENING = "0A"  # a state in /proc/net/tcp

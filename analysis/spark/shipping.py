@@ -55,7 +55,7 @@ def ship(
     as on the embedded Spark, `root` is empty. Installed plug-ins do not travel. Raises AnalysisError, and so does the
     returned function on a worker with another version.
     """
-    if session.is_embedded(spark):
+    if session.is_local(spark):
         return lambda argument: function(argument, "")
     archive = _upload(spark, plugin_kinds, files)
     driver_version = version()

@@ -8,7 +8,7 @@ import json
 import os
 import re
 import sys
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from itertools import accumulate, chain
 from numbers import Number
 from pathlib import Path
@@ -87,9 +87,7 @@ def run(args: Arguments) -> int:
             results.sql(f"SELECT * FROM {view[1]}", views | {view[1]: view[2]})
             views[view[1]] = view[2]
             return
-        if not _READS_ONLY.match(statement):  # later commands must not find its tables or its cache
-            server_lease.is_reusable = False
-        _print_result(results, results.sql(statement, views), args.format)
+        _print_result(results, _submit(results, statement, views), args.format)
 
     if query is None or query == "-":
         _print_warnings(results)
@@ -98,6 +96,24 @@ def run(args: Arguments) -> int:
     execute(query)
     _print_warnings(results)
     return 0
+
+
+def _submit(results: Results, statement: str, views: Mapping[str, str]) -> DataFrame:
+    """Hand a statement to Spark. Give up a shared server on which later commands could find its tables or its cache."""
+    from pyspark.errors import ParseException
+
+    from roamcast.analysis.errors import AnalysisError
+    from roamcast.analysis.spark import server_lease
+
+    was_reusable = server_lease.is_reusable
+    if not _READS_ONLY.match(statement):
+        server_lease.is_reusable = False
+    try:
+        return results.sql(statement, views)
+    except AnalysisError as error:
+        if isinstance(error.__context__, ParseException):  # nothing was executed
+            server_lease.is_reusable = was_reusable
+        raise
 
 
 def _is_path(argument: str) -> bool:

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from roamcast.analysis.spark import server_lease, shared_server
-from tests.support.command import ENVIRONMENT
+from tests.support.command import ENVIRONMENT, here
 from tests.support.inputs.study import write_study
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the shared server needs Linux")
@@ -182,13 +182,23 @@ def test_a_killed_command_takes_the_server_along(user):
 
 
 @pytest.mark.expensive
-def test_a_command_reports_a_killed_server(user):
+@pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGTERM])
+def test_a_command_reports_a_killed_server(user, number):
     sweep, _ = user.start_blocked_sweep("lost")
-    os.kill(user.server(), signal.SIGKILL)
+    os.kill(user.server(), number)
     errors = sweep.communicate(timeout=300)[1]
     assert "Spark no longer answers" in errors
     assert "Traceback" not in errors
     wait_for(lambda: not server_lease.processes(user.folder))
+
+
+@pytest.mark.expensive
+def test_a_mistyped_statement_and_another_idle_time_keep_the_server(user, monkeypatch):
+    server = user.server()
+    assert "Syntax error at or near 'SELEC'" in user.run("sql", "run", "SELEC 1", code=2)[1]
+    monkeypatch.setitem(user.variables, server_lease.IDLE_VARIABLE, "60")
+    user.run("sql", "run", "SELECT 1")
+    assert user.server() == server
 
 
 @pytest.mark.expensive
@@ -219,6 +229,14 @@ def test_the_circumstances_follow_the_folder_the_mask_and_the_build(tmp_path, mo
     finally:
         os.umask(mask)
     assert len(set(seen)) == len(seen)
+
+
+def test_a_malformed_idle_time_is_refused_before_the_run(tmp_path, monkeypatch):
+    monkeypatch.setenv(server_lease.IDLE_VARIABLE, "ten")
+    result = here("run", "chain-5", "--out", "run", cwd=tmp_path)
+    assert result.returncode == 2
+    assert "ROAMCAST_SPARK_IDLE: found 'ten'" in result.stderr
+    assert not (tmp_path / "run").exists()
 
 
 def test_the_owner_of_a_port_is_known():
