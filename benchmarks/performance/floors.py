@@ -30,7 +30,11 @@ FLOORS = {
         "        orjson.loads(line)",
     ),
     "pandas: read `outcomes`": python("import pandas", "pandas.read_parquet('RUN/tables/outcomes')"),
-    "pandas: read `runs`": python("import pandas", "pandas.read_parquet('STUDY/runs.parquet')"),
+    # Through a file object of Python's, Arrow's threads can abort a process that ends at once.
+    "pandas: read `runs`": python(
+        "import pandas, pyarrow.fs",
+        "pandas.read_parquet('STUDY/runs.parquet', filesystem=pyarrow.fs.LocalFileSystem())",
+    ),
     "pandas: read the positions": python("import pandas", "pandas.read_csv('POSITIONS.csv')"),
     "pandas: read the contacts": python("import pandas", "pandas.read_csv('CONTACTS.csv')"),
     "Matplotlib: draw a line": python(
