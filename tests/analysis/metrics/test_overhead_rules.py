@@ -1,0 +1,50 @@
+"""The overhead of hand-written sums."""
+
+import math
+
+from roamcast.analysis.metrics import overhead
+from roamcast.analysis.metrics.window import WindowSums
+from tests.analysis.support.in_memory import values
+
+
+def sums_of(**sent):
+    sums = WindowSums((0.0, 10.0), 1.0)
+    sums.sent |= {name: dict(zip(("messages", "bytes", "filters"), row)) for name, row in sent.items()}
+    return sums
+
+
+def test_the_cost_counts_filters_bare_messages_and_each_misrouted_event_once():
+    sums = sums_of(
+        SUB=(2, 50, 7), FLUSH=(20, 40), SUB_FLUSH=(9.6, 30, 4), EVENT=(90, 20), TAGGED_EVENT=(80, 60), HELLO=(9, 70)
+    )
+    sent = overhead.by_type(sums, misrouted=5)
+    assert sent["type"][0] == "HELLO"
+    assert values(sent[1:], "type cost") == [
+        ("TAGGED_EVENT", 5),
+        ("SUB", 7),
+        ("FLUSH", 2),
+        ("SUB_FLUSH", 5),
+        ("EVENT", 0),
+    ]
+    assert overhead.cost(sent, treeless=False) == 19
+    assert math.isnan(overhead.cost(sent, treeless=True))
+
+
+def test_the_cost_is_unknown_if_any_type_lacks_its_number_of_filters():
+    assert math.isnan(overhead.cost(overhead.by_type(sums_of(SUB=(2, 50), FLUSH=(20, 40)), 0), treeless=False))
+
+
+def test_drops_are_summed_and_sorted_and_an_unrecorded_total_is_unknown():
+    sums = sums_of()
+    sums.dropped |= {"key": {"datagrams": 2.0}, "version": {"datagrams": 5.0}}
+    sums.totals["datagrams_sent"] = 9.0
+    totals = overhead.totals(sums)
+    assert (totals["datagrams_dropped"], totals["datagrams_sent"]) == (7, 9)
+    assert math.isnan(totals["airtime"])
+    assert values(overhead.drops(sums), "reason datagrams") == [("version", 5), ("key", 2)]
+
+
+def test_fragments_of_all_kinds_count():
+    sums = sums_of(CHANNEL_FRAGMENT=(1, 9), CHANNEL_EVENT_FRAGMENT=(2, 9), BROADCAST_FRAGMENT=(4, 9), EVENT=(8, 9))
+    counts = {"link_abandoned": 10, "table_resynced": 20, "ordering_abandoned": 30}
+    assert overhead.protocol_facts(counts, overhead.by_type(sums, 0)) == (10, 20, 30, 7)
