@@ -25,4 +25,5 @@ def test_radios_and_nodes_have_their_own_periods_and_an_overflow_needs_a_recorde
     radios, nodes = find_congestion(summary_of(log), traffic_interval=5.0)
     assert [radios.overlap([1], t, t) for t in (6, 9)] == [False, records_load]
     assert [nodes.overlap([2], t, t) for t in (4, 6)] == [False, True]
-    assert not radios.overlap([2], 0, 60) and not nodes.overlap([1], 0, 60)
+    assert not radios.overlap([2], 0, 60)
+    assert not nodes.overlap([1], 0, 60)

@@ -20,7 +20,8 @@ def test_a_part_splits_only_with_its_last_path_and_can_join_again():
         assert grouped() == [(0, 1, 2), (3, 4)]
         parts.remove(1, 2)
         assert grouped() == [(0, 2), (1,), (3, 4)]
-        assert parts.are_connected(0, 2) and not parts.are_connected(0, 1)
+        assert parts.are_connected(0, 2)
+        assert not parts.are_connected(0, 1)
         parts.remove(0, 2)
         parts.remove(4, 3)
         assert grouped() == [(host,) for host in range(5)]

@@ -36,4 +36,5 @@ def test_without_covering_each_filter_has_its_own_bit_and_the_wildcard_has_all()
     changed = frame("added filters", (["x", "y"], None), (["all", "x"], [{"hash": "all", "constraints": []}]))
     sets = filter_sets(changed)
     assert sets["all"] == EVERYTHING
-    assert sets["x"] != sets["y"] and sets["x"].bit_count() == sets["y"].bit_count() == 1
+    assert sets["x"] != sets["y"]
+    assert sets["x"].bit_count() == sets["y"].bit_count() == 1
