@@ -107,7 +107,6 @@ nav:
       - reference/study-file.md
       - reference/fleet-file.md
       - reference/warnings.md
-      - reference/limits.md
       - reference/filters.md
       - reference/formats/index.md
       - reference/formats/simulators.md
