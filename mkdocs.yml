@@ -77,7 +77,6 @@ nav:
           - concepts/recovery.md
           - concepts/adaptive.md
           - concepts/shortest-path.md
-          - concepts/mpl.md
           - concepts/baselines.md
           - concepts/congestion.md
           - concepts/guarantees.md
@@ -129,7 +128,6 @@ nav:
       - development/extending.md
   - Appendix:
       - Protocols of single papers:
-          - concepts/mesh.md
           - concepts/exchange.md
           - concepts/stabilization.md
       - Evaluations of single papers:
