@@ -1,7 +1,6 @@
-"""The agent's rules for its files, on a device without systemd. test_operations.py covers the services."""
+"""The agent's rules for its files, on a device without systemd. The folder agent/ covers the services."""
 
 import hashlib
-import importlib
 import json
 import subprocess
 import sys
@@ -10,18 +9,13 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from roamcast.field.fleet import device, ssh
+from tests.field.fleet.device.card import separate_agent
 from tests.field.fleet.scripted import RUN_ID, UNIX_OFFSET, LaptopTime
 
 
 @pytest.fixture
 def agent(tmp_path, monkeypatch):
-    """A separate copy of the package, whose files lie below a temporary folder."""
-    name = device.agent.__name__
-    monkeypatch.setenv("ROAMCAST_DEVICE_ROOT", str(tmp_path))
-    monkeypatch.setattr(device, "agent", device.agent)  # the import replaces it
-    for module in [module for module in sys.modules if module.startswith(name)]:
-        monkeypatch.delitem(sys.modules, module)
-    return importlib.import_module(name)
+    return separate_agent(tmp_path, monkeypatch)
 
 
 def test_the_modules_that_ssh_sends_run_with_the_standard_library_alone():

@@ -1,7 +1,11 @@
 """Which processes each fault reaches. An idle process stands for the node, and another one for its workload."""
 
+import json
+import os
 import signal
+import socket
 import sys
+import threading
 import time
 from pathlib import Path
 
@@ -73,3 +77,32 @@ def test_a_crash_ends_even_a_frozen_workload_that_does_not_notice_it(incarnation
     incarnation.handle_signal(signal.SIGKILL)
     assert [process.exitcode for process in incarnation.processes] == [-signal.SIGKILL] * 2
     assert incarnation.is_ending
+
+
+def test_the_service_replaces_its_incarnation_and_ends_only_with_a_process_that_dies_unasked(monkeypatch):
+    def requests():
+        yield {"signal": signal.SIGKILL}
+        for epoch in (1, 2):
+            yield {"start": host_service.Start(epoch=epoch, since=0, until=1, token=None)}
+            processes.extend(service._current.processes)
+        yield {}
+
+    def ask():
+        for request in requests():
+            with socket.socket(socket.AF_UNIX) as client, client.makefile("rb") as reply:
+                client.connect(listener.getsockname())
+                client.sendall(json.dumps(request).encode())
+                client.shutdown(socket.SHUT_WR)
+                replies.append(json.load(reply))
+        os.kill(processes[2].pid, signal.SIGTERM)
+
+    monkeypatch.setattr(host_service, "_run_node", idle_node)
+    monkeypatch.setattr(player, "play_between", idle)
+    monkeypatch.setattr(host_service, "TIMEOUT", 0.05)
+    processes, replies = [], []
+    with socket.create_server("", family=socket.AF_UNIX) as listener, pytest.raises(SystemExit, match="1"):
+        service = host_service.HostService(None)
+        threading.Thread(target=ask, daemon=True).start()
+        service.serve(listener)
+    assert replies == [False, True, True, True]
+    assert [process.exitcode for process in processes] == [-9, -9, -15, -9]
