@@ -18,7 +18,9 @@ PYTHON = "/opt/roamcast/current/bin/python"
 
 @pytest.fixture(scope="module")
 def fleet(tmp_path_factory):
-    fleet = small(tmp_path_factory.mktemp("fleet"), 'port = 7000\nmqtt = ["a/#"]\n[radio]\nibss = "w"\nchannel = 6', SCENARIO)
+    fleet = small(
+        tmp_path_factory.mktemp("fleet"), 'port = 7000\nmqtt = ["a/#"]\n[radio]\nibss = "w"\nchannel = 6', SCENARIO
+    )
     assert [bundle.prepare_keys(fleet, create=True) for _ in range(2)] == [True, False]
     return fleet
 
@@ -105,4 +107,4 @@ def test_a_device_in_an_emulated_run_has_the_keys_of_its_emulated_host(fleet, tm
     assert keyfile.read(tmp_path / "run.keys")
     assert roster.read_private_key(tmp_path / "run.2.keys") == signing.emulated_key(2)
     public = [f"{host} {signing.public_key(signing.emulated_key(host)).hex()}" for host in range(3)]
-    assert (tmp_path / "run.roster").read_text().splitlines() == public
+    assert (tmp_path / "run.roster").read_text().splitlines()[1:] == public

@@ -90,10 +90,6 @@ def test_a_download_adds_what_the_devices_python_needs_and_replaces_only_older_w
     wheels = wheelhouse.wheels(tmp_path, PI)
     names = [wheel.name.removesuffix("-py3-none-any.whl") for wheel in wheels]
     assert names == ["backport-2", "trio-2", "trio_extra-1"]
-        "backport-2",
-        "trio-2",
-        "trio_extra-1",
-    ]
     assert wheelhouse.release_name(wheels) != before
     assert len(commands) == 2
     assert {"--only-binary=:all:", "--python-version=3.11", "--platform=manylinux_2_36_aarch64"} <= set(commands[0])
