@@ -11,7 +11,7 @@ from roamcast.field.fleet.device import agent
 from roamcast.node.host import settings
 from roamcast.topologies import ScenarioError
 from tests.support.inputs.field_logs import node_records, record, with_records, write
-from tests.support.inputs.fleet_file import load
+from tests.support.inputs.fleet_file import load, small
 
 
 def test_a_device_gets_the_preset_and_the_keys_that_override_it(tmp_path):
@@ -104,3 +104,24 @@ def test_the_tutorials_replay_broadcasts_like_a_pi(tmp_path):
     collect([write(tmp_path / "logs", n0=zero, n1=one)], tmp_path / "walk", scenario=load(tmp_path).scenario)
     radio = tomllib.loads((tmp_path / "walk/scenario.toml").read_text())["radio"]
     assert (radio["standard"], radio["base_rate"]) == ("802.11g", 1e6)
+
+
+@pytest.mark.parametrize(
+    ("scenario", "catch_up", "force_beacons"),
+    [
+        ('[node]\nstrategy = "flood"', True, True),
+        ('[node]\nstrategy = "flood"\nforce_beacons = false\n[workload]\ncatch_up = false', False, False),
+        ('[node]\npreset = "published"', False, True),
+    ],
+)
+def test_a_fleet_catches_up_and_sends_beacons_unless_its_scenario_says_otherwise(
+    tmp_path, scenario, catch_up, force_beacons
+):
+    loaded = small(tmp_path, "encryption = false", scenario).scenario
+    assert (loaded.workload.catch_up, loaded.node.force_beacons) == (catch_up, force_beacons)
+    assert (loaded.node.encryption, len(loaded.names)) == (False, 3)
+
+
+def test_a_fleet_has_no_roaming_clients(tmp_path):
+    with pytest.raises(ScenarioError, match="a fleet runs only brokers"):
+        small(tmp_path, scenario="[workload]\nroam = [2]\ncatch_up = false")

@@ -1,0 +1,33 @@
+"""Whether a map fits the hosts, which stand in a row from x = 0 to 500 m."""
+
+import pytest
+
+from roamcast.topologies import ScenarioError
+from roamcast.topologies.scenario.schema.obstacles import MARGIN, MAX_GAP
+from tests.support.inputs.scenarios import chain
+
+
+def with_building(folder, left, bottom, right, **keys):
+    shape = f"{left},{bottom} {right},{bottom} {right},{bottom + 10} {left},{bottom + 10}"
+    (folder / "map.xml").write_text(f'<additional><poly id="a" type="building" shape="{shape}"/></additional>')
+    radio = {"model": "log_distance", "obstacles": {"file": str(folder / "map.xml")} | keys}
+    return chain({"radio": radio, "mobility.positions": [[0, 0], [100, 0], [500, 0]]})
+
+
+def warnings(scenario):
+    return [warning.message for warning in scenario.obstacles.warnings(scenario.movement())]
+
+
+def test_a_map_gets_a_warning_if_it_misses_the_hosts_or_ends_before_them(tmp_path):
+    assert warnings(with_building(tmp_path, 0, -5, 500 - MARGIN)) == []
+    [message] = warnings(with_building(tmp_path, 0, -5, 490 - MARGIN))
+    assert message.startswith(f"hosts move {MARGIN + 10:,.0f} m beyond")
+    [message] = warnings(with_building(tmp_path, 530, 40, 2400))
+    assert message.startswith("the nearest footprint is 50 m outside")
+    with pytest.raises(ScenarioError, match=f"nearest footprint {MAX_GAP / 500:,.1f} km from the hosts"):
+        with_building(tmp_path, 0, 2 * MAX_GAP, 10)
+
+
+def test_a_kind_that_the_map_lacks_gets_a_warning(tmp_path):
+    kinds = [{"tag": tag, "wall_loss": 1, "depth_loss": 0} for tag in ("building", "forest")]
+    assert warnings(with_building(tmp_path, 0, -5, 500, kinds=kinds)) == ['"forest" applies to no feature of the map']
