@@ -9,7 +9,7 @@ NETNS = {"run.world": "netns"}
 MQTT = NETNS | {"middleware.system": "mqtt"}
 DEVICE = {"interface": "eth1", "ssh": "pi"}
 LEASED = {"node.strategy": "leased"}
-COLORED = {"node.strategy": "colored", "radio.range": 300}
+COLORED = {"node.strategy": "colored", "node.diameter": 2}
 ROAM = {"workload.roam": [2]}
 
 
