@@ -3,6 +3,7 @@
 import pandas as pd
 import pytest
 
+from roamcast.analysis.definitions.reasons import withheld_by
 from roamcast.analysis.delivery.event import PublishedEvent
 from roamcast.analysis.delivery.mesh import MeshTrace
 from roamcast.analysis.network.uptime import UnknownPeriods
@@ -34,3 +35,17 @@ def test_a_one_way_link_explains_why_the_event_was_not_sent():
 def test_the_cause_is_unknown_if_a_host_that_may_have_got_the_event_lost_records(host, since, radio_known, is_unknown):
     periods = UnknownPeriods(pd.DataFrame([{"node": host, "t": since, "unknown_until": since + 3}]))
     assert cause({0}, unknown_periods=periods, radio_known=radio_known).startswith("unknown") == is_unknown
+
+
+def test_a_selfish_host_is_blamed_only_beside_the_hosts_that_missed_the_event():
+    def finding(holders, selfish, **facts):
+        state, records = chain(treeless=True, **facts)
+        return MeshTrace(state, PublishedEvent(EVENT, records), holders, selfish).cause(2)
+
+    assert finding({0, 1}, {0, 1}) == (withheld_by({1}), (1, 2))
+    assert finding({0, 1}, {0}) == finding({0, 1}, set())
+    assert finding({0, 1}, {0}, radio_known=False) == (withheld_by({0}), (None, None))
+    assert finding({0}, {0}, event_sent=[(10.0, 0, 1)]) == (
+        ("radio", "sent to a host on the way, and not received"),
+        (0, 1),
+    )

@@ -48,3 +48,18 @@ def test_a_repair_counts_by_its_start_and_also_if_it_never_ends():
 
 def test_only_a_repair_that_joined_a_tree_has_a_seeking_time():
     assert tree.seeking_times(TABLES, WINDOW)[[0, 50, 100]].tolist() == [0.6, 1.0, 5.0]
+
+
+def test_an_exchange_counts_once_at_its_initiator_if_it_began_in_the_window_and_all_hosts_queues_count():
+    ended = frame(
+        "t seconds initiator outcome queued queued_seconds",
+        (11.0, 2.0, True, "done", 100, 100.0),
+        (21.0, 2.0, True, "done", 1, 0.5),
+        (21.0, 1.5, False, "done", 2, 0.25),
+        (13.0, 1.0, True, "busy", 0, 0.0),
+        (14.0, 1.0, True, "no_path", 0, 0.0),
+        (19.0, 4.0, True, "timeout", 4, 1.0),
+    )
+    tables = {"exchange_started": frame("t", *[(t,) for t in (9, 12, 13, 15, 16, 17, 19)]), "exchange_ended": ended}
+    assert tree.exchange_facts(tables, (10.0, 20.0), enabled=False) == (1, 2, 1, 2, 7, 1.75, 2)
+    assert [tree.exchange_facts(tables, (30.0, 40.0), enabled) for enabled in (False, True)] == [None, (0,) * 7]
