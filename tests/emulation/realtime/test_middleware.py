@@ -38,7 +38,7 @@ async def test_a_restarted_host_publishes_only_the_events_since_its_start(tmp_pa
     monkeypatch.setattr(middleware, "os", SimpleNamespace(setpriority=max, PRIO_PGRP=0))
     for folder in ("nodes", "programs"):
         (tmp_path / folder).mkdir()
-    faults = [{"at": 2, "action": "crash", "host": 1}, {"at": 41, "action": "start", "host": 1}]
+    faults = [{"at": 12, "action": "crash", "host": 1}, {"at": 41, "action": "start", "host": 1}]
     overrides = {"run.world": "netns", "middleware.system": "mqtt", "faults": faults}
     plan = chain_plan(tmp_path, overrides | flow(hosts=[1], at=5, until=53))
     plan.poll.close()

@@ -11,7 +11,9 @@ from roamcast.emulation import addresses
 from roamcast.emulation.linux import genetlink
 from roamcast.emulation.realtime.medium.stations import Stations
 from roamcast.emulation.worlds.hwsim import devices, frames, radio
+from roamcast.emulation.worlds.hwsim.world import BACKEND
 from roamcast.node.host.network.netlink import attribute
+from tests.support.inputs.scenarios import chain
 
 COOKIE = b"cookie.."
 
@@ -76,3 +78,12 @@ def test_only_a_refused_arrival_counts_as_a_lost_frame(bench):
         error = struct.pack("=IHHIIi", 36, 2, 0, 0, 0, -22) + struct.pack("=IHHII", 16, 30, 0, sequence, 0)
         assert radios.frame(0, error) is None
     assert radios.refused == 2
+
+
+@pytest.mark.parametrize(
+    ("overrides", "expected"),
+    [({}, (-30, 2, 3.5)), ({"hosts.1.tx_power": 5}, (-30, 2, 3.5)), ({"hosts.1.range": 50}, None)],
+)
+def test_the_signals_follow_a_known_model_only_if_the_scenario_states_all_powers(overrides, expected):
+    model = {"model": "log_distance", "tx_power": 15, "reference_loss": 45, "reference_distance": 2, "exponent": 3.5}
+    assert BACKEND.path_loss(chain({"radio": model} | overrides)) == expected

@@ -117,6 +117,8 @@ async def test_the_manager_passes_each_command_on_once_and_reports_it_only_when_
         return report.sequence, report.error
 
     zero = time.monotonic() - 7000
+    agent.manager.time = time  # a request may have to wait for the listener
+    agent.MANAGER_FILE.touch()
     keyfile.add(agent.CONFIG / "group.keys")
     for folder in (agent.STATE, agent.MANAGER_SOCKET.parent):
         folder.mkdir(parents=True)
@@ -127,7 +129,6 @@ async def test_the_manager_passes_each_command_on_once_and_reports_it_only_when_
             manager = management_daemon.Manager(nursery, CONFIG)
             while not agent.MANAGER_SOCKET.exists():
                 await trio.sleep(0.001)
-            agent.MANAGER_FILE.touch()  # so that a request waits for the listener
             for sequence, error in ((6, "it failed"), (7, None)):
                 assert await submit(signed := start(sequence)) is None
                 async with trio.SocketStream((await listener.accept())[0]) as stream:
