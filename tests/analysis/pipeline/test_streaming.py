@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import math
 from copy import deepcopy
 
 import pytest
 
 from roamcast import topologies
+from roamcast.analysis.definitions.facts import Disruptions
+from roamcast.analysis.definitions.registry import BY_KEY
 from roamcast.analysis.pipeline import streaming
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.pipeline.streaming import MetricsCollector
@@ -78,7 +81,9 @@ def test_streaming_metrics_equal_those_of_the_analysis(tmp_path, monkeypatch, ta
     collector = MetricsCollector(scenario)
     observe(scenario, collector.record)
     numbers = collector.metrics()
-    compared = {key for key in numbers if key in analysed}
+    skipped = {key for key, metric in BY_KEY.items() if metric.formula.facts is Disruptions}
+    assert all(math.isnan(numbers[key]) for key in skipped)
+    compared = {key for key in numbers if key in analysed} - skipped
     assert len(compared) >= 22
     for key in sorted(compared):
         assert numbers[key] == pytest.approx(analysed[key], rel=1e-9, nan_ok=True), key

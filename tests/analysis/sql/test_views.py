@@ -142,7 +142,7 @@ def test_the_command_prints_a_table_csv_or_json(results, folder):
     assert "since_change" in here("sql", ".", "DESCRIBE outcomes", cwd=folder).stdout
     listed = here("sql", ".", "show tables", "--format", "csv", cwd=folder).stdout.split()
     assert listed.index("published,records") < listed.index("runs,table") < listed.index("loss_causes,view")
-    assert here("sql", ".", "SELECT device FROM moves", cwd=folder).stdout == "device\n"
+    assert here("sql", ".", "SELECT device FROM handoffs", cwd=folder).stdout == "device\n"
 
 
 @pytest.mark.parametrize(
