@@ -16,12 +16,10 @@ from tests.analysis.support.field_runs import WANTED, field, power_cut, publish,
 def test_a_host_is_down_after_a_power_cut(tmp_path, back, client, expected, down):
     path = write(power_cut(back, client), tmp_path / "run")
     summary = analyse(path).summary()
-    assert (summary["expected"], summary["delivered"], summary["ratio"], summary["node_down"]) == (
-        expected,
-        expected,
-        1.0,
-        down,
-    )
+    assert (summary["expected"], summary["delivered"], summary["ratio"]) == (expected, expected, 1.0)
+    assert pd.read_parquet(path / "tables" / "outcomes").query("in_window")["node_down"].sum() == down
+    undecided = 7  # the events after the last record, whose deliveries the power cut may have erased
+    assert summary["node_down"] == down - undecided == summary["expected_all"] - expected
     lives = pd.read_parquet(path / "tables" / "uptime")
     assert lives[lives["node"] == 1]["down"].tolist() == [19.005] + ([75.0] if back else [])
     notes = [note for note in summary.notes if "without a recorded end" in note]

@@ -176,7 +176,7 @@ def test_a_healed_partition_merges():
 def test_without_repair_only_merges_connect_the_trees():
     world = World(25, 1, loss=0.02, delay=(0.001, 0.01), repair=False)
     walkers = Walkers(world, 500, 150, (2.0, 5.0), 1)
-    world.run(40)
+    world.run(80)
     walkers.moving = False
     world.settle(15)
     ended = Counter((f["cause"], f["outcome"]) for _, _, kind, f in world.records if kind == "repair_ended")
