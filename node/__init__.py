@@ -10,4 +10,4 @@ docs/development/design.md lists the layers, and traces an event and a repair th
 "jaeger-self-managing-thesis" refer to docs/reference/papers.md.
 """
 
-__version__ = "0.3.0"
+__version__ = "0.4.0"
