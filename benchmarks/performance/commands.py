@@ -29,6 +29,10 @@ from tests.support import stored
 
 PAGE = measured.ROOT / "docs/results/performance.md"
 COMMAND = "benchmarks/performance/commands.py --write"
+DATA = "data/commands.csv"  # beside the page
+HEADING = ["command or call", "small", "large", "floor", "small", "large"]
+# The page shows the main commands, and the file all.
+ON_THE_PAGE = re.compile(r"run SCENARIO|analyse RUN|sql RUN .SELECT r|capture frames|sweep |(compare|plot) STUDY$")
 CONTROL = "node.sock"
 FAILED = "FAILED"
 
@@ -213,21 +217,24 @@ def time_steps(pattern: str, size: str, seed: int) -> dict[Step, tuple[float, fl
     return times
 
 
-def report(pattern: str, sizes: list[str], seed: int) -> str:
+def measure_rows(pattern: str, sizes: list[str], seed: int) -> list[list[str]]:
     times = [time_steps(pattern, size, seed) for size in sizes]
     rows = []
     for step in times[0]:
         own, floor = zip(*(of_size.get(step, (None, None)) for of_size in times), strict=True)
-        rows.append([f"`{step.label}`", *map(_cell, own), step.floor, *map(_cell, floor)])
+        rows.append([step.label, *map(_cell, own), step.floor, *map(_cell, floor)])
+    return rows
+
+
+def page_text(rows: list[list[str]], seed: int) -> str:
     small, large = SIZES.values()
     caption = (
         f"The small run has {small.hosts} hosts for {small.duration} s, and the large one {large.hosts} for "
-        f"{large.duration} s. The studies have {2 * small.study_seeds} and {2 * large.study_seeds} small runs, the "
-        f"traces {small.trace_hosts} and {large.trace_hosts} hosts for an hour, and `EVENTS` {small.events} and "
-        f"{large.events:,} lines. `EARLIER` is from the last release. The seed is {seed}, and the build is "
-        f"{'compiled' if compiled.is_active() else 'plain'}."
+        f"{large.duration} s. The studies have {2 * small.study_seeds} and {2 * large.study_seeds} small runs. "
+        f"The seed is {seed}, and the build is {'compiled' if compiled.is_active() else 'plain'}."
     )
-    return f"{caption}\n\n{measured.table(['command or call', *sizes, 'floor', *sizes], rows)}"
+    shown = [[f"`{label}`", *times] for label, *times in rows if ON_THE_PAGE.match(label)]
+    return f"{caption}\n\n{measured.table(HEADING, shown)}\n[A table]({DATA}) has all commands and calls.\n"
 
 
 def _cell(seconds: float | None) -> str:
@@ -248,12 +255,12 @@ def main() -> None:
     if args.write and (args.pattern or args.size):
         parser.error("the page has the whole table; leave out the selection or --write")
     stamp = measured.stamp()
-    text = measured.with_provenance(report(args.pattern, [args.size] if args.size else list(SIZES), args.seed), stamp)
-    print(text, end="")
-    if FAILED in text:
+    rows = measure_rows(args.pattern, [args.size] if args.size else list(SIZES), args.seed)
+    if any(FAILED in row for row in rows):
         sys.exit("a command failed; its output is above")
     if args.write:
-        measured.write(PAGE, COMMAND, text)
+        measured.write_csv(PAGE.parent / DATA, HEADING, rows)
+        measured.write(PAGE, COMMAND, measured.with_provenance(page_text(rows, args.seed), stamp))
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
-"""Writes the churn tutorial's figure, and the outputs of its queries over the shipped study.
+"""Writes the churn tutorial's figure, and the output of its query over the shipped study.
 
-    python -m benchmarks.protocols.bench_churn [figure | losses | airtime ...] [--study DIR]
+    python -m benchmarks.protocols.bench_churn [--study DIR]
 
 Without --study, this first sweeps topologies/studies/churn.toml into studies/churn, or resumes that sweep.
 """
@@ -30,22 +30,18 @@ def run(command: str, study: Path) -> str:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("parts", nargs="*", default=["figure", "losses", "airtime"])
     parser.add_argument("--study", type=Path, help="the folder of a finished sweep")
     args = parser.parse_args()
-    figure, losses, airtime = pages.blocks(PAGE, "bash")
+    figure, losses = pages.blocks(PAGE, "bash")
     sweep, plot = figure.splitlines()
     study = (args.study or ROOT / STUDY).resolve()
     stamp = measured.stamp(load=False)
     if args.study is None:
         run(sweep, study)
-    if "figure" in args.parts:
-        run(plot, study)
-        shutil.copyfile(study / "figure-ratio.svg", FIGURE)
-    for name, command in (("losses", losses), ("airtime", airtime)):
-        if name in args.parts:
-            text = measured.with_provenance(f"```text\n{run(command, study)}```", stamp)
-            measured.write(pages.DOCS / PAGE, f"benchmarks/protocols/bench_churn.py {name}", text)
+    run(plot, study)
+    shutil.copyfile(study / "figure-ratio.svg", FIGURE)
+    text = measured.with_provenance(f"```text\n{run(losses, study)}```", stamp)
+    measured.write(pages.DOCS / PAGE, "benchmarks/protocols/bench_churn.py", text)
 
 
 if __name__ == "__main__":

@@ -1,8 +1,8 @@
 """Our AODV beside ns-2's, on the same movement and traffic files. This needs `ns`, from Debian's package ns2.
 
-    python -m benchmarks.protocols.bench_ns2 CASE [--seeds N ...] [--set KEY=VALUE ...] [--tcl COMMAND ...] [--write]
+    python -m benchmarks.protocols.bench_ns2 [CASE] [--seeds N ...] [--set KEY=VALUE ...] [--tcl COMMAND ...] [--write]
 
---set changes our side, and --tcl that of ns-2. --write puts the table into docs/results/validation.md.
+--set changes our side, and --tcl that of ns-2. --write puts the table of all cases into docs/results/validation.md.
 """
 
 from __future__ import annotations
@@ -23,6 +23,8 @@ from roamcast.cli.arguments import assignments
 from roamcast.experiments.studies.backends import measure_scenario
 
 PAGE = measured.ROOT / "docs/results/validation.md"
+COMMAND = "benchmarks/protocols/bench_ns2.py --write"
+HEADING = ["case", "simulator", "delivered, %", "routing load", "mean delay, ms"]
 SCRIPT = Path(__file__).with_name("aodv.tcl")
 TEXTBOOK = measured.ROOT / "topologies/ns2-defaults.toml"
 SEEDS = (1, 2, 3, 4, 5)
@@ -141,28 +143,35 @@ def compare(case: Case, seed: int, values: Sequence[str] = (), tcl: Sequence[str
         return theirs, run_ours(topologies.load(case.scenario, overrides))
 
 
+def cells(results: Sequence[Result]) -> list[str]:
+    """Return the means over the seeds, and the range of the delivery."""
+    delivered, routing_load, delay = zip(*results, strict=True)
+    spread = f"({min(delivered):.1f} to {max(delivered):.1f})"
+    return [f"{mean(delivered):.1f} {spread}", f"{mean(routing_load):.2f}", f"{mean(delay):.0f}"]
+
+
 def main() -> None:
     parser = argparse.ArgumentParser()
-    parser.add_argument("case", choices=CASES)
+    which = parser.add_mutually_exclusive_group()
+    which.add_argument("case", nargs="?", choices=CASES)
+    which.add_argument("--write", action="store_true")
     parser.add_argument("--seeds", type=int, nargs="+", default=SEEDS)
     parser.add_argument("--set", action="append", default=[], dest="values")
     parser.add_argument("--tcl", action="append", default=[])
-    parser.add_argument("--write", action="store_true")
     args = parser.parse_args()
     if not shutil.which("ns"):
         parser.error("found no `ns`; install Debian's package ns2")
-    pairs = [compare(CASES[args.case], seed, args.values, args.tcl) for seed in args.seeds]
-    theirs, ours = zip(*pairs, strict=True)
+    stamp = measured.stamp(load=False)
     rows = []
-    for column, (quantity, digits) in enumerate((("delivered, %", 1), ("routing load", 2), ("mean delay, ms", 0))):
-        for name, results in (("ns-2", theirs), ("`aodv`", ours)):
-            values = [result[column] for result in results]
-            rows.append([quantity, name, *(f"{value:.{digits}f}" for value in (*values, mean(values)))])
-    table = measured.table(["", "", *(f"seed {s}" for s in args.seeds), "mean"], rows)
-    text = measured.with_provenance(table, measured.stamp(load=False))
+    for name in [args.case] if args.case else CASES:
+        pairs = [compare(CASES[name], seed, args.values, args.tcl) for seed in args.seeds]
+        theirs, ours = zip(*pairs, strict=True)
+        rows.append([f"`{name}`", "ns-2", *cells(theirs)])
+        rows.append(["", "ours", *cells(ours)])
+    text = measured.with_provenance(measured.table(HEADING, rows), stamp)
     print(text, end="")
     if args.write:
-        measured.write(PAGE, f"benchmarks/protocols/bench_ns2.py {args.case} --write", text)
+        measured.write(PAGE, COMMAND, text)
 
 
 if __name__ == "__main__":

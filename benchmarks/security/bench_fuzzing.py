@@ -1,8 +1,8 @@
 """The fuzz campaign: hostile datagrams against whole networks with random settings.
 
-Run by name: python -m benchmarks.security.bench_fuzzing [--datagrams N] [--first-seed N] [--cores N] [--write]
+Run by name: python -m benchmarks.security.bench_fuzzing [--datagrams N] [--first-seed N] [--cores N]
 Half of the datagrams go to networks without a key; an outsider and a key holder each send a quarter. The exit code is 1
-if a round fails. --write puts the table into docs/security.md.
+if a round fails.
 """
 
 from __future__ import annotations
@@ -16,11 +16,8 @@ import time
 import traceback
 from typing import NamedTuple
 
-from benchmarks import measured
 from tests.node.security import fuzzer
 
-PAGE = measured.ROOT / "docs" / "security.md"
-COMMAND = "benchmarks/security/bench_fuzzing.py --write"
 DATAGRAMS_PER_ROUND = 50_000
 SCHEDULE = ("no key", "outsider", "no key", "key holder")
 DURATIONS = (5.0, 10.0, 25.0)  # s of virtual time
@@ -61,19 +58,14 @@ def main() -> int:
     parser.add_argument("--datagrams", type=float, default=5e6)
     parser.add_argument("--first-seed", type=int, default=0, help="with --datagrams 1, repeat the round of this seed")
     parser.add_argument("--cores", type=int, default=2)
-    parser.add_argument("--write", action="store_true")
     args = parser.parse_args()
-    stamp = measured.stamp(load=False)
     seeds = range(args.first_seed, args.first_seed + math.ceil(args.datagrams / DATAGRAMS_PER_ROUND))
     gc.freeze()  # each memory measurement collects garbage
     with multiprocessing.Pool(args.cores, maxtasksperchild=1) as pool:  # a new process starts with empty caches
         rounds = pool.map(run, seeds, chunksize=1)
     by_role = ([entry for entry in rounds if entry.role == role] for role in fuzzer.ROLES)
     rows = [table_row(group) for group in by_role if group]
-    text = measured.with_provenance(HEADER + "".join(rows), stamp)
-    print(text, end="")
-    if args.write:
-        measured.write(PAGE, COMMAND, text)
+    print(HEADER + "".join(rows), end="")
     return int(any(entry.result.violations for entry in rounds))
 
 
