@@ -94,6 +94,38 @@ def test_a_window_drops_redundant_waypoints():
     assert comes.window(5.0, 20.0).times.tolist() == [0.0, 5.0]
 
 
+JUMPS = (0, 0, 0), (10, 10, 0), (10, 50, 0), (20, 50, 30), (20, 90, 90), (30, 90, 0)
+
+
+def test_at_a_jump_the_later_waypoint_and_the_next_leg_apply():
+    track = _track(*JUMPS)
+    assert [track.position(t).tolist() for t in (10, 20)] == [[50, 0], [90, 90]]
+    assert Movement(["a"], [track], 30.0).positions(20.0).tolist() == [[90, 90]]
+    assert [track.velocity(t).tolist() for t in (10, 20)] == [[0, 3], [0, -9]]
+
+
+@pytest.mark.parametrize(
+    ("start", "duration", "waypoints"),
+    [
+        (5, 5, [[0, 5, 0], [5, 10, 0]]),
+        (10, 10, [[0, 50, 0], [10, 50, 30]]),
+        (5, 10, [[0, 5, 0], [5, 10, 0], [5, 50, 0], [10, 50, 15]]),
+    ],
+)
+def test_a_window_starts_after_a_jump_and_ends_before_one(start, duration, waypoints):
+    cut = _track(*JUMPS).window(start, duration)
+    assert np.column_stack((cut.times, cut.points)).tolist() == waypoints
+
+
+@pytest.mark.parametrize(
+    ("start", "duration", "presence"),
+    [(10, 10, [[-np.inf, np.inf]]), (0, 10, []), (20, 5, []), (5, 22, [[5, 15], [20, np.inf]])],
+)
+def test_a_window_has_no_arrival_or_departure_at_its_edges(start, duration, presence):
+    cut = _track(*JUMPS, presence=[(10, 20), (25, 40)]).window(start, duration)
+    assert cut.presence.tolist() == presence
+
+
 def test_first_takes_hosts_in_order_and_renames_them():
     movement = random_waypoint(4, (9, 9), (1, 2), (0, 0), 10, seed=1)
     two = movement.first(2, ["a", "b"])

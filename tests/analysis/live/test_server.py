@@ -76,6 +76,21 @@ def test_the_list_links_to_reports(get, folder):
     assert get("/good/report.html", "HEAD") == (200, "")
 
 
+def test_runs_are_listed_newest_first_and_each_with_its_own_values(tmp_path):
+    starts = {"a": "2026-11-30T00:30:00+00:00", "b": "2026-11-29T23:45:00-02:00", "c": "2026-11-30T02:00:00+02:00"}
+    for seed, (name, started) in enumerate(starts.items(), 5):
+        log = Log(1, 30.0, name=f"park {name}", seed=seed)
+        log.manifest["started"] = started
+        log.write(tmp_path / name)
+    make_run(tmp_path / "undated", started=None)
+    assert [(run.name, run.started, run.scenario, run.world, run.seed) for run in server.list_runs(tmp_path)] == [
+        ("b", "2026-11-30 01:45", "park b", "sim", "6"),
+        ("a", "2026-11-30 00:30", "park a", "sim", "5"),
+        ("c", "2026-11-30 00:00", "park c", "sim", "7"),
+        ("undated", "", "made", "sim", "1"),
+    ]
+
+
 @pytest.mark.parametrize("served", ["good", "study"], indirect=True)
 def test_a_run_or_a_study_is_served_by_itself(get, served):
     (served / "report.html").write_text("<header>own</header>")

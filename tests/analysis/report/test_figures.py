@@ -8,6 +8,7 @@ from itertools import pairwise
 
 import pandas as pd
 import pytest
+from matplotlib.figure import Figure
 from scipy import stats
 
 from roamcast.analysis.errors import AnalysisError
@@ -112,6 +113,19 @@ def test_error_bars_end_at_100_percent_unless_the_mean_is_higher(values, length)
     runs = pd.DataFrame({"pace": 1, "seed": range(len(values)), "airtime_share": values})
     [axes] = figures.draw([summarize(runs, "airtime_share", x="pace")]).axes
     assert math.dist(*axes.collections[0].get_segments()[0]) == pytest.approx(length, abs=0.1)
+
+
+@pytest.mark.parametrize(("x", "value_axis"), [([1, 2], 1), (["a", "b"], 0)], ids=["lines", "dots"])
+def test_each_point_is_drawn_at_its_mean_with_a_bar_from_its_low_end_to_its_high_end(x, value_axis):
+    points = pd.DataFrame({"line": "", "x": x, "mean": [0.5, 0.9], "low": [0.4, 0.6], "high": [0.8, 1.0], "runs": 3})
+    axes = Figure().subplots()
+    figures.draw([replace(summarize(RUNS, x="pace"), points=points)], ax=axes)
+    means = [point[value_axis] for line, _, _ in axes.containers for point in line.get_xydata()]
+    ends = [end[value_axis] for bars in axes.collections for bar in bars.get_segments() for end in bar]
+    assert means == pytest.approx([50, 90])
+    assert ends == pytest.approx([40, 80, 60, 100])
+    low, high = axes.get_ylim() if value_axis else axes.get_xlim()
+    assert (low, high) == pytest.approx((37, 103))
 
 
 def test_the_label_of_a_narrow_last_panel_stays_in_the_figure():

@@ -32,6 +32,21 @@ def test_headline(tmp_path):
     assert run_details.headline(other).endswith("seed 1 · trace walk.movements · radio log_distance")
 
 
+def test_the_headline_keeps_the_order_of_each_pair(tmp_path):
+    recorded = make_run(tmp_path / "a", mobility={"model": "walk", "area": [1500.0, 300.0], "speed": [0.5, 20.0]})
+    assert " · walk in 1,500 × 300 m at 0.5 to 20 m/s · " in run_details.headline(recorded)
+
+
+def test_each_row_of_the_provenance_has_its_own_value(tmp_path):
+    recorded = make_run(tmp_path / "a", mobility={"trace": "copy.gz"})
+    recorded.manifest.update(started="09:00", stopped="09:30", machine={"cores": 4, "system": "Linux"})
+    recorded.manifest.update(trace="walk.gpx", trace_summary="2 tracks", trace_units="degrees")
+    facts = run_details.provenance(recorded)
+    assert (facts["started"], facts["stopped"], facts["machine"]) == ("09:00", "09:30", "cores 4, system Linux")
+    assert facts["movement"].startswith("trace walk.gpx; saved as ")
+    assert facts["trace"] == "2 tracks"
+
+
 def test_virtual_time_is_not_called_real_time(tmp_path):
     log = Log(2, 60.0)
     log.scenario["run"]["world"] = log.manifest["world"] = "hwsim"

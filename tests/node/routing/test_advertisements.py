@@ -12,6 +12,7 @@ from roamcast.emulation.devices import node_factory
 from roamcast.node import wire
 from roamcast.node.base import capacity
 from roamcast.node.broker.broker import Broker
+from roamcast.node.broker.core import RECONCILERS
 from roamcast.node.client import ClientError
 from roamcast.node.client.roaming import RoamingClient
 from roamcast.node.config import NodeConfig
@@ -146,6 +147,25 @@ def test_no_event_is_lost_while_the_tree_is_repaired(reconcile):
     assert world.of_kind("link_replaced")
     assert sorted(received) == list(range(1, 17))
     assert [len(broker.routing.table) for broker in world.brokers.values()] == [1, 0, 0, 1]
+
+
+@pytest.mark.parametrize(("request_name", "withdrawal"), [("subscribe", "Unsub"), ("advertise", "Unadv")])
+@pytest.mark.parametrize(("reconcile", "is_deferred"), [("strawman", False), ("timed", True), ("notified", True)])
+def test_each_layer_withdraws_the_filters_of_a_lost_link_when_the_reconciler_says(
+    request_name, withdrawal, reconcile, is_deferred
+):
+    world, clients = tree((0, 1), (1, 2), reconciler=RECONCILERS[reconcile])
+    clients[0].advertise("c", "x > 0")
+    getattr(clients[2], request_name)("c", "x > 5")
+    for _ in range(2):
+        assert sent(world, withdrawal) == []
+        world.cut(1, 2)
+        while any(kind != "timer" for kind, _ in world.steps()):
+            world.step()
+        at_once = [(1, to) for to, kind, _ in world.cores[1].take_sent() if kind == withdrawal]
+        later = sent(world, withdrawal)
+        assert (at_once, later) == (([], [(1, 0)]) if is_deferred else ([(1, 0)], []))
+        world.join(1, 2)
 
 
 def test_the_digest_repairs_both_tables():

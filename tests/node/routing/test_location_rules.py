@@ -37,3 +37,15 @@ def test_a_broker_claims_the_whole_plane_while_it_serves_a_device():
     assert world.box() == world.box(15) == EVERYWHERE
     routing.unsubscribe_all(f"{DEVICE_PREFIX}9", [subscription.hash])
     assert world.box(15) == (50, -100, 200, 50)
+
+
+def test_a_lost_links_box_is_forgotten_at_once_while_its_unsubscriptions_may_wait():
+    world = Pair()
+    subscription = parse("n > 7")
+    world.brokers[1].routing.subscribe_all("other", [subscription])
+    world.run(0.1)
+    routing = world.brokers[0].routing
+    [link] = routing.links
+    routing.remove_link(link, keep=True)
+    assert not routing.locations
+    assert subscription in routing.deferred_filters(link)

@@ -185,6 +185,7 @@ def test_without_repair_only_merges_connect_the_trees():
     assert ended["merge", "joined"] > 30
 
 
+@pytest.mark.extended
 def test_repair_at_walking_speed_takes_less_than_two_seconds():
     seconds = []
     for seed in range(4):

@@ -313,6 +313,45 @@ def test_a_request_climbs_a_limited_number_of_hops(route, crossing, is_forwarded
     assert node.sent == [(PARENT, request._replace(route=(*route, LOCAL)))] * is_forwarded
 
 
+def enter(node, state):
+    """Bring the node into a state. Its root is LOCAL or 4."""
+    node.attach(leader=4)
+    match state:
+        case TreeState.LEADER:
+            node.lead()
+        case TreeState.ORPHAN:
+            node.lose_parent()
+        case TreeState.ATTACHING:
+            node.tree.set_parent(CHILD)
+        case TreeState.DETACHED:
+            node.hear_beacon(leader=4, seeking=True)
+    assert node.tree.state is state
+    node.forget_output()
+
+
+RESPONSES = {  # to a lower orphan, a higher one, and a higher one that was nearer to the leader than this node
+    TreeState.LEADER: ["reply", "reply", "reply"],
+    TreeState.MEMBER: ["reply", "reply", "forward"],
+    TreeState.ORPHAN: [None, "seeking", "seeking"],
+    TreeState.DETACHED: [None, "seeking", "seeking"],
+    TreeState.ATTACHING: [None, None, None],
+}
+
+
+@pytest.mark.parametrize("state", TreeState)
+def test_the_response_to_a_request_in_each_state(state):
+    node = LoneTree()
+    for first in (0, 10):
+        enter(node, state)
+        responses = []
+        for number, (orphan, depth) in enumerate([(2, 9), (9, 9), (9, 1)], first):
+            node.overhear(orphan, request_of(orphan, number)._replace(depth=depth))
+            replies = ["seeking" if message.seeking else "reply" for _, message in node.take(wire.Rrep)]
+            forwarded = ["forward" for _ in node.take(wire.Rreq)]
+            responses += replies + forwarded or [None]
+        assert responses == RESPONSES[state]
+
+
 @pytest.mark.parametrize(("depth", "answer", "burst"), [(9, wire.Rrep, 16), (1, wire.Rreq, 5)])
 def test_each_burst_of_requests_gets_as_many_responses_as_the_first(depth, answer, burst):
     node = LoneTree()

@@ -53,6 +53,16 @@ def test_the_subtree_learns_each_position_of_the_node_and_each_position_is_recor
         assert node.tree.height.value == height + 2 * BEACON_RISE
 
 
+def test_a_node_passes_on_whether_its_root_is_an_orphan():
+    node = LoneTree()
+    node.attach()
+    for seeking in (True, False, True, False):
+        node.hear_beacon(seeking=seeking)
+        assert node.tree.state is (TreeState.DETACHED if seeking else TreeState.MEMBER)
+        assert [(to, beacon.seeking) for to, beacon in node.take(wire.Leader)] == [(CHILD, seeking)]
+        assert node.tree.status().repairing == seeking
+
+
 def test_each_new_parent_gets_the_whole_timeout_for_its_first_beacon():
     node = LoneTree()
     for _ in range(2):

@@ -129,6 +129,31 @@ def test_a_broker_that_joins_again_is_served_before_the_next_recolor():
     assert world.sent["RECOLOR"] == recolors
 
 
+def test_a_broker_that_joins_takes_over_its_place_and_orders_its_events_if_an_exchange_is_announced():
+    world = chain(4, order="causal", lease=10.0)
+    world.root.subscribe(FILTERS[0])
+    got = []
+    world.delivered = lambda node, event: got.append(event.sequence)
+    leaf = world.brokers[3]
+    for number, cycle in enumerate([(), (2, 1, 0), ()]):
+        if cycle:
+            world.brokers[2].tree.exchange(cycle, 0)
+        world.run(world.config.lease)
+        leaf.tree.color, leaf.tree.depth = (leaf.tree.color + 1) % 3, 0
+        leaf.tree.set_timer(0.0)
+        world.run(20 * LONGEST)
+        parent = world.brokers[leaf.tree.status().parent].tree
+        assert (leaf.tree.color, leaf.tree.depth) == (parent.color, parent.depth + 1)
+        color = leaf.tree.color
+        while leaf.tree.color == color:
+            world.run(LONGEST / 2)
+        assert leaf.tree.coloring().exchanged == bool(cycle)
+        leaf.routing.publish(wire.Event(3, 1, number, 0.0, 0, {"x": 0}, b""))
+        world.run(3.1 * LONGEST)
+        assert (number in got) == (not cycle)
+    assert got == [0, 1, 2]
+
+
 def test_descendants_of_a_departing_broker_rejoin_without_a_timeout():
     world = chain(3, lease=10.0)
     world.brokers[1].tree.set_timer(0.0)

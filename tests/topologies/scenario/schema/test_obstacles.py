@@ -1,9 +1,10 @@
-"""Whether a map fits the hosts, which stand in a row from x = 0 to 500 m."""
+"""A map's losses, and whether it fits the hosts, which stand in a row from x = 0 to 500 m."""
 
 import pytest
 
 from roamcast.topologies import ScenarioError
 from roamcast.topologies.scenario.schema.obstacles import MARGIN, MAX_GAP
+from tests.support.inputs.maps import path_loss
 from tests.support.inputs.scenarios import chain
 
 
@@ -31,3 +32,23 @@ def test_a_map_gets_a_warning_if_it_misses_the_hosts_or_ends_before_them(tmp_pat
 def test_a_kind_that_the_map_lacks_gets_a_warning(tmp_path):
     kinds = [{"tag": tag, "wall_loss": 1, "depth_loss": 0} for tag in ("building", "forest")]
     assert warnings(with_building(tmp_path, 0, -5, 500, kinds=kinds)) == ['"forest" applies to no feature of the map']
+
+
+@pytest.mark.parametrize(
+    ("keys", "wall_loss", "depth_loss"),
+    [
+        ({}, 9, 0.4),
+        ({"wall_loss": 3, "depth_loss": 0.5}, 3, 0.5),
+        ({"wall_loss": 3, "kinds": [{"tag": "building", "wall_loss": 7, "depth_loss": 0.1}]}, 7, 0.1),
+        ({"wall_loss": 3, "kinds": [{"tag": "forest", "wall_loss": 7, "depth_loss": 0.1}]}, 3, 0.4),
+    ],
+)
+def test_each_loss_of_the_scenario_reaches_the_map(tmp_path, keys, wall_loss, depth_loss):
+    site = with_building(tmp_path, 20, -5, 50, **keys).obstacles.site(None)
+    assert path_loss(site.wall_index, (0, 0), (100, 0)) == pytest.approx(2 * wall_loss + 30 * depth_loss)
+
+
+def test_a_map_is_read_again_after_an_edit(tmp_path):
+    for width in (30, 300):
+        site = with_building(tmp_path, 20, -5, 20 + width).obstacles.site(None)
+        assert path_loss(site.wall_index, (0, 0), (500, 0)) == pytest.approx(18 + 0.4 * width)
