@@ -153,3 +153,17 @@ def test_a_broker_at_all_its_limits_fits_a_raspberry_pi(strategy):
 
 if __name__ == "__main__":
     main(json.loads(sys.argv[1]))
+
+
+@pytest.mark.parametrize("unit", capacity.FilterLimit._fields)
+def test_a_quota_is_full_exactly_at_each_limit_and_a_removal_or_a_replacement_makes_room(unit):
+    one = parse("x in [1, 2, 3]")
+    two_filters = capacity.FilterLimit(4, 12, 4 * len(one.key) + 1).divided(2)
+    quota = capacity.FilterQuota(capacity.FilterLimit(999, 999, 999)._replace(**{unit: getattr(two_filters, unit)}))
+    quota.add(one)
+    for _ in range(3):
+        assert quota.exceeded_by(one) is None
+        quota.add(one)
+        assert quota.exceeded_by(one)[1] == getattr(two_filters, unit)
+        assert quota.exceeded_by(one, removed=[one]) is None
+        quota.remove(one)

@@ -140,3 +140,45 @@ def test_rows_of_another_or_an_unknown_node_are_set_aside_and_only_the_latter_co
     assert node.reopen(owner).was_damaged == was_damaged
     assert bool(node.stored()) == is_kept
     assert not node.reopen(owner).was_damaged
+
+
+def test_a_storage_that_does_not_open_is_tried_again_and_recorded_once():
+    node = Node()
+    database = Database(node.env, 1)
+    error = StorageError("no card")
+    outcomes = []
+    with patch.object(node.env.storage, "open", side_effect=error) as attempts:
+        database.open()
+        node.run(2.5 * RETRY_DELAY)
+        database.when_committed(outcomes.append)
+    assert (attempts.call_count, database.is_open) == (3, False)
+    node.run(RETRY_DELAY)
+    database.when_committed(outcomes.append)
+    assert (outcomes, database.is_open) == ([error, None], True)
+    assert [(record["kind"], record["error"]) for record in node.records] == [("storage_failed", "no card")]
+
+
+def test_the_time_of_rows_is_the_uptime_plus_the_offset_of_the_storage():
+    node = Node()
+    opened = node.env.storage.open()._replace(clock_offset=5000.0)
+    with patch.object(node.env.storage, "open", return_value=opened):
+        node.database.open()
+    assert node.database.now() == node.database.uptime() + 5000.0
+
+
+def test_the_last_commit_includes_what_the_components_write_at_the_close():
+    node = Node()
+    node.put(1)
+    node.database.on_close.append(lambda: node.put(2))
+    node.database.close()
+    assert (list(node.stored()), node.database.is_open) == ([1, 2], False)
+
+
+def test_a_caller_during_a_commit_hears_the_outcome_of_that_commit():
+    node = Node()
+    node.put(1, is_urgent=True)
+    node.run(COMMIT_TIME / 2)
+    outcomes = []
+    node.database.when_committed(lambda error: outcomes.append((error, list(node.stored()))))
+    node.run(COMMIT_TIME)
+    assert outcomes == [(None, [1])]

@@ -12,6 +12,7 @@ from roamcast.node.filters.location.geometry import Position
 from roamcast.node.link.auth.keys import Keyring
 from roamcast.node.link.auth.signing import SigningKeys
 from roamcast.node.link.congestion import LOAD_INTERVAL
+from roamcast.node.link.fallback import GRAY_ZONE_BEACONS
 from roamcast.node.types import LinkId, Peer
 from roamcast.node.wire.options import EventOptions
 from tests.node.support.client_world import ClientWorld, subscriber
@@ -208,3 +209,63 @@ def test_data_on_a_granted_link_opens_it():
     broker.tree.confirm_pending_link = lambda link: broker.tree.open_link(link, parent=False)
     broker.hop_handlers[wire.Data](PEER, wire.Data(((0, 7, 0),), event(1)))
     assert broker.tree_neighbors() == [1]
+
+
+@pytest.mark.parametrize(
+    ("part", "query"),
+    [
+        ("links", "is_congested"),
+        ("source_router", "has_backlog"),
+        ("routing", "has_backlog"),
+        ("load", "is_heavy_sender"),
+    ],
+)
+def test_each_backlog_alone_slows_the_publishers_down(part, query):
+    broker = ClientWorld(1).brokers[0]
+    assert not broker.is_congested()
+    setattr(getattr(broker, part), query, lambda: True)
+    assert broker.is_congested()
+
+
+def test_a_broker_refuses_conflicting_settings():
+    with pytest.raises(ValueError, match="retransmission"):
+        ClientWorld(1, make_before_break="on", retransmission=False)
+
+
+def test_a_broker_that_has_left_the_tree_tells_its_neighbors_not_to_join():
+    broker = ClientWorld(1).brokers[0]
+    assert not broker.tree_status().repairing
+    broker.tree.suspend()
+    assert broker.tree_status().repairing
+
+
+@pytest.mark.parametrize(("missed_ago", "is_counted"), [(GRAY_ZONE_BEACONS, False), (GRAY_ZONE_BEACONS + 1, True)])
+def test_a_lost_unicast_counts_against_a_neighbor_only_if_its_last_beacons_have_all_arrived(missed_ago, is_counted):
+    broker = ClientWorld(1).brokers[0]
+    broker.neighbors.beacons = lambda node: [False] + [True] * (missed_ago - 1)
+    broker.endpoint.fallback.timed_out = Mock()
+    broker._unicast_lost(1)
+    assert broker.endpoint.fallback.timed_out.mock_calls == [call(1)] * is_counted
+
+
+def test_the_leases_of_a_device_are_renewed_and_its_filters_are_watched():
+    world = ClientWorld(1, strategy="leased", lease=3, refresh=1)
+    broker = world.brokers[0]
+    wanted = parse("n = 1")
+    broker.inject(Injection("watch"))
+    session = broker.sessions.adopt(wire.Session(9, 1, 1, bytes(16), 2, (), ()))
+    broker.sessions.subscribe(session, [wanted])
+    world.run(5)
+    for number in (1, 2):
+        world.publish(0, number)
+    assert len(session.buffer) == 1
+    sources = [(one["advertised"], one["client"], one["present"]) for one in world.of_kind("source_changed")]
+    assert sources == [(False, session.hop, True)]
+
+
+def test_a_brief_contact_of_a_carrier_starts_no_merge():
+    broker = ClientWorld(1, carry="epidemic").brokers[0]
+    broker.tree.hello_received = Mock()
+    broker.neighbors.is_sparse = lambda: True
+    broker.hello_received(PEER, HELLO, [], False)
+    assert not broker.tree.hello_received.called

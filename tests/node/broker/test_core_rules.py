@@ -140,3 +140,27 @@ def test_a_link_into_another_tree_does_not_count_as_a_repair(core):
     core.tree_routing.note_repair = Mock()
     core.replaced(OLD, OLD, NEW, None, "new_near")
     assert not core.tree_routing.note_repair.called
+
+
+def test_the_record_of_a_replacement_names_each_link_in_its_own_field(world, core, calls):
+    core.replaced(LinkId(3, 4, 7), OLD, NEW, None, "on_path")
+    fields = ("reconfiguration_id", "lost_link", "new_link", "path", "role")
+    assert [world.records[-1][name] for name in fields] == [str(LinkId(3, 4, 7)), str(OLD), str(NEW), None, "on_path"]
+
+
+@pytest.mark.parametrize(
+    ("config", "order"),
+    [({}, "fifo"), ({"make_before_break": "on"}, "none"), ({"make_before_break": "on", "order": "causal"}, "causal")],
+)
+def test_the_exchanges_of_a_planned_stop_keep_fifo_order_unless_the_setting_applies(config, order):
+    assert ClientWorld(1, **config).brokers[0].core.exchange._ctx.order == order
+
+
+def test_an_optimizer_sees_the_links_that_repairs_and_exchanges_have_left(core, calls):
+    links = core.optimizer_context(costs=None).links
+    core.gained(OLD)
+    core.adopted(NEW)
+    assert list(links) == [OLD, NEW]
+    core.retired(OLD)
+    core.lost(NEW, "silent")
+    assert not links

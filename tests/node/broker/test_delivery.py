@@ -152,3 +152,51 @@ def test_only_attached_clients_take_room_in_the_duplicate_filter(detaches, monke
         if detaches:
             broker.detach(client)
     assert bool(world.of_kind("limit_reached")) != detaches
+
+
+def test_the_subscribers_of_an_event_are_the_matching_clients_and_devices():
+    _, broker = subscriber()
+    hops = []
+    for device, texts in [(8, ["n = 1", "n = 2"]), (9, ["n = -1"])]:
+        session = broker.sessions.adopt(wire.Session(device, 1, 1, bytes(16), 2, (), ()))
+        broker.sessions.subscribe(session, [parse(text) for text in texts])
+        hops.append(session.hop)
+    assert [broker.delivery.subscribers({"n": number}) for number in (2, -1)] == [["c", hops[0]], [hops[1]]]
+
+
+def test_a_subscription_with_a_start_is_offered_the_matching_stored_events_with_their_times():
+    world = ClientWorld(1)
+    broker = world.brokers[0]
+    world.run(4)
+    for stored, published_at in [(with_options(retain="a"), 2.5), (event(2), 3.0), (event(3), 3.0), (event(4), 3.5)]:
+        broker.store.add(stored, published_at)
+    offered = []
+    broker.clients.deliver = lambda client, one, published_at, known_new: offered.append((one.sequence, published_at))
+    broker.resume("c", lambda *update: None)
+    broker.subscribe("c", "n != 3", start=2.0)
+    assert not offered
+    world.run(0)
+    assert offered == [(2, 3.0), (4, 3.5)]
+
+
+def test_an_eviction_is_reported_to_the_matching_clients_unless_the_key_has_a_value_again():
+    world, broker = subscriber()
+    broker.attach("other", print)
+    broker.subscribe("other", "n < 0")
+    world.publish(0, 1, retain="a")
+    reports = []
+    broker.clients.report_eviction = lambda client, evicted: reports.append((client, evicted))
+    for key in ("a", "b"):
+        broker.delivery.schedule_eviction(with_options(retain=key))
+    world.run(0)
+    assert reports == [("c", with_options(retain="b"))]
+
+
+def test_a_value_that_a_newer_one_has_replaced_is_not_delivered():
+    world, broker = subscriber()
+    for number in (2, 3):
+        world.publish(0, number, retain="a")
+    broker.attach("late", print)
+    broker.subscribe("late", "n >= 0")
+    assert not broker.deliver("late", with_options(retain="a"), 3.0)
+    assert broker.deliver("late", with_options(retain="b"), 3.0)

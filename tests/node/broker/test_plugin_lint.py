@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import subprocess
 import sys
+from dataclasses import asdict
 from pathlib import Path
 
 import pytest
@@ -379,3 +380,77 @@ def test_the_command_exits_with_code_2_and_no_traceback(tmp_path, hook, world):
     assert done.returncode == 2, done.stderr
     assert "mine.py:11: " in done.stderr
     assert "Traceback" not in done.stderr
+
+
+@pytest.mark.parametrize(
+    ("module", "body", "hook", "expected"),
+    [
+        ("import os", "", "os.urandom(4)  # !", "os.urandom ignores the run's seed"),
+        ("import secrets", "", "secrets.token_bytes(4)  # !", "ignores the run's seed"),
+        ("import uuid", "", "uuid.uuid4()  # !", "ignores the run's seed"),
+        ("", "", "random.Random(x=7)  # !", "gives every host and every run the same numbers"),
+        ("", "", "import random as rnd\nrnd.random()  # !", "ignores the run's seed"),
+        ("", "", "time.monotonic()  # !", "uses the machine's clock"),
+        ("", "", "time.sleep(1)  # !", "wait with self.call_later"),
+        ("from datetime import date", "", "date.today()  # !", "uses the machine's clock"),
+        ("", "", "self.send(1, event, 0, self.repeat(event))  # !", "`lambda failure: self.repeat(event)`"),
+        ("", "", "self.send_event(1, event, 0, 0, self.repeat(event))  # !", "`lambda failure: self.repeat(event)`"),
+        ("", "seen = {}", "del self.seen[1]  # !", "defined in the class body"),
+        ("import bisect\nTIMES = []", "", "bisect.insort(TIMES, 1)  # !", "with `self.times = ...` in on_start"),
+        ("", "@property\ndef age(self): return time.time()  # !", "pass", "uses the machine's clock"),
+        ("", "@staticmethod\ndef age(): return time.time()  # !", "pass", "uses the machine's clock"),
+        ("@cache\ndef age():\n    return time.time()  # !", "", "age()", "uses the machine's clock"),
+        ("def make():\n    seen = []\n    return lambda: seen.append(1)  # !\nnote = make()", "", "note()", "seen"),
+        ("def on_start(self): pass  # !", "", "pass", "indent it as a method of Mine"),
+        ("", "def on_start(self):\n    self.links: dict = {}  # !", "pass", "self.links belongs to the base class"),
+    ],
+)
+def test_a_mistake_is_found_in_each_of_its_spellings(tmp_path, module, body, hook, expected):
+    assert_refused(tmp_path, source(module, body, hook), expected)
+
+
+def test_several_mistakes_come_in_the_order_of_their_lines_and_each_shared_object_once(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    hook = "time.time()\nself.seen.add(1)\nself.seen.add(2)\nrandom.random()"
+    with pytest.raises(PluginError) as caught:
+        check(tmp_path, source(body="seen = set()", hook=hook))
+    assert [line.split()[0] for line in str(caught.value).splitlines()] == ["mine.py:11:", "mine.py:12:", "mine.py:14:"]
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "expected"),
+    [
+        ("class Base(MeshStrategy)", "class Base", "Mine must derive from MeshStrategy or SubscriptionStrategy"),
+        ('"doc": ""', '"doc": "", "supplies": ["tables"]', 'Mine supplies "tables", so it must derive from Sub'),
+        ("def on_event", "def spread", "Mine does not define on_event"),
+    ],
+)
+def test_a_class_that_lacks_its_base_or_its_required_hook_is_refused(tmp_path, old, new, expected):
+    text = source().replace(old, new).replace("class Mine(Base):", "class Mine(Base):  # !")
+    assert_refused(tmp_path, text, expected)
+
+
+def test_a_plugin_that_fails_at_the_start_is_refused_with_its_error(tmp_path):
+    with pytest.raises(PluginError, match=r"mine: the node cannot start \(.*division by zero"):
+        check(tmp_path, source(body="def on_start(self): 1 / 0"))
+
+
+@pytest.mark.parametrize(
+    ("module", "body", "name", "line"),
+    [
+        ("", "def note(self, *, seen=[]): seen.append(1)", "seen", 9),
+        ("", "def note(self, key=0, seen=[], limit=1): seen.append(1)", "seen", 9),
+        ("def make(rows):\n    return lambda self: rows.append(1)", "note = make([])", "rows", 7),
+        ("LAST = {1: 0}", "def note(self): LAST[1] = 2", "LAST", 7),
+        ("class Base(MeshStrategy): sent = 0", "def note(self): Base.sent = 1", "Base.sent", 7),
+        ("RNG = random.Random(1)", "def note(self): RNG.random()", "RNG", 7),
+    ],
+)
+def test_a_snapshot_names_the_changed_object_at_its_definition(tmp_path, module, body, name, line):
+    (tmp_path / "mine.py").write_text(source(module, body))
+    with loaded(tmp_path / "mine.py"):
+        (snapshot,) = plugins.snapshots(asdict(NodeConfig(strategy="mine")))
+        assert snapshot.mistake() is None
+        RadioWorld(1, strategy="mine").brokers[0].routing.note()
+        mistake = snapshot.mistake()
+    assert (mistake.line, f" {name}, which" in mistake.message) == (line, True)

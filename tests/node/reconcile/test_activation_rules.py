@@ -95,3 +95,26 @@ def test_the_fragments_of_activate_fit_a_datagram_on_a_long_route():
     broker.lose(lost)
     broker.report(lost, broker.link(1, 2), (LOCAL, *range(1 << 20, (1 << 20) + 58), 1, 2, 3), "old_near")
     assert [len(message.filters) for _, message in broker.routed] == [45, 25]
+
+
+def test_the_records_of_an_activation_name_the_lost_and_the_new_link():
+    broker = LoneBroker(Informed)
+    broker.add_link(1, GRAY, BLACK)
+    lost, new = broker.link(1, 3), broker.link(LOCAL, 2)
+    broker.report(lost, new, PATH, "new_near")
+    broker.core.gained(new)
+    broker.core.routed_message(PATH[:2], wire.InformedActivate(lost, 0, 1, (GRAY.hash, BLACK.hash)))
+    broker.settle()
+    activated = {"reconfiguration_id": str(lost), "link": str(new), "held_filters": 2, "cause": "informed"}
+    assert broker.records("link_activated") == [(LOCAL, activated)]
+    assert broker.records("subscriptions_released") == [(LOCAL, {"link": str(new)})]
+
+
+@pytest.mark.parametrize("protocol", [Notified, Informed, ReconfigurationPath])
+def test_a_sub_that_carries_flush_keeps_its_request_for_backfill(protocol):
+    broker = LoneBroker(protocol, flush="piggyback")
+    link = broker.add_link(1)
+    requests = []
+    broker.core.routing.handle_sub = lambda *arguments: requests.append(arguments)
+    broker.core.receive(link, wire.SubFlush((GRAY,), 1500, broker.link(7, 8)))
+    assert requests == [(link, (GRAY,), 1500)]

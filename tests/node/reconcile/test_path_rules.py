@@ -310,3 +310,42 @@ def test_a_rec_takes_half_as_many_filters_with_covering(forwarding, share):
     for add, drops in ((filters[:most], []), (filters, ["oversize"])):
         broker.core.receive(link, wire.Rec(broker.link(1, 2), add, ()))
         assert broker.core.drops == drops
+
+
+@pytest.mark.parametrize("reason", ["link", "neighbor", "timeout"])
+def test_a_broken_path_is_recorded_with_its_cause_and_refused_along_its_whole_length(broker, reason):
+    lost, following = initiate(broker, BLACK)
+    if reason == "link":
+        broker.lose(following)
+    elif reason == "neighbor":
+        broker.core.receive(following, wire.Broken(lost, False))
+    broker.wait(PATH_WAIT)
+    named = {"reconfiguration_id": str(lost)}
+    assert broker.records("path_broken") == [(LOCAL, named | {"begun": False, "reason": reason})]
+    assert broker.records("path_refused") == [
+        (LOCAL, named | {"reason": "timeout" if reason == "timeout" else "broken"})
+    ]
+    assert broker.routed[0] == ((LOCAL, 1, 2, 3), wire.PathRefused(lost))
+    assert ((1, "Broken") in broker.take()) == (reason == "timeout")
+
+
+@pytest.mark.parametrize(("flush", "recipients"), [("path", [2]), ("broadcast", [2, 4])])
+def test_the_far_old_end_sends_its_flush_as_the_setting_says(flush, recipients):
+    broker = LoneBroker(ReconfigurationPath, flush=flush)
+    path = (1, 2, LOCAL)
+    previous, lost = broker.add_link(2), broker.add_link(1)
+    broker.add_link(4)
+    broker.lose(lost)
+    broker.core.receive(previous, wire.Reserve(lost, broker.link(1, 2), path))
+    broker.forget_output()
+    broker.core.receive(previous, wire.Rec(lost, (), ()))
+    message = wire.Flush(lost, path if flush == "path" else ())
+    assert broker.core.take_sent() == [(neighbor, "Flush", message) for neighbor in recipients]
+
+
+def test_a_rec_whose_filters_exceed_one_channel_message_is_dropped(broker):
+    filters = tuple(parse(f'x{number} = "{"y" * 1000}"') for number in range(40))
+    link = broker.add_link(1)
+    for add, drops in ((filters[:39], []), (filters, ["oversize"])):
+        broker.core.receive(link, wire.Rec(broker.link(1, 2), add, ()))
+        assert broker.core.drops == drops

@@ -10,6 +10,7 @@ from roamcast.node.filters import parse
 from roamcast.node.reconcile.periodic import Periodic
 from tests.node.support.radio_world import RadioWorld
 from tests.node.support.reconcile import histories
+from tests.node.support.reconcile.lone_broker import LoneBroker
 
 WANTED = parse("x = 1")
 
@@ -53,3 +54,17 @@ def test_random_histories_are_safe_and_end_with_the_right_tables(forwarding):
     for seed in range(5):
         history = histories.drawn(random.Random(f"periodic {forwarding} {seed}"))
         histories.run(history, Periodic, forwarding, events=False, refresh=1.0)
+
+
+def test_a_change_takes_effect_at_the_next_multiple_of_the_interval_since_the_start():
+    broker = LoneBroker(Periodic, refresh=10.0)
+    subscriber = broker.add_link(1, WANTED)
+    broker.wait(13)
+    broker.add_link(2)
+    for wait, name in [(7, "Sub"), (6, "Unsub")]:
+        broker.wait(wait - 0.01)
+        assert broker.take() == []
+        broker.wait(0.02)
+        assert broker.take() == [(2, name)]
+        broker.wait(3.99)
+        broker.lose(subscriber)

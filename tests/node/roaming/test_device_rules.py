@@ -6,10 +6,12 @@ from itertools import accumulate
 import pytest
 
 from roamcast.node import wire
+from roamcast.node.filters import parse
 from roamcast.node.link.unicast.relay import ACK_TIMEOUTS
 from roamcast.node.roaming import broker_selection
 from roamcast.node.roaming.device import MAX_PREVIOUS_BROKERS
 from roamcast.node.types import LinkId
+from roamcast.node.wire.options import EventOptions
 from tests.node.support.roaming_peers import DEVICE, WANTED, LoneDevice, event
 
 
@@ -198,3 +200,120 @@ def test_each_duplicate_is_recorded_and_not_delivered():
     for serial, sequence in enumerate((1, 1, 2, 2), 1):
         host.receive_on_channel(wire.HandOut(serial, False, event(sequence)))
     assert (host.delivered, host.recorded("duplicate", "event")) == ([1, 2], [("7.1.1",), ("7.1.2",)])
+
+
+def attached_to_1(**config):
+    """Return a device that is attached to broker 1, and its ATTACH."""
+    host = LoneDevice(**config)
+    host.in_range = {1}
+    _, attach = host.accept(session=77)
+    return host, attach
+
+
+def test_the_records_of_a_move_name_its_brokers_and_its_attachments():
+    host, _ = attached_to_1()
+    host.receive_on_channel(wire.Ready(False))
+    host.in_range = {2}
+    _, attach = host.accept(session=78)
+    host.receive_on_channel(wire.Ready(True))
+    host.receive_on_channel(wire.Ready(False))
+    host.device.stop()
+    assert host.take(wire.MoveOut) == [(2, wire.MoveOut(attach.link_token, True))]
+    assert host.recorded("device_attached", "broker", "attach_sequence", "previous_brokers") == [
+        (1, 1, []),
+        (2, 2, [1]),
+    ]
+    assert host.recorded("device_admitted", "broker", "attach_sequence", "timed_out") == [(1, 1, False), (2, 2, True)]
+    detached = host.recorded("device_detached", "broker", "attach_sequence", "reason", "announced")
+    assert detached == [(1, 1, "unanswered", False), (2, 2, "stopped", True)]
+
+
+def test_a_publication_keeps_its_payload_and_options_and_waits_for_ready_within_its_limits():
+    host, _ = attached_to_1(client_age=10)
+    too_old = host.device.publish("app", {"n": 1})
+    host.run(8)
+    outlived = host.device.publish("app", {"n": 2}, options=EventOptions(lifetime=2.5))
+    host.device.publish("app", {"n": 3}, b"three", EventOptions(lifetime=3.5))
+    host.run(3)
+    assert host.recorded("publication_dropped", "event", "reason") == [(str(too_old), "age")]
+    assert (host.take(wire.Publish), host.device.unsent) == ([], 2)
+    host.receive_on_channel(wire.Ready(False))
+    host.run(0.1)
+    sent = host.take_one(wire.Publish).event
+    assert (sent.attributes, sent.payload, sent.options) == ({"n": 3}, b"three", EventOptions(lifetime=3.5).encode())
+    assert host.recorded("publication_dropped", "event", "reason") == [(str(outlived), "age")]
+    assert host.device.unsent == 0
+
+
+def test_a_denial_reaches_each_client_of_the_filter_and_a_filter_leaves_with_its_last_client():
+    host, _ = attached_to_1()
+    other = parse('kind = "b"')
+    denials = []
+    host.device.on_denied = lambda client, subscription: denials.append((client, subscription))
+    host.device.attach("second", print)
+    host.device.subscribe("second", WANTED)
+    for client in ("app", "second"):
+        host.device.subscribe(client, other)
+    host.receive_on_channel(wire.Denied((other.hash,)))
+    host.run(0.1)
+    assert [message.filters for _, message in host.take(wire.Want)] == [(WANTED,), (other,)]
+    assert host.take_one(wire.MoveIn) == wire.MoveIn(1)
+    assert sorted(denials) == [("app", other), ("second", other)]
+    assert host.recorded("limit_reached", "name", "limit") == [("filters_at_broker", 1)]
+    host.device.unsubscribe("app", WANTED)
+    host.run(0.1)
+    assert not host.take(wire.Unwant)
+    host.device.detach("second")
+    host.run(0.1)
+    assert host.take_one(wire.Unwant) == wire.Unwant((WANTED.hash,))
+
+
+@pytest.mark.parametrize(("reason", "pause"), [("reset", 0.0), ("channel", 2.0)])
+def test_only_a_broker_whose_channel_has_failed_is_avoided_for_a_while(reason, pause):
+    host, attach = attached_to_1()
+    link = LinkId.between(DEVICE, 1, attach.link_token)
+    host.device.link_failed(link._replace(link_token=link.link_token ^ 1), reason)
+    assert host.device.broker == 1
+    host.device.link_failed(link, reason)
+    failed_at = host.time
+    host.wait_for(wire.Attach)
+    assert pause <= host.time - failed_at <= pause + 0.25
+    assert host.recorded("device_detached", "reason") == [(reason,)]
+
+
+def test_the_replies_to_another_attach_are_ignored():
+    host = LoneDevice()
+    host.in_range = {1}
+    _, attach = host.wait_for(wire.Attach)
+    for broker, link_token in [(2, attach.link_token), (1, attach.link_token ^ 1)]:
+        host.receive(broker, wire.Attached(link_token, 77, "", ()))
+        assert host.device.broker is None
+    host.device.link_up()  # which abandons the attempt
+    host.receive(1, wire.Attached(attach.link_token, 77, "", ()))
+    assert host.device.broker is None
+
+
+def test_a_resumed_session_keeps_its_serial_and_a_new_one_replaces_it():
+    host, _ = attached_to_1()
+    host.receive_on_channel(wire.HandOut(5, False, event(1)))
+    listed = []
+    for session in (77, 78, 78):
+        host.device.move_out()
+        host.device.move_in()
+        listed.append(host.accept(session)[1].previous_brokers)
+    assert listed == [((1, 77, 5),), ((1, 77, 5),), ((1, 78, 0),)]
+
+
+@pytest.mark.parametrize(
+    ("needed", "time_scale", "stops_after"), [(0, 1, 0), (0.75, 1, 0.8), (99, 1, 4.9), (99, 2, 4.9)]
+)
+def test_a_stopping_device_serves_its_log_while_it_is_needed_but_only_until_its_deadline(
+    needed, time_scale, stops_after
+):
+    host, _ = attached_to_1(time_scale=time_scale)
+    start = host.time
+    host.device.durable.is_needed = lambda: host.time < start + needed
+    stopped = []
+    host.device.drain(lambda: stopped.append(host.time - start))
+    host.run(6)
+    assert stopped == [pytest.approx(stops_after, abs=0.11)]

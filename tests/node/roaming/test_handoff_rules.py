@@ -1,10 +1,14 @@
 """One broker as the new and as the previous broker of handoffs. Each test repeats its handoff at the same broker."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from roamcast.node import wire
 from roamcast.node.roaming import handoff
-from roamcast.node.roaming.buffer import MIN_ENTRY_BYTES
+from roamcast.node.roaming.buffer import MIN_ENTRY_BYTES, Entry
+from roamcast.node.roaming.drain_sessions import SessionDrain
+from roamcast.node.wire.events import BufferedEvent
 from tests.node.support.roaming_peers import BROKER, DEVICE, TOKEN, WANTED, LoneSessions, event
 
 WAIT = 2.0  # s, `handoff_wait`
@@ -335,3 +339,91 @@ def test_a_congested_link_relays_nothing_until_it_has_room_again():
         broker.from_broker(1, message)
         assert broker.take(wire.Fetch) == [(2, message)] * has_room
     assert broker.drops == ["not_relayed"] * 2
+
+
+def test_a_stopping_broker_without_a_tree_routes_its_sessions_and_records_what_does_not_fit():
+    def send_paced(route, message):
+        routed.append((route, sequences_in(message)))
+        return len(routed) < 3
+
+    routed = []
+    broker = LoneSessions()
+    broker.etx = {1: 2.0, 2: 1.0}.get
+    router = SimpleNamespace(send_paced=send_paced, is_sending=lambda node: node == 2)
+    drain = SessionDrain(broker, broker, broker, router, list, broker.sessions, None)
+    away_with(broker, range(1, 67))
+    assert not drain.is_sending()
+    drain.transfer()
+    assert drain.is_sending()
+    assert routed == [((BROKER, 2), []), ((BROKER, 2), list(range(1, 65))), ((BROKER, 2), [65, 66])]
+    dropped = broker.recorded("buffer_dropped", "device", "event", "reason")
+    assert dropped == [(DEVICE, "7.1.65", "broker_stopped"), (DEVICE, "7.1.66", "broker_stopped")]
+
+
+def test_a_stopping_broker_waits_until_its_attached_devices_have_fetched_their_events():
+    broker = LoneSessions()
+    away_with(broker, [1], device=10)
+    session = broker.attach()
+    broker.drain.begin()
+    stop = broker.stop_message(session)
+    broker.from_broker(1, stop)
+    assert (broker.drain.have_devices_moved(), broker.drain.is_sending()) == (False, True)
+    fetch(broker, stop, 0)
+    assert (broker.drain.have_devices_moved(), broker.drain.is_sending()) == (True, False)
+
+
+def test_an_adoption_is_recorded_needs_room_and_expires():
+    broker = LoneSessions(max_devices=1, client_age=10)
+    broker.from_broker(2, wire.Session(10, 1, 50, TOKEN, 6, (WANTED,), (event(1),)))
+    broker.run(10.5)
+    assert broker.recorded("session_closed", "device", "attach_sequence", "reason") == [(10, 50, "expired")]
+    broker.attach()
+    broker.from_broker(2, wire.Session(11, 1, 50, TOKEN, 6, (WANTED,), (event(2),)))
+    assert broker.recorded("session_adopted", "device", "previous_broker") == [(10, 2)]
+    assert broker.recorded("buffer_dropped", "device", "reason") == [(10, "age"), (11, "broker_stopped")]
+
+
+# ---- batches and tree paths
+
+
+def test_a_batch_fills_its_bytes_and_a_larger_event_goes_alone():
+    entries = [Entry(BufferedEvent(event(number, size))) for number, size in enumerate([300, 400, 900, 10])]
+    two_events = entries[0].size + entries[1].size
+    batches = [(0, two_events, [0, 1]), (0, two_events - 1, [0]), (2, two_events, [2]), (3, two_events, [3])]
+    for start, max_bytes, expected in batches:
+        assert [one.sequence for one in handoff.event_batch(entries, start, 0.0, max_bytes)] == expected
+
+
+def test_a_fetched_batch_loses_its_forged_events_and_dates_its_late_ones_by_the_local_clock():
+    verifier = SimpleNamespace(verify=lambda message, sender: sender == 4 and message != event(2))
+    entries = handoff.entries_of([event(1), event(2), wire.Late(2500, event(3))], 4, verifier, 900.0)
+    assert [entry.buffered for entry in entries] == [BufferedEvent(event(1)), BufferedEvent(event(3), 897.5)]
+
+
+def test_each_previous_broker_gets_a_stop_on_its_own_path_unless_one_path_is_unknown():
+    broker = LoneSessions()
+    previous = [(5, 77, 0), (6, 78, 0)]
+    broker.attach(previous, [(5, 2, BROKER), (6, 1, BROKER)])
+    assert [(to, stop.tree_path) for to, stop in broker.take(wire.Stop)] == [(2, (BROKER, 2, 5)), (1, (BROKER, 1, 6))]
+    broker.attach(previous, [(5, 2, BROKER), (6, 3, BROKER)])
+    assert [(to, stop.tree_path) for to, stop in broker.take(wire.Stop)] == [(1, ()), (2, ())]
+
+
+def test_a_relay_reports_a_broken_tree_path_along_the_way_back():
+    broker = LoneSessions()
+    broker.from_broker(1, wire.Stop(DEVICE, 1, 1, 33, TOKEN, ((6, 77, 0),), (5, 4, 1), (5, 4, 1, BROKER, 6)))
+    assert broker.sent == [(1, wire.Handed(DEVICE, 33, "astray", 0, True, (), (BROKER, 1, 4, 5)))]
+
+
+def test_the_transfers_of_all_devices_share_one_limit(monkeypatch):
+    monkeypatch.setattr(handoff, "MIN_BUFFERS", 1)
+    broker = LoneSessions(max_devices=2, client_buffer=32 * MIN_ENTRY_BYTES)
+    for device, events in [(10, 40), (11, 24)]:
+        broker.attach([AT_1], [(1, BROKER)], device=device)
+        batch = tuple(map(event, range(events)))
+        handed = wire.Handed(device, broker.take_one(wire.Stop).request, "events", 0, False, batch, (1, BROKER))
+        broker.from_broker(1, handed)
+    assert not broker.drops
+    broker.from_broker(1, handed._replace(serial=24, events=(event(24),)))
+    assert broker.recorded("handoff", "device", "outcome", "events") == [(11, "unknown", 24)]
+    assert broker.recorded("limit_reached", "name", "limit") == [("handoff_bytes", 64 * MIN_ENTRY_BYTES)]

@@ -7,6 +7,7 @@ from roamcast.node.base import capacity
 from roamcast.node.filters import parse
 from roamcast.node.roaming.buffer import MIN_ENTRY_BYTES
 from roamcast.node.roaming.keepalive import MAX_MISMATCHES, state_digest
+from roamcast.node.types import Peer
 from roamcast.node.wire.events import size_of
 from roamcast.node.wire.options import EventOptions
 from tests.node.support.roaming_peers import TOKEN, WANTED, LoneSessions, event
@@ -205,3 +206,84 @@ def test_the_events_of_each_absence_expire_without_further_traffic():
         broker.move_out(session)
         broker.run(9.6)
         assert broker.recorded("buffer_dropped", "reason") == [("age",)]
+
+
+def test_the_records_of_a_session_name_its_device_its_previous_brokers_and_its_events():
+    broker = LoneSessions()
+    broker.attach(device=10)
+    session = broker.attach([(5, 77, 0), (0, 78, 0), (3, 79, 0)], device=11)
+    for sequence in (1, 2, 3):
+        session.deliver(event(sequence))
+    assert [broker.sessions.is_attached(Peer(11, epoch)) for epoch in (1, 2)] == [True, False]
+    broker.move_out(session)
+    assert not broker.sessions.is_attached(Peer(11, 1))
+    broker.move_out(session, leave=True)
+    opened = broker.recorded("session_opened", "device", "epoch", "attach_sequence", "previous_brokers")
+    assert opened == [(10, 1, 1, []), (11, 1, 2, [5, 3])]
+    assert broker.recorded("session_suspended", "device", "events") == [(11, 3)]
+    assert broker.recorded("session_closed", "device", "attach_sequence", "reason", "events") == [(11, 2, "left", 3)]
+
+
+def test_the_broker_learns_of_new_filters_and_of_the_end_of_the_wait_and_greets_before_ready():
+    broker = LoneSessions()
+    calls = []
+    greeting = wire.Settled(1, 1)
+    broker.greeting = lambda: [greeting]
+    broker.session_subscribed = lambda session, filters: calls.append(filters)
+    broker.session_served = lambda session, waited: calls.append(waited)
+    session = broker.attach([(1, 77, 0)])
+    broker.from_device(wire.Want((WANTED, OTHER)))
+    session.deliver(event(1))
+    broker.run(2)
+    assert calls == [[WANTED], [OTHER], True]
+    to_device = [message for to, message in broker.sent if to == session.device]
+    assert to_device == [
+        wire.Attached(1, session.id, "", (0,)),
+        greeting,
+        wire.Ready(True),
+        wire.HandOut(1, False, event(1)),
+    ]
+
+
+def test_at_the_brokers_limit_only_an_absent_device_with_more_filters_gives_way(monkeypatch):
+    monkeypatch.setattr(capacity, "DEVICE_FILTERS", capacity.FilterLimit(7, 100, 1000))
+    broker = LoneSessions()
+    filters = [parse(f"n = {number}") for number in range(10, 22)]
+    broker.move_out(broker.attach(filters=filters[:1], device=10))
+    broker.move_out(broker.attach(filters=filters[1:3], device=11))
+    broker.attach(filters=filters[3:6], device=12)
+    broker.attach(filters=filters[6:10], device=13)
+    assert broker.recorded("session_closed", "device", "reason") == [(11, "evicted")]
+    assert broker.take(wire.Denied) == [(13, wire.Denied((filters[9].hash,)))]
+
+
+def test_a_live_value_replaces_the_stored_one_that_still_waits_for_room():
+    def value(sequence, key):
+        return event(sequence, 1500, options=EventOptions(retain=key).encode())
+
+    broker = LoneSessions(client_buffer=4096)
+    session = broker.attach()
+    for sequence, key in enumerate("abc", 1):
+        session.deliver(value(sequence, key), published_at=0.0)
+    session.deliver(value(4, "b"))
+    broker.acknowledge(session.link)
+    assert [message.late for _, message in broker.sent if type(message) is wire.HandOut] == [True, False, True]
+    assert broker.handed_out() == [1, 4, 3]
+
+
+def test_acknowledgements_alone_do_not_keep_a_device_attached_for_ever():
+    broker = LoneSessions()
+    session = broker.attach()
+    for _ in range(200):
+        if session.link is not None:
+            broker.acknowledge(session.link)
+            broker.run(3)
+    assert broker.recorded("session_suspended", "reason") == [("silent",)]
+
+
+def test_a_session_whose_channel_another_owner_has_closed_is_suspended():
+    broker = LoneSessions()
+    broker.attach()
+    broker.is_open = lambda link: False
+    broker.run(0.5)
+    assert broker.recorded("session_suspended", "reason") == [("superseded",)]

@@ -73,3 +73,22 @@ def test_a_broker_that_is_back_in_range_starts_a_new_history_each_time():
         host.in_range = set()
         host.run(20)
     assert qualities == qualities[:1] * 3
+
+
+@pytest.mark.parametrize(("ago", "has_answer", "asks"), [(0.049, False, False), (0.051, False, True), (9, True, False)])
+def test_a_device_skips_its_turn_just_after_another_has_asked_or_a_broker_has_answered(ago, has_answer, asks):
+    host = IdealChannels()
+    solicitor = Solicitor(host, lambda: has_answer)
+    solicitor.overheard()
+    host.run(ago)
+    solicitor.start()
+    assert len(host.broadcasts) == asks
+
+
+@pytest.mark.parametrize(("neighbors", "longest"), [(0, 0.004), (4, 0.02), (40, 0.06)])
+def test_the_answers_are_spread_over_a_slot_for_each_broker_up_to_a_limit(neighbors, longest):
+    host = IdealChannels()
+    host.two_way = dict.fromkeys(range(1, neighbors + 1))
+    SolicitationResponder(host, host, lambda: True).hop_handlers[wire.Solicit](Peer(DEVICE, 1), wire.Solicit())
+    host.run(1)
+    assert host.broadcasts == [(longest / 2, wire.Available())]

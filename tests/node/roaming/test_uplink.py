@@ -8,6 +8,8 @@ from roamcast.node.filters import parse
 from roamcast.node.roaming.keepalive import state_digest
 from roamcast.node.roaming.uplink import FRAMING_BYTES, Uplink
 from roamcast.node.types import LinkId
+from roamcast.node.wire.events import BufferedEvent
+from roamcast.node.wire.options import EventOptions
 from tests.node.support.roaming_peers import IdealChannels, event
 
 RETRY = 5.0  # s between two requests for denied filters
@@ -122,3 +124,15 @@ def test_each_subscription_beyond_the_limit_is_denied_after_its_request_has_retu
         assert not host.denials
         host.run(0)
         assert host.denials.pop() == excess
+
+
+def test_own_events_are_delivered_locally_and_of_the_duplicates_only_stored_events():
+    host = Host(A)
+    delivered = []
+    host.deliver = lambda client, one, published_at, late: delivered.append((one.sequence, published_at, late))
+    plain = event(1, attributes={"a": 1})
+    value = event(2, attributes={"a": 1}, options=EventOptions(retain="key").encode())
+    host.uplink.publish(plain)
+    arrivals = [(plain, None), (plain, 90.0), (value, 80.0), (value, 80.0)]
+    assert [host.uplink.receive(BufferedEvent(*one), late=True) for one in arrivals] == [False, False, True, False]
+    assert delivered == [(1, None, False), (1, 90.0, True), (2, 80.0, True)]

@@ -539,3 +539,33 @@ def test_an_optimizer_sees_the_new_link_only_after_the_commit():
     world.settle()
     for core in world.cores:
         assert set(core.optimizer_context(costs=None).links) == set(core.routing.links)
+
+
+def test_the_pauses_between_the_attempts_of_an_initiator_double():
+    world = Line(exchange_wait=4.0)
+    core = world.cores[0]
+    core.env.random.random = lambda: 0.5
+    core.routing.reconfiguring = True
+    outcome = world.exchange(CYCLE, OLD)
+    world.run(0.25 + 0.5 + 0.99)
+    core.routing.reconfiguring = False
+    assert not world.sent
+    world.run(0.02)
+    assert [record["attempt"] for record in world.of_kind("exchange_started")] == [4]
+    world.settle()
+    assert outcome == ["done"]
+
+
+def test_the_record_of_an_exchange_has_its_duration_and_the_waits_of_its_queued_events():
+    world, _ = queueing()
+    participant = world.cores[5].exchange.participant
+    world.run(0.25)
+    for sequence, pause in [(1, 0.25), (2, 0.125)]:
+        world.cores[5].link_message(participant.links.new, EVENT._replace(sequence=sequence))
+        world.run(pause)
+    participant.abort("timeout")
+    world.settle()
+    ((queued, queued_seconds),) = [(one["queued"], one["queued_seconds"]) for one in world.of_kind("exchange_ended", 5)]
+    assert (queued, queued_seconds) == (2, pytest.approx(0.375 + 0.125))
+    (started,), (ended,) = world.of_kind("exchange_started"), world.of_kind("exchange_ended", 0)
+    assert ended["seconds"] == pytest.approx(ended["t"] - started["t"], abs=1e-5)

@@ -91,3 +91,43 @@ def test_a_node_offers_a_spare_link_only_if_it_could_take_it(obstacle):
 def test_a_quality_keeps_its_hundredths_within_the_range_of_a_byte():
     decoded = [decode_quality(encode_quality(quality)) for quality in (2.0, 0.25, -0.3, -9.0)]
     assert decoded == pytest.approx([1.0, 0.25, -0.3, -1.55])
+
+
+def test_a_scope_with_neighbors_asks_only_them_and_a_leaf_tries_no_further_scope():
+    node = Searcher()
+    del node.links[2]
+    node.search.replace_link(UPLINK, 0.25, [Scope(2, 0.1, (6, 5)), Scope(3, 0.1)], node.results.append)
+    node.run(1)
+    scout = wire.Scout(1, (0, 1, 9), 0, 2, 75)
+    assert (node.sent, node.broadcasts, node.results) == ([(6, scout), (5, scout)], [], [None])
+
+
+@pytest.mark.parametrize(("quality_below", "is_taken"), [(0.75, True), (0.65, False)])
+def test_a_spare_link_further_down_must_make_up_for_its_hops_and_is_taken_by_its_own_end(quality_below, is_taken):
+    node = Searcher()
+    request = node.start()
+    node.offer(request, quality=0.5)
+    cycle = (3, 2, 0, 1, 9, 6)
+    node.search.routed_handlers[wire.Spare]((6, 3, 2, 0), wire.Spare(request, cycle, encode_quality(quality_below), 1))
+    node.run(1)
+    assert node.sent == [((0, 2, 3), wire.TakeSpare(request, cycle))] * is_taken
+    assert node.exchanges == [(CYCLE, 0)] * (not is_taken)
+
+
+def test_a_descendant_repeats_each_scout_once_within_its_reach_and_takes_one_spare_link_for_it():
+    node = Searcher()
+    for request, reach in [(7, 1), (7, 1), (8, 0)]:
+        node.search.hop_handlers[wire.Scout](Peer(1, 1), wire.Scout(request, (1, 9), 0, reach, 80))
+    node.run(1)
+    assert node.broadcasts == [(0.002, wire.Scout(7, (0, 1, 9), 1, 1, 80))]
+    for request in (7, 7, 8):
+        node.search.routed_handlers[wire.TakeSpare]((1, 0), wire.TakeSpare(request, CYCLE))
+    assert (node.exchanges, node.drops) == ([(CYCLE, 1)], ["unsolicited"] * 2)
+
+
+@pytest.mark.parametrize(("path", "route"), [((5, 6, 7, 9), (0, 5, 6)), ((5, 6, 1, 9), (0, 5, 6)), ((5, 1, 9), None)])
+def test_a_spare_link_for_a_descendant_goes_back_to_the_searcher_unless_it_is_in_its_subtree(path, route):
+    node = Searcher()
+    node.search.hop_handlers[wire.Scout](Peer(5, 1), SCOUT._replace(path=path, below=1, reach=3))
+    node.run(1)
+    assert [to for to, _ in node.sent] == ([route] if route else [])

@@ -116,3 +116,12 @@ def test_a_failed_join_is_retried_unless_it_would_close_a_loop_or_go_too_deep(re
     if result == "joined":
         assert outcome(world) == ("joined", 2)
         assert [(record["parent"], record["referrals"]) for record in world.of_kind("adopted")] == [(9, 1)]
+
+
+def test_an_accepted_orphan_joins_along_the_path_to_its_former_parent():
+    world = orphan()
+    joins = []
+    world.tree.join.start = lambda *arguments: joins.append(arguments[:4])
+    answer(world, "down", 9)
+    answer(world, "accept", path=(9, 8, 2))
+    assert joins == [((5, 9), LOST, (5, 9, 8, 2, 3), 4)]

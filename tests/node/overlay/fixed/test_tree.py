@@ -19,3 +19,10 @@ def test_relatives_from_a_child_are_dropped():
     world = LoneBroker(3, [6])
     world.on_link(6, wire.Relatives(contacts(9), ()))
     assert world.drops() == {"not_parent": 1}
+
+
+def test_the_children_of_an_orphan_forget_its_former_ancestors():
+    world = LoneBroker(3, [6])
+    world.on_link(3, wire.Relatives(contacts(2, 1), contacts(5)))
+    world.tree.close_link(world.tree.links[3], "silent")
+    assert world.take(wire.Relatives)[-1] == (6, wire.Relatives((), contacts(6)))

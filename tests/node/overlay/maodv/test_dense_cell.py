@@ -3,12 +3,20 @@
 from __future__ import annotations
 
 import statistics
+from types import SimpleNamespace
 
 import pytest
 
 from roamcast.experiments.studies.backends import measure_scenario
 from roamcast.node import wire
-from roamcast.node.overlay.maodv.dense_cell import BACKOFF_SLOT, DENSE_CELL, DENSE_CELL_REPLIES, MAX_BACKOFF
+from roamcast.node.overlay.maodv.dense_cell import (
+    BACKOFF_SLOT,
+    DENSE_CELL,
+    DENSE_CELL_REPLIES,
+    MAX_BACKOFF,
+    response_cost,
+    suppresses_reply,
+)
 from roamcast.node.overlay.maodv.etx_repair import BUSY_BACKOFF
 from tests.node.support.intruder import Intruder
 from tests.node.support.radio_world import RadioWorld
@@ -106,3 +114,18 @@ def test_default_nodes_in_a_cell_of_80_deliver_while_they_lose_their_leader():
     runs = [measure_scenario(cell(80, seed))["numbers"] for seed in (1, 2, 3)]
     assert not any(run["twice"] or run["unpublished"] or run["unsubscribed"] for run in runs)
     assert statistics.mean(run["ratio_to_bound"] for run in runs) > 0.98
+
+
+def test_a_response_costs_a_token_for_every_four_receivers_up_to_eight():
+    assert [response_cost(receivers) for receivers in (0, 4, 5, 28, 29, 200)] == [1, 1, 2, 7, 8, 8]
+
+
+@pytest.mark.parametrize(
+    ("receivers", "slowdown", "draw", "is_suppressed"), [(16, 2, 0.9, False), (20, 2, 0.41, True), (20, 2, 0.39, False)]
+)
+def test_a_congested_cell_counts_as_denser_and_leaves_a_request_to_eight_nodes(
+    receivers, slowdown, draw, is_suppressed
+):
+    env = SimpleNamespace(random=SimpleNamespace(random=lambda: draw))
+    node = SimpleNamespace(env=env, limiter=SimpleNamespace(allow=lambda name: False))
+    assert suppresses_reply(node, receivers, slowdown) == is_suppressed

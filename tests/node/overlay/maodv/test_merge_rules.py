@@ -165,3 +165,37 @@ def test_an_offer_travels_only_as_far_as_a_join_can_return(length, is_forwarded)
     node.attach(leader=30)
     node.receive(CHILD, wire.Offer(LEADER, 1, 9, (*range(101, 100 + length), CHILD), 1))
     assert len(node.take(wire.Offer)) == is_forwarded
+
+
+def test_offers_rank_by_loss_then_leader_then_distance():
+    node = LoneTree()
+    node.lead()
+    for far_end, leader, depth, cost in [(20, 0, 0, 3), (21, 2, 0, 1), (22, 1, 3, 2), (23, 1, 3, 1), (24, 1, 5, 1)]:
+        offer(node, far_end, leader, depth, cost)
+    tried = []
+    for _ in range(merge.MAX_FAILURES):
+        join, _ = node.wait_for(wire.Join)
+        tried.append(join.route[-1])
+        node.refuse(join, "met")
+    assert tried == [23, 22, 24]
+
+
+@pytest.mark.parametrize(("selection", "cost"), [("etx", 3), ("nearest", 1)])
+def test_an_offer_names_the_other_tree_and_the_cost_of_its_link(selection, cost):
+    node = LoneTree(parent_selection=selection)
+    node.attach(leader=30)
+    node.lossy[9] = 1.5
+    node.hear_hello(9, leader=2, depth=4)
+    assert node.sent == [(PARENT, wire.Offer(leader=2, depth=4, neighbor=9, route=(LOCAL,), cost=cost))]
+
+
+def test_a_join_follows_the_route_of_its_offer_back_and_waits_longer_after_each_failure_under_congestion():
+    node = LoneTree()
+    node.lead()
+    node.relay.slowdown = lambda: 3.0
+    for far_end in (20, 21, 22):
+        node.receive(CHILD, wire.Offer(LEADER, 1, far_end, (31, 30, CHILD), 1))
+    for far_end, pause in [(20, COLLECTING), (21, 0.2), (22, 0.4)]:
+        join, waited = node.wait_for(wire.Join)
+        assert (join.route, join.height, waited) == ((LOCAL, CHILD, 30, 31, far_end), node.tree.height.value, pause)
+        node.refuse(join, "gone")

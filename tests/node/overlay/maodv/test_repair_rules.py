@@ -389,3 +389,64 @@ def test_a_poor_parent_link_is_given_up_for_a_much_better_one(etx, other_etx, co
     node.relay.was_quiet = lambda: "loaded" not in conditions
     node.relay.is_busy = lambda: "busy" in conditions
     assert node.tree.parents.has_better(PARENT) == switches
+
+
+def test_without_repair_an_orphan_becomes_a_leader_at_once():
+    node = LoneTree(repair=False)
+    lost = node.attach()
+    node.hear_hello(2)
+    node.lose_parent()
+    assert (node.take(wire.Rreq), node.endings()) == ([], [("elected", 0, 0)])
+    assert (node.tree.state, node.listener) == (TreeState.LEADER, [("lost", lost), ("abandoned", lost)])
+
+
+def test_the_two_likely_parents_are_those_with_the_lowest_sum_of_depth_and_cost():
+    node = LoneTree()
+    node.attach()
+    node.lossy = {2: 2.0, 3: 1.5, 6: 1.25}
+    for neighbor, depth in [(2, 0), (3, 1), (4, 3), (6, 1), (8, 1)]:
+        node.hear_hello(neighbor, depth=depth)
+    assert node.tree.parents.alternatives() == [8, 6]
+
+
+def test_a_leaderless_likely_parent_does_not_forestall_the_broadcast():
+    node = LoneTree()
+    node.attach()
+    node.hear_hello(2)
+    node.lose_parent()
+    ((_, request),) = node.take(wire.Rreq)
+    reply(node, request, 2, seeking=True)
+    assert node.wait_for(wire.Rreq)[0].attempt == 1
+    assert not node.take(wire.Join)
+
+
+def test_congestion_stretches_the_waits_of_a_repair():
+    node = LoneTree(request_wait=0.2)
+    node.relay.slowdown = lambda: 3.0
+    node.attach()
+    node.hear_hello(2)
+    node.lose_parent()
+    node.take(wire.Rreq)
+    assert [node.wait_for(wire.Rreq)[1] for _ in range(3)] == [0.3, 0.66, 0.66]
+
+
+def test_a_descendant_repeats_a_request_later_under_congestion():
+    node = LoneTree()
+    node.attach()
+    for number, (slowdown, jitter) in enumerate([(1.0, 0.002), (3.0, 0.018)]):
+        node.relay.slowdown = lambda slowdown=slowdown: slowdown
+        node.overhear(PARENT, request_of(PARENT, number))
+        assert node.wait_for(wire.Rreq) == (request_of(PARENT, number, route=(PARENT, LOCAL)), jitter)
+
+
+def test_a_reply_names_the_repliers_depth_and_its_path_up_to_the_orphans_former_ancestors():
+    node = LoneTree()
+    node.attach()
+    node.lossy[CHILD] = 2.0  # which is not the new link
+    node.receive(CHILD, wire.Rreq(None, 33, 1, 4, (9, 8, PARENT, LEADER), (9, 20, CHILD), 1))
+    assert node.sent == [(CHILD, wire.Rrep(33, (9, 20, CHILD, LOCAL), 1, 2, (LOCAL, PARENT), False, 1))]
+
+
+def test_a_candidate_is_as_deep_as_its_far_end_and_not_as_the_replier():
+    offered = repair.candidate_of(wire.Rrep(1, (LOCAL, CHILD, 20, 21, 22), 2, 6, (22, 23), False, 3))
+    assert offered == repair.Candidate((LOCAL, CHILD, 20), (20, 21, 22, 23), 8, False, 3)

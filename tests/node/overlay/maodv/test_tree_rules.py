@@ -199,3 +199,38 @@ def test_a_member_leaves_a_parent_that_passes_on_no_beacons_for_the_set_number_o
     assert node.tree.parent == PARENT
     node.run(1.2)
     assert node.tree.parent is None
+
+
+def test_under_congestion_a_member_waits_twice_as_long_for_a_beacon():
+    node = LoneTree(leader_interval=1.0, leader_losses=2)
+    node.relay.was_quiet = lambda: False
+    node.attach()
+    node.run(6.9)
+    assert not losses(node)
+    node.run(1.2)
+    assert losses(node) == [(PARENT, "no_leader")]
+
+
+@pytest.mark.parametrize(
+    ("reason", "options"),
+    [
+        ("unanswered", {"force": True, "tries": 1}),
+        ("suspended", {"force": True, "tries": 1}),
+        ("lossy", {"force": True}),
+    ],
+)
+def test_leave_goes_only_once_to_a_neighbor_that_may_have_gone(reason, options):
+    node = LoneTree()
+    node.attach()
+    sent = []
+    node.relay.send = lambda to, message, **options: sent.append((to, type(message), options))
+    node.tree.link_failed(node.tree.links[CHILD], reason)
+    assert sent == [(CHILD, wire.Leave, options)]
+
+
+@pytest.mark.parametrize(("reason", "is_told"), [("channel", True), ("silent", False)])
+def test_a_neighbor_that_goes_down_is_told_to_leave_only_if_its_channel_has_failed(reason, is_told):
+    node = LoneTree()
+    node.attach()
+    node.tree.neighbor_down(Peer(CHILD, 1), reason)
+    assert (losses(node), len(node.take(wire.Leave))) == ([(CHILD, reason)], is_told)

@@ -15,7 +15,13 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.filters import parse
 from roamcast.node.filters.zones import AXIS
-from roamcast.node.overlay.optimize.associativity import MAX_ROUTE, MAX_TRIES, MAX_ZONE_FILTERS, REQUEST_TIMEOUT
+from roamcast.node.overlay.optimize.associativity import (
+    MAX_ROUTE,
+    MAX_TRIES,
+    MAX_ZONE_FILTERS,
+    REQUEST_TIMEOUT,
+    truncate_zone,
+)
 from roamcast.node.util.ratelimit import LIMITS
 from tests.node.support.jobs import overlap_size
 from tests.node.support.overlay.associativity_world import VARIANTS, Network, between
@@ -322,3 +328,25 @@ def test_handled_requests_leave_their_room_in_the_queue_to_others(monkeypatch):
         network.forge(0, 1, dreq((0,), number=number))
         network.wait(0.3)
     assert "many_discoveries" not in network.dropped
+
+
+@pytest.mark.parametrize(
+    ("metric", "drop", "removed", "before", "after"),
+    [
+        ("intersection", "first", [0, 1], 0.3, 0.8),
+        ("intersection", "weakest", [1, 2], 0.3, 1.1),
+        ("share", "first", [0, 1], 0.3, 0.8),
+    ],
+)
+def test_a_proposal_is_recorded_with_the_associativity_as_a_share_of_the_own_zone(metric, drop, removed, before, after):
+    network = restrict_initiators(Network(chain(4), {1: (0, 3), 3: (2, 10)}, metric, drop), 0)
+    network.subscribe(0, 0, 10).wait(3)
+    record = next(record for record in network.records if record["kind"] == "associativity_proposed")
+    assert (record["cycle"], record["removed"]) == ([0, 1, 2, 3], removed)
+    assert (record["before"], record["after"]) == pytest.approx((before, after))
+
+
+def test_a_zone_that_is_too_large_keeps_its_shortest_filters():
+    kept = truncate_zone([*LARGE, *ZONE])
+    assert ZONE[0] in kept
+    assert len(kept) == len(LARGE)

@@ -234,3 +234,29 @@ def test_a_flood_of_broadcasts_is_bounded():
     assert world.sent.total() == 2 * MAX_BROKERS
     assert world.dropped == {"many_broadcasts": MAX_BROKERS}
     assert len(world.members[2].optimizer.interests) == MAX_BROKERS
+
+
+@pytest.mark.parametrize(
+    ("theirs", "kind", "fields"),
+    [
+        ((20.0, 10.0, 30.0), "optimize_agreed", {"removed": [1, 2], "cost": 31.0, "expected": 19.0}),
+        ((30.0, 40.0, 20.0), "optimize_declined", {"cost": 21.0}),
+    ],
+)
+def test_the_last_broker_adds_the_costs_of_its_own_links_and_records_its_decision(theirs, kind, fields):
+    """Its links cost 1 to broker 1, and 9 to broker 0."""
+    world, _ = after_receiving("mst", REQUEST._replace(estimates=theirs))
+    (record,) = world.records
+    assert record.items() >= {"kind": kind, "cycle": [0, 1, 2], **fields}.items()
+
+
+def test_a_broadcast_collects_the_costs_of_its_path_and_a_request_lists_them_backwards():
+    problem = Problem([1, 2, 3, 4], {(0, 1): 10, (1, 2): 20, (2, 3): 30, (0, 2): 5}, [])
+    member = World("mst", problem, set(pairwise(range(4)))).members[2]
+    sent = []
+    member.send = lambda links, message: sent.extend((link.other_end(2), message) for link in links)
+    member.receive(LinkId(1, 2, 0), wire.CostBroadcast((0, 1), (1.0, 2.0), (10.0,), b""))
+    assert sent == [
+        (1, wire.CostRequest((2, 1, 0), (3, 2, 1), (20, 10, 5), (5, 25, 20))),
+        (3, wire.CostBroadcast((0, 1, 2), (1, 2, 3), (10, 20), b"")),
+    ]
