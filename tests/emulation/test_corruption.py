@@ -58,3 +58,18 @@ def test_a_host_is_hit_alike_whether_it_shares_a_process_or_not():
 def test_a_corruption_is_ineffective_only_if_all_its_hosts_are_down(hosts, at, warnings):
     scenario = chain({"faults": [*STALE_RESTART, {"at": at, "action": "corrupt", "hosts": hosts}]})
     assert len(list(corruption.warnings(scenario))) == warnings
+
+
+def test_each_kind_of_damage_is_injected_with_the_faults_share_and_duration():
+    what = list(chain({"faults": [{"at": 10, "action": "corrupt"}]}).faults[0].what)
+    fault = {"at": 10, "action": "corrupt", "hosts": [0], "what": [*what[:1], "messages"], "share": 0.25, "duration": 3}
+    corrupter = Injected([fault], range(3))
+    corrupter.clock.run(60)
+    hits = [(host, one[0], one[2], one[4]) for time, host, one in corrupter.injections if time == 10]
+    assert hits == [(0, kind, 0.25, 3) for kind in fault["what"]]
+
+
+def test_the_chance_is_the_share_of_the_hosts_that_are_hit():
+    corrupter = Injected([{"at": 10, "action": "corrupt", "chance": 0.2}], range(100))
+    corrupter.clock.run(60)
+    assert len({host for time, host, _ in corrupter.injections if time == 10}) == pytest.approx(20, abs=16)  # 4 sigma

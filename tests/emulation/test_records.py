@@ -7,6 +7,7 @@ import resource
 import subprocess
 import sys
 import textwrap
+from unittest.mock import Mock
 
 import pytest
 from hypothesis import given
@@ -118,3 +119,29 @@ def test_a_full_disk_keeps_what_fits_and_is_reported_once(tmp_path):
     assert numbers == list(range(len(numbers)))
     assert len(numbers) > 20
     assert resource.getrlimit(resource.RLIMIT_FSIZE)[0] != 1000
+
+
+def test_a_full_buffer_is_written_without_a_flush_each_time(tmp_path):
+    file = records.AppendOnlyFile(tmp_path / "file")
+    sizes = []
+    for _ in range(4):
+        file.append(bytes(records.BUFFER_BYTES // 2))
+        sizes.append(file.path.stat().st_size / records.BUFFER_BYTES)
+    assert sizes == [0, 1, 1, 2]
+
+
+@pytest.mark.parametrize(("limit", "kept"), [(7, b"headabc"), (8, b"headabc"), (6, b"head")])
+def test_a_limited_file_ends_before_the_first_chunk_that_does_not_fit_and_is_listed_once(tmp_path, limit, kept):
+    (tmp_path / "captures").mkdir()
+    file = records.AppendOnlyFile(tmp_path / "captures/0.pcap", b"head", limit)
+    for chunk in (b"abc", b"de", b"f"):
+        file.append(chunk)
+        file.flush()
+    assert (file.path.read_bytes(), (tmp_path / records.TRUNCATED_CAPTURES).read_text()) == (kept, "0.pcap\n")
+
+
+def test_all_files_are_flushed_before_the_first_full_one_is_reported():
+    files = [Mock(**{"flush.side_effect": effect}) for effect in (records.DiskFull("a"), records.DiskFull("b"), None)]
+    with pytest.raises(records.DiskFull, match="^a$"):
+        records.flush_all(files)
+    assert [file.flush.call_count for file in files] == [1, 1, 1]

@@ -11,7 +11,7 @@ from roamcast import topologies
 from roamcast.emulation import rundir, runner
 from roamcast.emulation.records import DiskFull
 from roamcast.emulation.worlds.base import Refusal, WorldError
-from tests.support.inputs.scenarios import chain
+from tests.support.inputs.scenarios import chain, flow
 
 
 class EmptyWorld:
@@ -84,3 +84,27 @@ def test_a_run_directory_has_its_own_copies_of_the_inputs(tmp_path):
     repeated = topologies.load(run / "scenario.toml")
     assert repeated.downtime() == {1: [(20, 30)]}
     assert Path(repeated.obstacles.file).read_text() == wall
+
+
+def test_the_manifest_names_the_users_trace_and_the_warnings_and_the_directory_has_the_log(tmp_path):
+    (tmp_path / "walk.movements").write_text("0 0 0 60 120 0\n0 50 0\n")
+    (tmp_path / "monday.csv").write_text("time,host,a\n20,1,7\n")
+    files = {"mobility": {"trace": str(tmp_path / "walk.movements")}, "workload.log": str(tmp_path / "monday.csv")}
+    scenario = chain(files | flow({"filter": "b = 1"}))
+
+    run = runner.run(scenario, tmp_path / "run", world=EmptyWorld([signal.SIGTERM]))
+
+    manifest = json.loads((run / "manifest.json").read_text())
+    assert (manifest["trace"], manifest["as_written"]["mobility.trace"]) == ("walk.movements",) * 2
+    assert manifest["trace_summary"].endswith("; mean speed 1 m/s in the run")
+    assert "unmatched-filter" in [warning["code"] for warning in manifest["warnings"]]
+    assert (manifest["outcome"], manifest["truth"]) == ("interrupted", {"link_exists": 0.1, "looked_every": 0.5})
+    assert (run / "publications.csv").read_text() == "time,host,a\n20,1,7\n"
+
+
+def test_the_command_that_repeats_a_run_has_the_plugins_of_this_process(monkeypatch):
+    variables = [kind[1] for kind in (runner.PARTS, runner.plugins.MODELS, runner.METRIC_PLUGINS)]
+    for variable, value in zip(variables, ("a b.py", "c.py", "d.py")):
+        monkeypatch.setenv(variable, value)
+    expected = "{}='a b.py' {}=c.py {}=d.py roamcast run 'my park.toml'".format(*variables)
+    assert runner.run_command("my park.toml") == expected

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from types import SimpleNamespace
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -81,3 +82,19 @@ def test_stopping_ends_a_run_between_two_actions():
     clock.run(100.0)
     assert ran == [0.0, 1.0, 2.0]
     assert clock.now() == 2.0
+
+
+def test_a_timer_counts_from_now_and_its_owner_is_blamed_for_its_error():
+    clock = Clock()
+    quiet, failing = SimpleNamespace(alive=True), SimpleNamespace(alive=True)
+    ran = []
+    clock.run(100.0)
+    for delay in (2.0, -5.0):
+        clock.timer(quiet, delay, lambda: ran.append(clock.now()))
+    clock.timer(failing, 3.0, lambda: 1 / 0)
+    clock.call_at(200.0, print)
+    with pytest.raises(ZeroDivisionError):
+        clock.run(300.0)
+    assert (ran, clock.failed_owner is failing, clock.due()) == ([100.0, 102.0], True, 200.0)
+    clock.clear()
+    assert (clock.due(), clock.actions) == (None, 3)

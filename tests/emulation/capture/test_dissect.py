@@ -420,3 +420,32 @@ def test_tshark_finds_events_inside_a_handoff_and_keeps_large_integers_exact(cap
     shown = tshark(files, "-Y", "roamcast.event.sequence == 9", "-O", "roamcast")
     assert "(1, 2, 9007199254740993)" in shown
     assert "DATA(HANDED), ATTACH, DATA(OWNED(SUB))" in shown
+
+
+def test_a_summary_shows_only_the_header_of_an_encrypted_datagram_and_nothing_of_another_program():
+    plain = wire.encode(ME, 12, [ACK])
+    encrypted = plain[:3] + b"\x05" + plain[4:]
+    assert [dissect.datagram_summary(payload) for payload in (plain, encrypted, b"Xy" + plain[2:], b"Rc")] == [
+        "Roamcast 17.3 #12 ACK",
+        "Roamcast 17.3 #12 ENCRYPTED",
+        None,
+        None,
+    ]
+
+
+def test_the_lua_dissector_is_told_where_the_header_fields_are_and_what_each_message_holds():
+    lua = dissect.wireshark_lua()
+    datagram = wire.encode(ME, 12, [ACK])
+    places = re.findall(r'name = "(\w+)", offset = (\d+), size = (\d+)', lua)
+    header = {name: int.from_bytes(datagram[int(offset) :][: int(size)]) for name, offset, size in places}
+    assert header.items() >= {"version": VERSION, "sender": 17, "epoch": 3, "counter": 12}.items()
+    assert f'= "Rc", {VERSION}, {wire.PORT}\n' in lua
+    assert f"HEADER_BYTES = 8, {schema.header().max_depth}, {schema.header().layout.size}\n" in lua
+    tables = schema.messages().values()
+    assert re.findall(r'\[(\d+)\] = \{name = "(\w+)"', lua) == [(str(table.code), table.name) for table in tables]
+    fields = re.findall(r'name = "(\w+)", unit = "(.*?)".*\n +type = \{kind = "(\w+)".*omissible = (\w+)', lua)
+    assert fields == [
+        (field.name, field.unit, field.type.kind, str(field.omissible).lower())
+        for table in tables
+        for field in table.fields
+    ]

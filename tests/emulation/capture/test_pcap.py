@@ -15,6 +15,7 @@ from roamcast import topologies
 from roamcast.emulation import addresses, runner
 from roamcast.emulation.capture import pcap
 from roamcast.emulation.capture.pcap import read
+from roamcast.emulation.radio.frame import Frame
 from tests.support.examples import examples
 from tests.support.medium.air import Air, line
 
@@ -141,3 +142,14 @@ def test_a_capture_at_its_size_limit_ends_with_a_complete_frame_and_is_reported(
         assert (runs[3000] / "nodes" / f"{host}.jsonl").read_bytes() == (
             runs[None] / "nodes" / f"{host}.jsonl"
         ).read_bytes()
+
+
+@pytest.mark.parametrize("is_raw", [False, True])
+def test_captures_write_themselves_out_whenever_their_buffers_are_full(tmp_path, is_raw):
+    captures = pcap.Captures(tmp_path, 2, EPOCH, lambda frame: frame.payload)
+    data = bytes(pcap.MAX_BUFFERED_PER_HOST)
+    written = []
+    for _ in range(4):
+        captures.note(1, 1.0, data) if is_raw else captures.received(Frame(0, 1, data), [1], 1.0)
+        written.append((tmp_path / "1.pcap").stat().st_size // len(data))
+    assert written == [0, 2, 2, 4]

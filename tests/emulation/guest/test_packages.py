@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import hashlib
 import http.server
+import io
+import tarfile
 import threading
 
 import pytest
@@ -92,3 +94,26 @@ def test_without_a_debian_source_in_apt_the_download_comes_from_debians_archive(
     monkeypatch.setattr(packages, "_apt", lambda verb, *_: "http://mirror/ubuntu/" if verb == "indextargets" else "")
     assert uml.missing_source(None) == []
     assert uml.downloads()[0].urls[0].endswith(f"/debian/pool/main/{uml.PINNED_SOURCE[0]}")
+
+
+def test_the_regular_files_of_a_package_are_found_behind_members_of_odd_length(tmp_path):
+    data = io.BytesIO()
+    with tarfile.open(fileobj=data, mode="w:xz", preset=0) as archive:
+        for name, kind, content in (("./usr", tarfile.DIRTYPE, b""), ("./usr/a.txt", tarfile.REGTYPE, b"text")):
+            member = tarfile.TarInfo(name)
+            member.type, member.size = kind, len(content)
+            archive.addfile(member, io.BytesIO(content))
+    members = {"debian-binary": b"2.0\n", "control.tar.xz": b"odd", "data.tar.xz": data.getvalue()}
+    parts = [f"{name:48}{len(body):<10}`\n".encode() + body + b"\n" * (len(body) % 2) for name, body in members.items()]
+    (tmp_path / "a.deb").write_bytes(b"!<arch>\n" + b"".join(parts))
+    assert [(name, file.read()) for name, file in packages.files(tmp_path / "a.deb")] == [("usr/a.txt", b"text")]
+
+
+@pytest.mark.parametrize(
+    ("name", "is_accepted"),
+    [("linux-6.1.9.tar.xz", True), ("linux-source-6.1.tar.gz", True), ("linux-6.12.tar.xz", False), ("a.zip", False)],
+)
+def test_only_a_tarball_of_the_tested_series_replaces_the_download(tmp_path, name, is_accepted):
+    assert uml.missing_source(tmp_path / name)
+    (tmp_path / name).touch()
+    assert (uml.missing_source(tmp_path / name) == []) == is_accepted

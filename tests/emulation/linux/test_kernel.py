@@ -1,10 +1,12 @@
 """The calls into the kernel that need no privileges, and the search for programs."""
 
+import errno
 import os
 import resource
 import subprocess
 import time
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -50,3 +52,41 @@ def test_search_folders_are_relative_to_the_callers_folder(tmp_path, monkeypatch
     monkeypatch.setenv("LD_LIBRARY_PATH", "")
     assert programs.search_folders(tmp_path).keys() == {"PATH", "PYTHONPATH"}
     assert programs.search_folders_under(tmp_path, "/nowhere", str(tmp_path / "run")) == [Path(tmp_path, "run/lib")]
+
+
+def test_an_ordinary_user_becomes_root_of_a_user_namespace_with_its_own_ids(tmp_path, monkeypatch):
+    def unshare(flags):
+        calls.append(flags)
+        if not flags & kernel.CLONE_NEWUSER:
+            raise OSError(errno.EPERM, "not permitted")
+
+    calls = []
+    monkeypatch.setattr(kernel, "unshare", unshare)
+    monkeypatch.setattr(kernel, "os", SimpleNamespace(geteuid=lambda: 1000, getegid=lambda: 50))
+    monkeypatch.setattr(kernel, "Path", lambda name: tmp_path / Path(name).name)
+    kernel.enter_namespaces()
+    assert calls == [kernel.CLONE_NEWPID, kernel.CLONE_NEWUSER | kernel.CLONE_NEWPID]
+    written = {path.name: path.read_text() for path in tmp_path.iterdir()}
+    assert written == {"setgroups": "deny", "uid_map": "0 1000 1", "gid_map": "0 50 1"}
+
+
+@pytest.mark.parametrize(
+    ("step", "code", "advice"),
+    [
+        (kernel.make_network, errno.ENOSPC, "user.max_net_namespaces"),
+        (kernel.make_network, errno.EPERM, "cannot create network namespaces"),
+        (kernel.enter_namespaces, errno.EINVAL, "cannot create pid namespaces"),
+        (kernel.enter_namespaces, errno.EPERM, "an ordinary user needs user namespaces"),
+        (kernel.open_tun, errno.ENOENT, "modprobe tun"),
+        (kernel.open_tun, errno.ENODEV, "modprobe tun"),
+        (kernel.open_tun, errno.EACCES, "make it writable"),
+    ],
+)
+def test_each_refusal_of_the_kernel_has_its_own_advice(monkeypatch, step, code, advice):
+    def refuse(*_):
+        raise OSError(code, os.strerror(code))
+
+    monkeypatch.setattr(kernel, "unshare", refuse)
+    monkeypatch.setattr(kernel, "os", SimpleNamespace(**vars(os) | {"open": refuse, "geteuid": lambda: 1000}))
+    with pytest.raises(kernel.Unsupported, match=advice):
+        step()

@@ -1,6 +1,7 @@
 """The mapping from events and filters to topics, and the records of deliveries."""
 
 import re
+from unittest.mock import Mock
 
 import pytest
 from hypothesis import given
@@ -8,6 +9,7 @@ from hypothesis import strategies as st
 
 from roamcast.emulation.middleware.bridge import Bridge, topic_of, topics_of
 from roamcast.node.filters import Constraint, Filter, parse
+from roamcast.node.types import EventId
 
 VALUES = st.sampled_from(["", "a/b", "#", "+", "*", "$SYS", "@", "é", 1, 1.0, 0, -0.0, 2.5, 1e20, True, b"\0"])
 
@@ -61,3 +63,35 @@ def test_only_matching_new_events_are_delivered():
         system.call("publish", {"kind": "a", "value": value}, b"")
     system.bridge.deliver(b"hello")
     assert [fields["event"] for kind, fields in system.records if kind == "delivered"] == ["3.1.2"]
+
+
+def test_both_ends_write_the_records_of_a_node_with_the_time_of_the_publication():
+    sent, received, delivered = [], [], []
+    publisher = Bridge(3, 2, "room", lambda: 10.0, lambda *record: sent.append(record))
+    subscriber = Bridge(5, 1, "room", lambda: 12.5, lambda *record: received.append(record))
+    subscriber.attach("app", delivered.append)
+    wanted = parse("room = 7")
+    system = Mock()
+    for _ in range(2):
+        subscriber.subscribe("app", "room = 7")
+        publisher.publish("app", {"kind": "a", "room": 7.0}, b"12345")
+        publisher.calls.get()(system)
+    (topic, first), (_, second) = (call.args for call in system.publish.call_args_list)
+
+    subscriber.deliver(first)
+    for _ in range(2):
+        subscriber.unsubscribe("app", "room = 7")
+    subscriber.subscribe("app", "*")
+    subscriber.close()
+    subscriber.deliver(second)
+
+    assert (topic, delivered) == ("7", [EventId(3, 2, 1)])
+    assert [(t, kind, fields["event"], fields["bytes"]) for t, kind, fields in sent] == [
+        (10.0, "published", event, 5) for event in ("3.2.1", "3.2.2")
+    ]
+    key = {"client": "app", "hash": wanted.hash.hex()}
+    assert received[:-1] == [
+        (12.5, "subscribed", key | {"filter": "room = 7", "constraints": wanted.as_record()}),
+        (12.5, "delivered", {"client": "app", "event": "3.2.1", "hops": 0, "published": 10.0, "recovered": False}),
+        (12.5, "unsubscribed", key),
+    ]

@@ -351,3 +351,28 @@ def test_load_and_queueing_are_recorded_per_interval(radio):
     assert (busy["load_max"], busy["load_mean"], busy["queued_max"], busy["congested"]) == (0.0722, 0.0361, 49, [0])
     assert (busy["wait_max"], busy["wait_mean"]) == pytest.approx((0.0757, 0.0379), rel=0.02)
     assert (quiet["load_max"], quiet["wait_max"], quiet["queued_max"], quiet["congested"]) == (0.0014, 0, 0, [])
+
+
+def test_each_traffic_record_and_each_radios_time_add_up_the_frames_and_acknowledgements():
+    broadcast, unicast, ack = 244e-6, 76e-6, 44e-6  # 164 bytes at 6 and at 24 Mbit/s, and 14 bytes at 6 Mbit/s
+    air = Air(line(3), retries=2)
+    for second in (0, 1):
+        air.at(second + 0.1, 1, None)
+        air.at(second + 0.2, 0, 1)
+        air.at(second + 0.3, 0, 2)  # out of range
+        air.run(second + 1).medium.record_traffic()
+
+    counts = {"broadcasts": 1, "unicasts": 2, "retries": 2, "receptions": 3, "gave_up": 1, "lost": 0, "collided": 0}
+    times = {"airtime": broadcast + 4 * unicast, "retry_airtime": 2 * unicast, "ack_airtime": ack, "on_time": 3}
+    first, second = (fields for _, kind, fields in air.records if kind == "radio_traffic")
+    for record in (first, second):
+        assert {name: record[name] for name in counts | times} == pytest.approx(counts | times)
+    assert [air.medium.radio_time(host)[0] for host in (0, 1)] == pytest.approx([8 * unicast, 2 * (broadcast + ack)])
+    assert air.medium.radio_time(2) == pytest.approx((0, 2 * broadcast, 2 - 2 * broadcast))
+
+
+def test_the_signal_of_a_frame_is_the_senders_mean_power_with_the_fading_of_its_moment():
+    air = Air(line(2, 10), model="log_distance", shadowing=0, fading=4, overrides={1: 26})
+    signals = [air.run(1 + step / 100).medium.signal(1, 0) for step in range(300)]
+    assert (np.mean(signals), np.std(signals)) == pytest.approx((26 - 46.7 - 25, 4), abs=1)
+    assert Air(line(2)).medium.signal(1, 0) is None

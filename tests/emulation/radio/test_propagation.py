@@ -6,6 +6,8 @@ import pytest
 from scipy import stats
 
 from roamcast.emulation.radio.medium import propagation_of
+from roamcast.emulation.radio.propagation import Locator
+from roamcast.mobility import Trajectory
 from roamcast.topologies.scenario.lint.radio import half_range
 from tests.support.inputs.scenarios import chain
 from tests.support.medium.air import Air, standing
@@ -58,3 +60,11 @@ def test_nakagami_reception_follows_the_closed_form(m):
         assert air.medium.neighborhood.delivery_ratio(0, host) == pytest.approx(expected, rel=0.002)
         received = sum(receiver == host for _, receiver, _, _ in air.got)
         assert stats.binomtest(received, frames, expected).pvalue > 0.001
+
+
+def test_a_host_is_located_in_three_dimensions_at_times_in_any_order():
+    drone = Trajectory([10.0, 20.0, 40.0], [(0.0, 0.0, 0.0), (10.0, 20.0, 30.0), (30.0, 0.0, 30.0)])
+    locator = Locator([drone, Trajectory([0.0], [(3.0, 4.0)])])
+    places = [locator.position(0, time) for time in (30, 15, 99, 0, 20)]
+    assert places == [(20, 10, 30), (5, 10, 15), (30, 0, 30), (0, 0, 0), (10, 20, 30)]
+    assert locator.distance(0, 1, 15) == pytest.approx(math.sqrt(2**2 + 6**2 + 15**2))

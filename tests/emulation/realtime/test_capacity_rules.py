@@ -24,3 +24,10 @@ def test_either_all_cores_or_the_mediums_one_may_be_too_slow(processors, medium,
     forecast = capacity.Forecast(processors, 4, medium)
     assert forecast.overloaded == bool(warning)
     assert warning in str(forecast) if warning else str(forecast).endswith("3.0 of 4 cores")
+
+
+def test_the_rate_of_events_adds_the_generator_the_tables_and_the_log(tmp_path):
+    (tmp_path / "log.csv").write_text("time,host,a\n10,0,2\n11,1,2\n18,0,2\n")
+    generator = {"workload.kinds": 2, "workload.subscriptions": 1, "workload.publish_interval": 0.5}
+    scenario = chain(flow(hosts=[0, 1], every=0.1) | generator | {"workload.log": str(tmp_path / "log.csv")})
+    assert capacity.events(scenario, 3) == pytest.approx(6 + 20 + 3 / 8)

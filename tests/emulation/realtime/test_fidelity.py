@@ -130,3 +130,24 @@ def test_the_verdict_names_each_exceeded_limit():
         assert len(because) == 1
         assert counters in because[0]
     assert fidelity.violations(measured, Fidelity(), ["host 3 was killed"]) == ["host 3 was killed"]
+
+
+def test_each_part_is_held_to_its_own_limit_and_the_drops_of_devices_count_too():
+    limits = Fidelity(medium=0.01, positions=0.02, nodes=0.03, dropped=0.2, records_lost=2)
+    at_the_limits = {name: {"p99": getattr(limits, name)} for name in ("medium", "positions", "nodes")}
+    at_the_limits |= {"socket_drops": 5, "tap_drops": 15, "receptions": 80, "records_lost": 2}
+    assert fidelity.violations(at_the_limits, limits, []) == []
+    for name, change in (
+        ("positions", {"positions": {"p99": 0.021}}),
+        ("nodes", {"nodes": {"p99": 0.031}}),
+        ("dropped", {"tap_drops": 16}),
+    ):
+        [reason] = fidelity.violations(at_the_limits | change, limits, [])
+        assert f"run.fidelity.{name} = " in reason
+
+
+@pytest.mark.parametrize(("epochs", "lost", "messages"), [(1, 70, 0), (1, 71, 1), (3, 110, 0), (3, 111, 1)])
+def test_each_epoch_may_leave_a_few_datagrams_uncounted(epochs, lost, messages):
+    counters = fidelity.allocate_stats(1)[0].counters
+    counters[fidelity.INTERFACE_RECEIVED], counters[fidelity.NODE_RECEIVED] = 1000, 1000 - lost
+    assert len(fidelity.internal_losses("host 3", counters, epochs, 0)) == messages

@@ -3,8 +3,10 @@
 import pytest
 
 from roamcast.emulation import addresses
+from roamcast.emulation.linux import netlink
 from roamcast.emulation.linux.link_monitor import Change, Link
 from roamcast.emulation.realtime import interfaces
+from roamcast.emulation.realtime.plan import Interface
 from tests.support.plans import chain_plan
 
 
@@ -84,3 +86,50 @@ def test_only_a_lasting_loss_of_the_nodes_address_spoils_a_run(watched, address,
     watched.monitor.ip_addresses.add(address(1).packed)
     watched.change(1 + seconds)
     assert (len(watched.notes()), len(watched.disturbances())) == (notes, disturbances)
+
+
+def test_a_rename_and_a_removal_reach_the_medium_and_the_notes(watched):
+    notices = []
+    watched._notify = lambda *notice, **fields: notices.append((*notice, fields))
+    watched.change(1, name="eth7")
+    watched.change(2, up=False)
+    watched.time, watched.monitor.link = 4, None
+    watched.handle_changes(1)
+    assert notices == [
+        (1, "name", {"name": "eth7"}),
+        (1, "unplug", "host_interface", {"state": "down", "address": "02:00:00:00:00:01"}),
+        (1, "unplug", "host_interface", {"state": "gone", "address": None}),
+    ]
+    assert [note.removeprefix("host 1's wlan0 ").partition(":")[0] for note in watched.notes()] == [
+        "was renamed eth7 at 1.0 s",
+        "was down from 2.00 s on",
+        "was removed at 4.0 s",
+    ]
+
+
+def test_the_permanent_neighbors_of_the_others_follow_a_new_ethernet_address(watched):
+    mac = bytes.fromhex("02aabbccddee")
+    watched._plan.neighbors = b"permanent"
+    watched.change(1, mac=mac)
+    assert watched._monitors[0].sent == [netlink.permanent_neighbor(1, mac, 2)]
+    assert netlink.permanent_neighbor(0, addresses.mac(0), 2) in watched.monitor.sent
+
+
+def test_a_flapping_interface_has_only_its_first_changes_noted(watched):
+    for second in range(16):
+        watched.change(second, up=bool(second % 2))
+    assert watched.notes()[interfaces.MAX_NOTES :] == ["host 1's wlan0: and 3 more such changes"]
+
+
+def test_a_station_that_roams_has_its_access_points_recorded_and_its_outages_not_noted(watched):
+    joined = []
+    watched._notify = lambda host, action, record, **fields: joined.extend(
+        fields.values() if record == "host_association" else ()
+    )
+    assert not watched.none_associated()
+    watched._plan.interfaces[1] = Interface("sta1-wlan0", "", "", access_points={"aa": "ap1"})
+    assert watched.none_associated()
+    for second, bssid in enumerate(("aa", "aa", None, "bb", None)):
+        watched.monitor.bssid = lambda bssid=bssid: bssid
+        watched.change(second, up=bssid is not None)
+    assert (joined, watched.notes(), watched.none_associated()) == (["ap1", None, "bb", None], [], False)

@@ -1,5 +1,6 @@
 """The supervisor's schedule and verdict, in a run of 4 s whose processes answer from a table."""
 
+import json
 import os
 import selectors
 from contextlib import ExitStack
@@ -176,3 +177,56 @@ def test_a_medium_that_fails_ends_the_run_with_its_reason(bench):
     bench.events[2] = lambda: bench.children.ends[MEDIUM].send({"failed": "wmediumd has ended"})
     with pytest.raises(Failed, match="ended at 2.0 s: wmediumd has ended"):
         bench.run()
+
+
+def test_a_fault_of_the_root_hits_the_leader_that_most_running_nodes_report(bench):
+    faults = [{"at": at, "action": "crash", "root": True, "duration": 0.75} for at in (1.5, 2.5)]
+    bench = bench({"faults": faults})
+    bench.count(fidelity.LEADER, 1, 3, 3)  # The counter holds the leader's id plus 1.
+    bench.events[2] = lambda: bench.count(fidelity.LEADER, 2, 2, 0)
+    bench.run()
+    assert bench.records() == [
+        (2, "host_down", "crash"),
+        (2, "host_up", 2),
+        (1, "host_down", "crash"),
+        (1, "host_up", 2),
+    ]
+
+
+def test_live_json_leads_to_the_namespace_of_each_host(bench, tmp_path):
+    bench().run()
+    live = json.loads((tmp_path / "live.json").read_text())
+    start = supervisor.kernel.process_start(live["pid"])
+    assert live == {"pid": int(os.readlink("/proc/self")), "start": start, "spaces": [100, 101, 102], "interfaces": {}}
+
+
+@pytest.mark.parametrize(
+    ("wmediumd", "rounds", "failure"),
+    [
+        (False, [[(0, 1), (1, 0)], [(0, 2)]], None),
+        (True, [[(0, 1), (1, 0)]], None),  # wmediumd has no one-way links
+        (False, [[(0, 1), (1, 0), (0, 2), (2, 0)]], "host 0 hears host 2, which is out of its range"),
+        (False, [[(0, 1), (1, 0)]] * 8, "host 2 does not hear host 0"),
+    ],
+)
+def test_the_self_check_repeats_until_it_has_seen_each_link_in_its_direction(
+    bench, monkeypatch, wmediumd, rounds, failure
+):
+    def fork(job, keep):
+        pid, channel = bench.children.fork(job)
+        channel.receive()
+        for message in ({"probing": True}, {"prepared": True}):
+            bench.children.ends[pid].send(message)
+        return pid, channel
+
+    bench = bench({"netns.self_check": True, "hosts.0.range": 250, "hosts.1.range": 110, "hosts.2.range": 10})
+    bench.plan.backend = replace(bench.plan.backend, wmediumd=wmediumd)
+    remaining = [[*pairs, (1, 2)] if not wmediumd else pairs for pairs in rounds]
+    monkeypatch.setattr(supervisor, "fork", fork)
+    monkeypatch.setattr(supervisor.probe, "run_round", lambda sockets, timeout: remaining.pop(0))
+    if failure:
+        with pytest.raises(Failed, match=failure):
+            bench.run()
+    else:
+        assert bench.run()[-1]["fidelity"]["valid"]
+    assert remaining == []

@@ -39,3 +39,19 @@ def test_a_warning_appears_alone_and_disappears_when_its_cause_is_fixed(code, ke
 def test_a_log_is_checked_like_a_table(tmp_path, row, expected):
     (log := tmp_path / "log.csv").write_text(f"time,host,a\n{row}")
     assert codes(chain(flow() | {"workload.publish": [], "workload.log": str(log)})) == expected
+
+
+def test_an_event_for_a_roaming_client_must_fit_into_its_buffer():
+    def oversized(**workload):
+        scenario = chain(flow(payload=5000) | {"node.client_buffer": 4096} | workload)
+        return [warning.key for warning in runner.warnings(scenario) if warning.code == "oversized-event"]
+
+    assert (oversized(), oversized(**{"workload.roam": [2]})) == ([], ["node.client_buffer"])
+
+
+def test_a_retained_event_counts_for_a_subscriber_that_comes_within_the_window():
+    def found(**publish):
+        tables = flow({"at": 30}, every=None, at=20, **publish)
+        return codes(chain(tables))
+
+    assert (found(), found(retain=True)) == (["unmeasured-subscription"], [])

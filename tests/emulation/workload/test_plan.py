@@ -12,6 +12,7 @@ from roamcast import topologies
 from roamcast.emulation import runner
 from roamcast.emulation.workload import plan
 from roamcast.emulation.workload.plan import table_events
+from roamcast.node.filters.location.attributes import destination_attributes
 from roamcast.topologies.scenario.schema.workload import Publish
 from tests.support.inputs.scenario_files import load_with_files
 from tests.support.inputs.scenarios import chain, codes, flow
@@ -140,3 +141,11 @@ def test_periodic_publishers_do_not_fire_at_one_instant():
     assert codes(together) == []
     separate_tables = [{"hosts": [host], "every": 5, "event": {"a": 2}} for host in range(3)]
     assert codes(chain(flow() | {"workload.publish": separate_tables})) == ["simultaneous-events"]
+
+
+def test_the_generator_and_the_tables_address_their_events():
+    generator = {"workload.kinds": 2, "workload.subscriptions": 1, "workload.radius": 40, "workload.max_hops": 3}
+    scenario = chain(flow(area=[1, 2, 30, 40], max_hops=5) | generator)
+    events = {source: event.attributes for source, _, event in plan.all_events(scenario)}
+    assert events["workload"].items() > destination_attributes(radius=40, max_hops=3).items()
+    assert events["workload.publish[0]"] == {"a": 2, **destination_attributes((1, 2, 30, 40), max_hops=5)}

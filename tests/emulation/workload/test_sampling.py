@@ -85,3 +85,22 @@ def test_sizes_are_drawn_rounded_and_kept_in_bounds():
 
 def test_a_walk_begins_exactly_at_its_first_value():
     assert sampling.sampler(Walk(walk=(0.1, 0.5), within=(-10, 40)))(random.Random(1)) == 0.1
+
+
+@pytest.mark.parametrize(
+    ("distribution", "mean", "deviation"),
+    [
+        ({"uniform": [10.0, 16.0]}, 13, 6 / math.sqrt(12)),
+        ({"uniform": [1, 3]}, 2, math.sqrt(2 / 3)),
+        ({"normal": [20, 3]}, 20, 3),
+        ({"exponential": 4}, 4, 4),
+        ({"choice": [0, 10], "weights": [4, 1]}, 2, 4),
+    ],
+    ids=str,
+)
+def test_a_few_draws_have_the_mean_and_deviation_of_their_distribution(distribution, mean, deviation):
+    sample = sampling.sampler(Publish.model_validate({"event": {"a": distribution}}).event["a"])
+    rng = random.Random(1)
+    drawn = [sample(rng) for _ in range(1000)]
+    assert statistics.fmean(drawn) == pytest.approx(mean, abs=SIGMAS * deviation / math.sqrt(1000))
+    assert statistics.pstdev(drawn) == pytest.approx(deviation, rel=0.2)

@@ -178,3 +178,20 @@ def test_times_do_not_drift_over_many_short_spans(every, on, off):
 ])  # fmt: skip
 def test_rounding_does_not_admit_an_event_due_exactly_at_the_end(keys, times):
     assert list(schedule.publication_times(Publish(event={"a": 1}, **keys), 0, 0, 0, 1, 1, 4.0)) == times
+
+
+def test_a_single_subscriber_starts_on_and_its_last_period_ends_with_the_table():
+    def periods(**keys):
+        row = Subscribe.model_validate({"filter": "a = 1", "at": 5, "on": 10, "off": 3, **keys})
+        return [period[:2] for period in schedule.subscription_periods(row, 0, 0, 1, 1, 35.0)]
+
+    assert periods() == [(5, 15), (18, 28), (31, None)]
+    assert periods(until=25) == [(5, 15), (18, 25)]
+
+
+def test_events_are_closest_at_noon_and_keep_their_mean_rate_over_a_day():
+    found = times(every=1.0, day=48.0, night=0.25, end=48.0)
+    gaps = {later - earlier: earlier for earlier, later in pairwise(found)}
+    assert len(found) == pytest.approx(48, abs=1)
+    assert gaps[min(gaps)] == pytest.approx(24, abs=1)
+    assert min(gaps) / max(gaps) == pytest.approx(0.25, abs=0.03)

@@ -6,11 +6,13 @@ import pytest
 from pydantic import ValidationError
 
 from roamcast import topologies
+from roamcast.emulation.workload import validation
 from roamcast.emulation.workload.validation import WorkloadError, check_tables
 from roamcast.node.base import capacity
 from roamcast.node.routing.local_clients import MAX_PAYLOAD
 from roamcast.topologies import ScenarioError
 from roamcast.topologies.scenario.schema.workload import MAX_FILTERS, Publish, Subscribe
+from tests.support.inputs.scenarios import chain, flow
 from tests.support.inputs.workloads import table
 
 
@@ -101,3 +103,21 @@ def test_a_distribution_that_can_yield_an_invalid_value_is_refused():
     row = Publish.model_validate({"event": {"a": {"choice": ["x", "y" * 70_000]}}})
     with pytest.raises(WorkloadError, match=r"workload\.publish\[0\]\.event: "):
         check_tables(table(publish=(row,)))
+
+
+def test_the_limit_on_advertisements_counts_the_different_events_of_each_host(monkeypatch):
+    def check(values, mode="on"):
+        tables = [{"hosts": [host], "event": {"a": value}} for host, value in values]
+        validation.check(chain({"workload.publish": tables, "node.advertisements": mode}))
+
+    monkeypatch.setattr(validation, "CLIENT_ADVERTISEMENTS", capacity.CLIENT_ADVERTISEMENTS._replace(entries=4))
+    check([(0, 1), (1, 2), (1, 3), (1, 3)])
+    check([(1, 1), (1, 2), (1, 3)], mode="off")
+    with pytest.raises(WorkloadError, match="found 3 different events to advertise at host 1; expected at most 2"):
+        check([(1, 1), (1, 2), (1, 3)])
+
+
+def test_an_area_is_refused_with_a_contact_trace(tmp_path):
+    (tmp_path / "a.contacts").write_text("0 1 0 60\n")
+    with pytest.raises(WorkloadError, match="contact trace, which has no positions"):
+        validation.check(chain(flow(radius=50) | {"mobility": {"trace": str(tmp_path / "a.contacts")}}))

@@ -6,6 +6,9 @@ import subprocess
 
 import pytest
 
+from roamcast.analysis import AnalysisError
+from roamcast.experiments.studies import store
+from roamcast.util.atomic_write import TEMP_SUFFIX
 from tests.support.checkout import ROOT
 from tests.support.command import ENVIRONMENT, here
 from tests.support.inputs.study import STUDY, write_study
@@ -44,3 +47,19 @@ def test_files_in_the_working_directory_are_not_imported(tmp_path, words):
     command = [*as_installed(tmp_path), *words, "--out", "out"]
     subprocess.run(command, cwd=folder, env=ENVIRONMENT | {"PYTHONPATH": f"{ROOT}/src:{ROOT}"}, check=True)
     assert not marker.exists(), marker.read_text()
+
+
+def test_a_folder_keeps_its_owner_and_loses_only_the_partial_files_of_a_killed_process(tmp_path):
+    for name in (f".0a1f{TEMP_SUFFIX}", f"mine{TEMP_SUFFIX}"):
+        (tmp_path / name).touch()
+    for _ in range(2):
+        with store.locked_folder(tmp_path, "study", "park", "table"):
+            assert (tmp_path / "study").read_text() == "park\n"
+    assert {path.name for path in tmp_path.iterdir()} == {"study", f"mine{TEMP_SUFFIX}"}
+    with pytest.raises(AnalysisError, match=r"another command \(its file study\)"):
+        store.locked_folder(tmp_path, "evaluation", "park", "page").__enter__()
+
+
+def test_the_key_of_a_run_ignores_the_order_of_its_parameters():
+    assert store.key({"a": 1, "b": {"c": 2, "d": 3}}) == store.key({"b": {"d": 3, "c": 2}, "a": 1})
+    assert store.key({"a": 1}) != store.key({"a": 2})

@@ -4,12 +4,15 @@ import json
 import socket
 import struct
 from contextlib import ExitStack, suppress
+from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from roamcast.emulation import addresses
 from roamcast.emulation.realtime import fidelity
 from roamcast.emulation.realtime.ipc import Channel
+from roamcast.emulation.realtime.medium import carrier, process
 from roamcast.emulation.realtime.medium.process import MediumProcess
 from roamcast.node import wire
 from tests.support.plans import chain_plan, overdue_scheduler
@@ -181,3 +184,39 @@ def test_the_supervisor_learns_of_an_empty_battery_once(bench):
     assert medium.supervisor.receive(0) == {}
     medium.process.scheduler.advance(0.6)
     assert [medium.supervisor.receive(0) for _ in range(2)] == [{"battery_empty": 1}, {}]
+
+
+def test_the_report_has_the_drops_since_the_start_without_those_that_are_no_overload(bench, tmp_path, monkeypatch):
+    def enter(host, kind):
+        drops = scale * (host + 1)
+        (tmp_path / "snmp").write_text(f"Udp: InErrors RcvbufErrors\nUdp: 999 {drops}\nUdpLite: InErrors\n")
+        columns = f"9 9 9 {10 * drops} 9 9 9 9 9 9 9 {100 * drops} 9 9 9 9"
+        (tmp_path / "dev").write_text(f"    lo: {'7 ' * 16}\n wlan0: {columns}\n")
+
+    medium = bench()
+    medium.process._namespaces = [0, 1, 2]
+    monkeypatch.setattr(process.kernel, "setns", enter)
+    monkeypatch.setattr(process, "gc", SimpleNamespace(collect=list, freeze=list))
+    for module in (process, carrier):
+        monkeypatch.setattr(module, "Path", lambda name: tmp_path / Path(name).name)
+    scale = 1
+    medium.process.prepare()
+    medium.request("unplug")
+    medium.begin().carry(0, frame(0)[:12] + b"\x88\xb5" + bytes(46))  # The kernel drops an unknown protocol.
+    scale = 3
+
+    report = medium.process.report()
+
+    assert (report["socket_drops_of"], report["socket_drops"]) == ([2, 4, 6], 12)
+    assert (report["device_drops"], report["receptions"]) == (220 + 440 - 1, 1)
+
+
+def test_the_self_check_carries_frames_between_the_hosts_that_are_up_and_captures_none(bench, tmp_path):
+    faults = [{"at": 5, "action": "start", "host": 1}]
+    medium = bench({"hosts.0.range": 250, "faults": faults, "run.capture": True})
+    medium.process.scheduler = overdue_scheduler()
+    medium.carrier.self_check(medium.process.scheduler)
+    assert medium.carry(0, frame(0)) == [2]
+    for file in medium.carrier.files():
+        file.flush()
+    assert ((tmp_path / "captures/2.pcap").stat().st_size, medium.counts(fidelity.INTERFACE_RECEIVED)) == (24, [0] * 3)

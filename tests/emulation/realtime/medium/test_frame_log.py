@@ -7,6 +7,7 @@ from collections import Counter
 
 import pytest
 
+from roamcast.emulation.radio.frame import Frame, Transmission
 from roamcast.emulation.realtime.medium.frame_log import FrameLog
 from tests.support.medium.air import Air, line
 
@@ -57,3 +58,14 @@ def test_switching_a_radio_off_completes_its_queued_frames():
     air.run(2.0)
     assert [frame.payload[0] for frame in done] == [0, 1, 2, 3]
     assert not air.got
+
+
+def test_a_line_has_the_start_the_size_the_attempt_and_each_collisions_interferer(tmp_path):
+    log = FrameLog(tmp_path / "medium.jsonl")
+    transmission = Transmission(Frame(9, None, bytes(40)), 1.25, 1.5, (1, 2, 3, 4))
+    transmission.frame.tries = 1
+    transmission.collided = {4: 7, 9: 8, 2: 6}
+    log.tried(transmission, [1])
+    log.file.flush()
+    fates = {"delivered": [1], "lost": [3], "collided": [2, 4], "interferers": [6, 7]}
+    assert json.loads(log.file.path.read_text()) == {"t": 1.25, "from": 9, "to": None, "bytes": 40, "try": 1} | fates

@@ -2,6 +2,9 @@
 
 import os
 from contextlib import ExitStack
+from pathlib import Path
+from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
@@ -64,3 +67,22 @@ def test_only_a_mistake_of_the_user_is_a_refusal(begin, last, error, message):
     with pytest.raises(Failed, match=message) as caught:
         begin([STATIONS[0], *last])
     assert caught.type is error
+
+
+def test_the_driver_starts_in_its_own_namespaces_beside_wmediumds_files(tmp_path, monkeypatch):
+    system = Mock()
+    monkeypatch.setattr(network, "kernel", system)
+    monkeypatch.setattr(network, "os", system)
+    monkeypatch.setattr(network.programs, "search_folders_under", lambda *_: [])
+    monkeypatch.chdir(tmp_path)
+    plan = chain_plan(tmp_path, {"run.world": "mininet"})
+    plan.poll.close()
+
+    network._exec_driver("python3", plan, SimpleNamespace(fileno=lambda: 9))
+
+    steps = ["make_network", "make_mounts", *["mount"] * 4, "chdir", "set_inheritable", "execve"]
+    assert [name for name, *_ in system.method_calls] == steps
+    _, command, environment = system.execve.call_args.args
+    assert (command[-1], environment["HOME"], environment["PYTHONDONTWRITEBYTECODE"]) == ("9", "/run", "1")
+    assert "links = ((0, 1, 41), (0, 2, -30), (1, 2, 41))" in Path("wmediumd.cfg").read_text()
+    assert Path("frame-errors.ax").read_text().startswith("-120" + " 1" * 12 + "\n")

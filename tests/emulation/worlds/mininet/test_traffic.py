@@ -41,3 +41,16 @@ def test_only_a_unicast_that_arrived_costs_an_ack_frame(failed, seconds):
     recorded = {}
     traffic.record(lambda kind, **fields: recorded.update(fields))
     assert recorded["ack_airtime"] == seconds
+
+
+def test_a_broadcast_takes_its_airtime_once_and_each_failed_attempt_of_a_unicast_is_a_loss():
+    traffic = Traffic()
+    traffic.add(radiotap.TransmitStatus(6e6, 0, True, b"\x08\0\0\0\xff" + bytes(155)))
+    recorded = {}
+    traffic.record(lambda kind, **fields: recorded.update(fields))
+    assert {name: value for name, value in recorded.items() if value} == {"broadcasts": 1, "airtime": 244e-6}
+
+    for retries, failed in ((2, False), (4, True)):
+        traffic.add(radiotap.TransmitStatus(6e6, retries, failed, UNICAST))
+    traffic.record(lambda kind, **fields: recorded.update(fields))
+    assert [recorded[name] for name in ("unicasts", "retries", "gave_up", "lost")] == [2, 6, 1, 7]

@@ -7,7 +7,7 @@ import pytest
 
 from roamcast import topologies
 from roamcast.emulation import runner
-from roamcast.emulation.worlds.sim import world
+from roamcast.emulation.worlds.sim import garbage_collection, world
 from roamcast.node.broker.broker import Broker
 
 
@@ -31,3 +31,12 @@ def test_stopped_nodes_are_freed_during_the_run(tmp_path, monkeypatch):
     runner.run(topologies.build(tables), tmp_path / "run", lambda _: in_memory.append(len(generators)))
     assert in_memory[-2:] == [4, 2]
     assert gc.isenabled()
+
+
+def test_the_collectors_settings_return_after_a_simulation_that_fails():
+    before = gc.get_threshold(), gc.isenabled()
+    with pytest.raises(KeyError), garbage_collection.reduced_gc(), garbage_collection.manual_gc():
+        during = gc.get_threshold()[0], gc.isenabled()
+        raise KeyError
+    assert during == (garbage_collection.GC_THRESHOLD, False)
+    assert (gc.get_threshold(), gc.isenabled()) == before

@@ -3,10 +3,16 @@
 from __future__ import annotations
 
 from collections import Counter
+from types import SimpleNamespace
 
 import pytest
 
 from roamcast.emulation import records
+from roamcast.emulation.radio.frame import NOISE, Frame, Transmission
+from roamcast.emulation.worlds.sim.transmission_recorder import TransmissionRecorder
+from roamcast.node import wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.types import Peer
 from tests.analysis.support import simulated
 
 FLOOD = {"strategy": "flood"}
@@ -65,4 +71,38 @@ def test_a_full_queue_and_a_crash_drop_frames(tmp_path):
     rows = simulate(tmp_path, FLOOD, publish={"payload": 3000}, radio={"queue": 1}, faults=faults)
     assert [(row["event"], row["host"], row["reason"]) for row in rows] == [
         ("0.1.1", 0, reason) for reason in ("overflow", "host_down", "host_down")
+    ]
+
+
+def test_each_attempt_has_its_number_its_recipients_and_the_cause_of_its_loss():
+    recorded = []
+    medium = SimpleNamespace(neighborhood=SimpleNamespace(linked={5: {1, 2}}))
+    recorder = TransmissionRecorder(
+        lambda kind, **fields: recorded.append(fields), lambda: 9.0, wire.DecodeCache(), NodeConfig(), lambda: medium
+    )
+    event = wire.Event(7, 2, 3, 0.5, 1, {"a": 1}, b"")
+    datagram = wire.encode(Peer(5, 1), 1, [wire.Data(((1, 99, 4), (2, 98, 6)), event)])
+    unicast = Frame(5, 1, datagram)
+    attempts = [
+        (unicast, {1: 8}, []),
+        (unicast, {1: NOISE}, []),
+        (unicast, None, [1]),
+        (Frame(5, None, datagram), None, [2]),
+    ]
+    for start, (frame, collided, arrived) in enumerate(attempts):
+        frame.tries += 1
+        transmission = Transmission(frame, start, start + 0.5, (1, 2, 3))
+        transmission.collided = collided
+        recorder.tried(transmission, arrived)
+    for _ in range(2):
+        recorder.flush()
+
+    frames = [
+        {"start": 0, "received": [], "recipients": [1], "attempt": 1, "collided": [1], "interferers": [8]},
+        {"start": 1, "received": [], "recipients": [1], "attempt": 2, "faded": [1]},
+        {"start": 2, "received": [1], "recipients": [1], "attempt": 3},
+        {"start": 3, "received": [2], "recipients": [1, 2], "faded": [1]},
+    ]
+    assert recorded == [
+        {"event": "7.2.3", "message": "EVENT", "frames": [one | {"sender": 5, "end": 9} for one in frames]}
     ]

@@ -71,3 +71,13 @@ def test_the_index_maps_every_equation_and_figure_to_tests_that_exist():
             source = (root / name).read_text()
         else:
             assert f"def {name}(" in source
+
+
+def test_one_lasting_subscription_is_renewed_on_four_links_and_stands_for_all_classes():
+    _, result = measured(SMALL._replace(subscriptions=500, lifetime=1e12, refresh=20, events=0))
+    assert (result["leasing"], result["toggling"], result["hops"], result["wrong"]) == (500 * 4 / 20, 0, None, 0)
+
+
+def test_subscriptions_come_and_go_about_as_often_as_the_analysis_says():
+    _, result = measured(SMALL._replace(subscriptions=10_000, lifetime=20, events=0))
+    assert result["toggling"] == approx(CompleteTree(10_000, lifetime=20).toggling, rel=0.35)

@@ -11,13 +11,14 @@ import pytest
 from pytest import approx
 from scipy.sparse.csgraph import minimum_spanning_tree
 
+from roamcast.experiments.reproduction.overlay.events import CLIENT
 from roamcast.experiments.reproduction.overlay.scripted_tree import Script
 from roamcast.experiments.reproduction.thesis import jobs, underlay, world
 from roamcast.experiments.reproduction.thesis.caches import event_id
 from roamcast.experiments.reproduction.thesis.costs import Costs, Tree, lower_bound
 from roamcast.experiments.reproduction.thesis.jobs import Scenario, Workload
 from roamcast.experiments.reproduction.thesis.meter import BIN
-from roamcast.experiments.reproduction.thesis.optimizing import TICK, Experiment, Settings
+from roamcast.experiments.reproduction.thesis.optimizing import TICK, Experiment, Settings, job_filter
 from roamcast.node import wire
 from roamcast.node.broker.core import OPTIMIZERS
 
@@ -218,3 +219,32 @@ def test_a_broadcast_costs_its_link_and_its_receiver():
     costs = experiment.meter.costs
     assert sums["broadcasts"] == approx([0, 4 * (2 * costs.links[0, 1] + costs.processing.sum())])
     assert sums["control messages"] == [0, 8]
+
+
+def test_a_broker_without_load_gets_no_client_and_fixed_jobs_are_never_reassigned():
+    workload = Workload(SMALL._replace(reassigned=False))
+    workload.loads = np.array([0.0] * 10 + [1.0] * 4)
+    assert sorted(workload.place(np.random.default_rng(1))) == [10, 11, 12, 13]
+    assert workload.reassignments == []
+
+
+def test_the_meter_follows_the_exchanged_tree_and_the_subscriptions_follow_the_jobs():
+    experiment = Experiment(SMALL._replace(brokers=7), Settings("mst", subscriptions=True))
+    result = experiment.run()
+    overlay, meter = experiment.world, experiment.meter
+
+    assert meter.tree.degrees == [len(neighbors) for neighbors in overlay.tree.neighbors]
+    assert sum(result["sums"]["exchanges"]) == result["records"]["exchange_ended:done"] > 0
+    assert result["sums"]["forwarding"][0] == result["sums"]["static forwarding"][0]
+    assert sum(result["sums"]["events"]) == len(experiment.workload.event_times)
+    assert (meter.groups != experiment.workload.groups).any()
+    for job, (_, *subscribers) in enumerate(meter.groups.tolist()):
+        key = job_filter(job).hash
+        assert [one.local.node for one in overlay.brokers if key in one.table.filters_of(CLIENT)] == sorted(subscribers)
+
+
+def test_a_message_costs_its_link_and_the_processing_of_its_receiver_not_its_sender():
+    experiment = Experiment(SMALL, Settings("none"))
+    experiment._sent(wire.Sub((), None), 2, 5)
+    costs = experiment.workload.costs
+    assert experiment._counts["reconfigurations"] == approx(costs.links[2, 5] + costs.processing[5])
