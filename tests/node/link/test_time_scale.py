@@ -8,6 +8,7 @@ import pytest
 
 from roamcast.node.config import NodeConfig
 from roamcast.node.link.time_scale import ScaledEnvironment, scaled_config
+from roamcast.node.routing.duplicates import STALE_AFTER, WINDOW
 from tests.node.support.lossy_air import LoneHost
 from tests.node.support.radio_world import RadioWorld
 
@@ -48,3 +49,13 @@ def test_each_duration_of_a_record_is_converted(name):
     host = LoneHost()
     ScaledEnvironment(host, 10).record("any", **{name: 0.5})
     assert host.records[0][name] == 5
+
+
+def test_the_duplicate_filter_runs_on_the_slowed_clock():
+    world = RadioWorld(1, shift=0.0, time_scale=10)
+    seen = world.brokers[0].core.seen
+    assert seen.add_if_new(7, 1, sequence=2 * WINDOW, published=0.0)
+    world.run(9 * STALE_AFTER)
+    assert not seen.add_if_new(7, 1, sequence=1, published=0.0)
+    world.run(2 * STALE_AFTER)
+    assert seen.add_if_new(7, 1, sequence=1, published=0.0)
