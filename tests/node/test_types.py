@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from roamcast.node.types import LinkId, is_valid_route_record, route_index, tree_path
+from roamcast.node.types import EventId, LinkId, has_loop, is_valid_route_record, link_text, route_index, tree_path
 
 LOCAL = 5
 
@@ -56,3 +56,14 @@ def test_a_link_knows_its_ends_and_does_not_take_its_token_for_one():
     link = LinkId.between(5, 2, 9)
     assert [node for node in range(10) if link.has_end(node)] == [2, 5]
     assert [(a, b) for a in range(10) for b in range(10) if link.joins(a, b)] == [(2, 5), (5, 2)]
+
+
+def test_records_show_links_and_events_in_their_documented_form():
+    link = LinkId.between(12, 3, 0xBEEF)
+    assert str(link) == link_text(link) == "3-12.0000beef"
+    assert (link.other_end(3), link.other_end(12)) == (12, 3)
+    assert str(EventId(source=4, epoch=70, sequence=9)) == "4.70.9"
+
+
+def test_a_route_has_a_loop_if_any_node_recurs():
+    assert [has_loop(route) for route in [(), (1, 2, 3), (1, 2, 3, 2, 4)]] == [False, False, True]

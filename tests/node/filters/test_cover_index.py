@@ -11,6 +11,7 @@ from roamcast.node.filters import Constraint, Filter, FilterError, covers, parse
 from roamcast.node.filters.cover_index import CoverIndex
 from roamcast.node.filters.language import OPERATORS
 from tests.node.support.filter_strategies import filters
+from tests.node.support.jobs import finished
 
 LARGEST = sys.float_info.max
 ABOVE = math.nextafter(5, 9)
@@ -55,3 +56,29 @@ def test_covering_is_transitive_at_boundary_values():
     for one, covered in under.items():
         assert covered <= set(index.narrower(one)[0])
         assert all(under[other] <= covered and one in wider[other] for other in covered)
+
+
+def indexed(*texts):
+    index = CoverIndex()
+    for text in texts:
+        index.add(parse(text))
+    return index
+
+
+def test_the_candidates_exclude_other_attributes_values_and_bounds():
+    index = indexed("x > 1", "x >= 5", "x > 5", "x < 9", "x > 6 and x < 8", "y > 1", "k = 1", "k in [1, 2]", "k = 3")
+    assert list(map(str, index.wider(parse("x >= 5"))[0])) == ["x > 1", "x >= 5"]
+    assert list(map(str, index.narrower(parse("x > 5"))[0])) == ["x > 5", "x < 8 and x > 6"]
+    assert list(map(str, index.wider(parse("k = 1"))[0])) == ["k = 1", "k in [1, 2]"]
+    assert list(map(str, index.narrower(parse("k in [2, 3]"))[0])) == ["k in [1, 2]", "k = 3"]
+
+
+def test_a_filter_dominates_the_narrower_ones_in_the_order_of_their_addition_but_not_itself():
+    index = indexed("x > 7", "x > 2", "x > 5", "*", "x > 9", "x > 2")
+    middle = parse("x > 5")
+    assert list(map(str, finished(index.dominated_by(middle)))) == ["x > 7", "x > 9"]
+    assert list(map(str, finished(index.dominating(middle)))) == ["x > 2", "*"]
+    assert list(map(str, finished(index.dominating(middle, first_only=True)))) == ["x > 2"]
+    for text in ("x > 2", "*", "x > 100"):
+        index.discard(parse(text))
+    assert finished(index.dominating(middle)) == []

@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from roamcast.node.filters import Constraint, Filter, covers, merge, overlaps, parse, why_unsatisfiable
+from roamcast.node.filters import Constraint, Filter, covers, dominates, merge, overlaps, parse, why_unsatisfiable
 from roamcast.node.filters.covering import contradiction
 from roamcast.node.filters.language import ORDERINGS, PATTERNS
 from tests.node.support.filter_strategies import NAMES, VALUES, attributes, filters
@@ -229,3 +229,48 @@ def test_a_merger_respects_the_size_limits_of_a_filter():
         for letter in "ab"
     ]
     assert merge(*long) is None
+
+
+def test_of_two_equivalent_filters_only_the_one_with_the_lower_hash_dominates():
+    lower, higher = sorted([parse("x > 3"), parse("x > 3 and x > 2")], key=lambda one: one.hash)
+    assert [dominates(*pair) for pair in [(lower, higher), (higher, lower), (lower, lower)]] == [True, False, False]
+
+
+def relation(f, g):
+    """Return how the events of f relate to those of g."""
+    if covers(f, g):
+        return "equal" if covers(g, f) else "wider"
+    return "narrower" if covers(g, f) else "overlapping" if overlaps(f, g) else "disjoint"
+
+
+RELATIONS = {
+    "equal": [
+        ("> 'a'", r">= 'a\u0000'"), ("<= 'a'", r"< 'a\u0000'"), (">= ''", "suffix ''"), ("!= ''", "> ''"),
+        ("prefix 0xff", ">= 0xff"), ("< 0x0000", "in [0x, 0x00]"),
+    ],
+    "wider": [
+        ("prefix 'a'", "prefix 'ab'"), ("suffix 'b'", "suffix 'ab'"), ("contains 'b'", "contains 'abc'"),
+        ("contains 'b'", "prefix 'ab'"), ("contains 'a'", "suffix 'ab'"), (">= 'ab'", "prefix 'ab'"),
+        ("< 'b'", "prefix 'a'"), ("<= 'b'", "< 'b'"), (">= 'b'", "> 'b'"), ("!= 'b'", "< 'b'"), ("!= 'b'", "> 'b'"),
+        ("!= 'ba'", "prefix 'a'"), ("!= 'ab'", "suffix 'a'"), ("!= 'a'", "contains 'b'"), ("> ''", "suffix 'a'"),
+        (">= 0x00", "contains 0x0000"), ("contains 0xff", ">= 0xfeff"),
+    ],
+    "overlapping": [
+        ("prefix 'a'", "suffix 'a'"), ("prefix 'b'", "contains 'ab'"), ("< 'ab'", "prefix 'a'"),
+        ("> 'a'", "prefix 'a'"), (">= 'ab'", "prefix 'a'"), ("<= 'b'", ">= 'b'"), ("!= 'a'", "!= 'b'"),
+        ("!= 'ab'", "prefix 'a'"), ("!= 'ba'", "suffix 'a'"), ("!= 'bab'", "contains 'a'"), ("< 'a'", "suffix 'b'"),
+        (">= 'a'", "contains 'b'"), ("suffix 0xff", ">= 0xff"), ("contains 0xff", ">= 0xfdff"),
+        (">= 0x0000", "suffix 0x00"),
+    ],
+    "disjoint": [
+        ("prefix 'ab'", "prefix 'b'"), ("suffix 'ab'", "suffix 'a'"), ("< 'b'", ">= 'b'"), ("< 'b'", "prefix 'b'"),
+        ("<= 'b'", "> 'b'"), (">= 'b'", "prefix 'a'"), ("prefix 'a'", "prefix 0x61"), ("<= 0x00", "suffix 0x61"),
+    ],
+}  # fmt: skip
+
+
+@pytest.mark.parametrize("expected", RELATIONS)
+def test_the_relations_between_patterns_and_orderings_of_strings(expected):
+    pairs = RELATIONS[expected]
+    found = {pair: relation(*(parse(f"x {text}") for text in pair)) for pair in pairs}
+    assert found == dict.fromkeys(pairs, expected)

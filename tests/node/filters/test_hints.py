@@ -76,3 +76,8 @@ def test_long_texts_get_no_hint():
 )
 def test_other_foreign_syntax_is_refused_with_its_column(text):
     assert refusal(text).startswith("column ")
+
+
+@pytest.mark.parametrize(("topic", "is_exact"), [("a/b", True), (" a/# ", True), ("#", True), ("a/+/#", False)])
+def test_the_hint_warns_only_if_the_filter_is_wider_than_the_topic(topic, is_exact):
+    assert hints.for_topic(topic).endswith("matches more than the topic does") != is_exact

@@ -284,3 +284,25 @@ def test_an_emptied_index_holds_nothing():
     for pair in pairs:
         index.remove(*pair)
     assert is_empty(index)
+
+
+def test_topics_keep_booleans_apart_from_numbers_and_the_length_counts_each_filter_once():
+    index = Index()
+    for hop, text in enumerate(["x = 1", "x = true", "x = 1", "y = 1", "x in [0, true]", "x in [0, true]", "*"]):
+        index.add(parse(text), hop)
+    events = [{"x": 1.0}, {"x": True}, {"x": False}, {"x": 0, "y": 1, "z": 1}]
+    assert list(map(index.match, events)) == [{0, 2, 6}, {1, 4, 5, 6}, {6}, {3, 4, 5, 6}]
+    assert len(index) == 5
+
+
+@pytest.mark.parametrize("op", ["=", "!=", *ORDERINGS, *PATTERNS])
+def test_a_bitmap_of_one_operator_agrees_with_each_filter_at_every_bound(op):
+    words = ["", "a", "b", "aa", "ab", "ba", "bb", "aab", "aba", "abb", "bab", "bba"]
+    pairs = {(Filter([Constraint("x", op, [word]), Constraint("y", "exists")]), word) for word in words}
+    if op == "=":  # otherwise each would have a cluster of its own
+        pairs = {(Filter([*one, Constraint("y", "=", [1])]), word) for one, word in pairs}
+    index = Index()
+    for pair in sorted(pairs, key=str):
+        index.add(*pair)
+    for value in (*words, "abbaab", b"ab", 7):
+        assert index.match({"x": value, "y": 1}) == brute_force(pairs, {"x": value, "y": 1}), value

@@ -382,3 +382,46 @@ def test_encoding_of_values_in_records():
         {"name": "d", "value": {"x": "01"}},
     ]
     assert parse("a in [1, true]").as_record() == [{"name": "a", "op": "in", "values": [{"n": 1}, {"b": True}]}]
+
+
+@pytest.mark.parametrize(
+    ("text", "value"),
+    [
+        (r'"a\n\r\t\\\"\'b"', "a\n\r\t\\\"'b"),
+        (r"'\u00e9\ud7ff\ue000\U0010FFFF'", "é\ud7ff\ue000\U0010ffff"),
+        ("+7", 7),
+        ("-.5", -0.5),
+        ("2.5E-3", 0.0025),
+        ("0.0e5", 0),
+        ("0XfF00", b"\xff\0"),
+        ("FALSE", False),
+    ],
+)
+def test_each_literal_has_its_value(text, value):
+    assert parse(f"x = {text}") == Filter([Constraint("x", "=", [value])])
+
+
+@pytest.mark.parametrize(
+    ("text", "error"),
+    [
+        ("a in [1,000]", "column 9: found `000`, with a leading zero"),
+        ("a = -07", "column 5: found `-07`, with a leading zero"),
+        ("a = " + "1" * 401, "a number of 401 characters"),
+        (r'a = "xy\udfff"', "column 8: .* not a character"),
+        (r'a = "\U00110000"', "not a character"),
+        ("value: = 3", "a name that does not end in `:`"),
+        ("*" + " " * 65536, "65537 characters"),
+    ],
+    ids=["thousands", "octal", "long number", "surrogate", "code point", "colon", "long text"],
+)
+def test_text_that_would_be_misread_is_refused(text, error):
+    with pytest.raises(FilterError, match=error):
+        parse(text)
+
+
+def test_a_filter_counts_its_values_and_one_for_exists():
+    assert parse("a in [1, 2, 3] and b exists and c > 4").value_count == 5
+
+
+def test_an_event_may_have_128_attributes():
+    check_attributes({f"x{i}": i for i in range(128)})

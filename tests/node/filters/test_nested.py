@@ -58,3 +58,29 @@ def test_refused_documents(document, error):
 def test_a_crafted_template_leaves_the_attributes_flat(template):
     attributes = {"$0": template, "a.0": b"bytes", "n": 1}
     assert unflatten(attributes) == attributes
+
+
+def test_the_template_keeps_what_is_no_attribute():
+    assert flatten({"id": 7, "gps": {"lat": 52.5, "alt": None}, "ns": 2**53 + 1, "exact": 2**53}) == {
+        "id": 7,
+        "gps.lat": 52.5,
+        "ns": float(2**53),
+        "exact": 2**53,
+        "$0": '{"gps":{"lat":0,"alt":null},"ns":9007199254740993}',
+    }
+
+
+@pytest.mark.parametrize(
+    ("document", "attributes"),
+    [({"a": [5] * 16}, 16), ({"a": [5] * 17}, 0), ({"a": {"b" * 62: 5}}, 1), ({"a": {"b" * 63: 5}}, 0)],
+)
+def test_short_lists_and_paths_that_fit_a_name_can_be_filtered(document, attributes):
+    flat = flatten(document)
+    assert (list(flat.values()).count(5), unflatten(flat)) == (attributes, document)
+
+
+def test_a_long_template_is_split_into_values_that_fit():
+    document = {"samples": list(range(1000, 1500))}
+    flat = flatten(document)
+    assert {name: len(part) for name, part in flat.items()} == {"$0": 1024, "$1": 1024, "$2": 2513 - 2048}
+    assert unflatten(flat) == document

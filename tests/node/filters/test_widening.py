@@ -68,3 +68,25 @@ def test_a_merger_stays_within_the_limits_of_a_filter():
         [wide] = widen(pair, lambda one: 1, 1)
         assert wide.constraints
         assert all(covers(wide, one) for one in pair)
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "cover"),
+    [
+        ("x > 3", "x = 1", "x >= 1"),
+        ("x <= 3", "x in [1, 8]", "x <= 8"),
+        ("x < 3", "x > 8", "*"),
+        ("x prefix 'abc'", "x in ['abd', 'abe']", "x prefix 'ab'"),
+        ("x = 0x0102", "x = 0x0103", "x prefix 0x01"),
+        ("x suffix 'ab'", "x suffix 'ac'", "*"),
+        ("x = true", "x = false", "*"),
+        ("x = 'a'", "x = 1", "*"),
+    ],
+)
+def test_two_constraints_widen_to_what_they_have_in_common(first, second, cover):
+    assert widened([first, second], 1) == {parse(cover)}
+
+
+def test_no_more_filters_are_merged_than_the_limit_requires():
+    texts = [f"x = {number**2}" for number in range(12)]
+    assert widened(texts, 11) == {parse("x >= 0 and x <= 1"), *map(parse, texts[2:])}

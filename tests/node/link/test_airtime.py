@@ -2,7 +2,14 @@
 
 import pytest
 
-from roamcast.node.link.airtime import broadcast_cost, broadcast_is_cheaper, unicast_cost
+from roamcast.node import wire
+from roamcast.node.link.airtime import (
+    broadcast_cost,
+    broadcast_is_cheaper,
+    broadcasts_are_fast,
+    transfer_cost,
+    unicast_cost,
+)
 from roamcast.node.schema.ieee80211 import DIFS, OVERHEAD_BYTES, PREAMBLE, SIFS, SLOT
 
 
@@ -30,3 +37,13 @@ def test_a_unicast_on_802_11b_has_the_preamble_of_each_frames_rate(data_rate, pr
 )
 def test_losses_and_bystanders_count_against_a_broadcast(loss, bystanders, cheaper):
     assert broadcast_is_cheaper(100, [loss, loss], bystanders, 6e6, 6e6) == cheaper
+
+
+@pytest.mark.parametrize(("size", "fragments"), [(wire.MAX_BODY, 1), (wire.MAX_BODY + 1, 2), (3000, 3)])
+def test_a_transfer_takes_a_unicast_and_an_empty_answer_for_each_fragment(size, fragments):
+    expected = 2 * fragments * unicast_cost(0, 6e6, 24e6) + 8 * size / 24e6
+    assert transfer_cost(size, 6e6, 24e6) == pytest.approx(expected)
+
+
+def test_broadcasts_are_fast_up_to_one_and_a_half_times_the_airtime_of_a_unicast():
+    assert [broadcasts_are_fast(6e6, rate) for rate in (1e6, 9e6, 9.1e6)] == [True, True, False]

@@ -207,3 +207,22 @@ def test_only_the_heavy_sender_on_a_full_channel_is_congested_and_only_until_the
     for _ in range(400):
         world.publish(0, size=1000, wait=0.02)
     assert not world.brokers[0].is_congested()
+
+
+@pytest.mark.parametrize(
+    ("reports", "is_saturated"),
+    [
+        ([report(0.3, 0.1), report(0.3, 0.04)], False),
+        ([report(0.3, 0.1), report(0.3, 0.06)], True),
+        ([report(), wire.Load(0xFE, 0)], False),
+        ([report(), wire.Load(0xFF, 0)], True),
+        ([wire.Load(0, 0xFF)], False),
+    ],
+)
+def test_three_quarters_of_the_time_or_a_report_at_its_limit_mean_saturation(reports, is_saturated):
+    host = BudgetHost()
+    for node, message in enumerate(reports, 2):
+        host.receive(node, message)
+    assert host.load.is_saturated() == is_saturated
+    host.wait(9)
+    assert not host.load.is_saturated()

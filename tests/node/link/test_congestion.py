@@ -185,3 +185,8 @@ def test_silence_is_excused_for_four_seconds_after_the_node_itself_was_busy():
 
 def test_long_round_trips_excuse_silence_on_a_routed_network():
     assert monitor_with(0.02).silence_grace(0.0) == pytest.approx(1.4, rel=0.01)
+
+
+def test_a_link_is_weak_above_three_transmissions_but_never_on_a_routed_network():
+    assert [CongestionMonitor(1e6).is_weak(etx, 1.0) for etx in (3.0, 3.01)] == [False, True]
+    assert not CongestionMonitor(1e6, routed=True).is_weak(16.0, 1.0)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from roamcast.node import wire
+from roamcast.node import __version__, wire
 from roamcast.node.link.airtime import broadcast_cost, unicast_cost
 from roamcast.node.link.auth.keys import Keyring
 from roamcast.node.link.endpoint import Endpoint
@@ -122,3 +122,67 @@ def test_the_airtime_of_broadcasts_and_unicasts_is_summed_at_their_rates():
     size = len(endpoint.env.sent[0][1])
     expected = 2 * broadcast_cost(size, 1e6), 2 * unicast_cost(size, 1e6, 11e6)
     assert (endpoint.broadcast_time, endpoint.unicast_time) == pytest.approx(expected)
+
+
+def test_the_records_of_start_and_stop_name_the_incarnation():
+    env = Environment()
+    endpoint = Endpoint(3, 77, env.config, env, wire.decode)
+    endpoint.start()
+    env.wait(2)
+    endpoint.stop()
+    assert env.records == [
+        {"t": 0, "kind": "node_started", "epoch": 77, "version": __version__},
+        {"t": 2, "kind": "node_stopped", "epoch": 77},
+    ]
+
+
+@pytest.mark.parametrize(
+    ("message", "is_copied"),
+    [
+        (wire.Data((), event(0)), True),
+        (wire.ChannelFragment((), True, b""), True),
+        (wire.ChannelEventFragment((), 1, True, b""), True),
+        (wire.Burst(2, 3, 4, 5), True),
+        (wire.Ack(2, 7, 0, 0, 0), True),
+        (wire.Relay(1, event(0)), True),
+        (wire.Once((), event(0)), False),
+        (wire.Reset(7), False),
+    ],
+)
+def test_only_messages_whose_loss_causes_a_timeout_get_a_copy_at_the_base_rate(message, is_copied):
+    endpoint = started()
+    endpoint.fallback.timed_out(2)
+    endpoint.unicast(2, message)
+    marked = (message, wire.Addressed(2, True))
+    expected = [(None, marked), (2, marked)] if is_copied else [(2, (message,))]
+    assert [(to, wire.decode(datagram).messages) for to, datagram in endpoint.env.sent] == expected
+
+
+def test_overheard_copies_use_up_the_airtime_for_own_ones():
+    endpoint = started(base_rate=1e5)  # each takes 7 of the 30 ms
+    endpoint.fallback.timed_out(2)
+    for _ in range(4):
+        receive(endpoint, ACK, wire.Addressed(3, True))
+    endpoint.unicast(2, ACK)
+    assert [destination for destination, _ in endpoint.env.sent] == [2]
+
+
+@pytest.mark.parametrize("reports_failures", [False, True])
+def test_a_unicast_with_feedback_leaves_only_if_the_radio_reports_failures(reports_failures):
+    endpoint = started()
+    calls = []
+    endpoint.env.reports_failures = reports_failures
+    endpoint.env.unicast_with_feedback = lambda to, datagram, failed: calls.append((to, wire.decode(datagram), failed))
+    assert endpoint.try_unicast_with_feedback(2, ACK, pytest.fail) == reports_failures
+    assert calls == [(2, (Peer(1, 1), 1, (ACK,)), pytest.fail)] * reports_failures
+    assert (endpoint.counter, endpoint.broadcast_time) == (len(calls), 0)
+
+
+def test_a_device_notes_the_solicitation_of_another_without_accepting_its_sender():
+    env = Environment()
+    overheard = []
+    endpoint = Endpoint(1, 1, env.config, env, wire.decode, on_overheard_solicit=lambda: overheard.append(True))
+    endpoint.start()
+    assert receive(endpoint, wire.Solicit()) is None
+    assert receive(endpoint, ACK).messages == (ACK,)
+    assert (overheard, endpoint.traffic.unreported()) == ([True], (0, 2, {}))

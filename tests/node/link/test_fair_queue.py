@@ -94,3 +94,9 @@ def test_a_message_is_in_the_flow_of_the_event_that_it_wraps():
 
 def test_a_publisher_has_a_bounded_number_of_flows():
     assert len({flow_of(event(kind=number)) for number in range(1000)}) == FLOWS_PER_PUBLISHER
+
+
+def test_the_events_of_a_publisher_share_one_flow_if_they_are_tagged_for_pull_recovery():
+    events = [event(1, kind="status"), event(1, kind="picture"), event(2, kind="status")]
+    first, second, other = (flow_of_message(wire.TaggedEvent(*one[:7], (), ()), NodeConfig()) for one in events)
+    assert NO_EVENT != first == second != other

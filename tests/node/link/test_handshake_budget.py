@@ -58,3 +58,14 @@ def test_the_nodes_in_range_count_for_their_period_and_the_next():
         counts.append(budget.broadcast_interval(2500) ** 0.5)  # which takes a second for each pair
         node.run(5.1)
     assert counts == pytest.approx([4, 4, 2, 3])
+
+
+@pytest.mark.parametrize(("neighbors", "handshakes"), [(0, [7, 6]), (1, [4, 3]), (9, [1, 1])])
+def test_a_node_gets_an_equal_part_of_30_ms_of_handshakes_per_second(neighbors, handshakes):
+    node = LoneNode(base_rate=1e6)  # a handshake takes 4.7 ms
+    budget = HandshakeBudget(node)
+    for sender in range(neighbors):
+        budget.beacon_heard(sender)
+    for expected in handshakes:
+        assert sum(budget.try_unicast() for _ in range(10)) == expected
+        node.run(1)

@@ -81,3 +81,20 @@ def test_old_retries_are_forgotten():
     host.wait(100)
     host.hello(2, 1)
     assert estimator.of_link(LinkId(1, 2, 7)).value == pytest.approx(1)
+
+
+def test_each_node_has_its_own_latest_signal():
+    host, estimator = estimating()
+    for node, signal in [(2, -60), (3, -80), (2, -70)]:
+        estimator.heard(node, signal)
+    assert [estimator.last_signal(node) for node in (2, 3, 4)] == [-70, -80, None]
+    assert [estimator.signal(node) for node in (2, 3, 4)] == [-65, -80, None]
+
+
+@pytest.mark.parametrize(
+    ("signal", "resent", "quality"), [(-83, 2, (0.2, "signal")), (-83, 9, (0.1, "retries")), (-40, 0, (1, "beacons"))]
+)
+def test_a_link_is_as_good_as_its_worst_measure(signal, resent, quality):
+    _, estimator = estimating(1, 2, 3, counts=[(16, resent)])
+    estimator.heard(2, signal)
+    assert estimator.of_link(LinkId(1, 2, 7)) == (pytest.approx(quality[0]), quality[1])

@@ -206,3 +206,28 @@ def test_overheard_broadcasts_stop_only_floods_and_for_at_most_ten_seconds():
     assert (host.budget.may_flood(0.0), host.budget.may_speculate(), host.budget.has_credit()) == (False, True, True)
     host.run(1)
     assert host.budget.may_flood(0.0)
+
+
+def test_a_batch_may_take_the_savings_and_one_second_of_the_share():
+    host = BudgetHost()
+    host.add_neighbors(1, report(fresh=0.375))  # each of two hosts starts with a share of 0.25, and saves 0.125 s
+    assert [host.budget.can_afford(airtime) for airtime in (0.37, 0.38)] == [True, False]
+    host.budget.charge(0.25)
+    assert [host.budget.can_afford(airtime) for airtime in (0.12, 0.13)] == [True, False]
+
+
+def test_merely_useful_speculation_leaves_half_of_an_idle_channels_savings():
+    budget = BudgetHost().budget
+    budget.charge_speculative(0.08)
+    assert budget.has_spare_room()
+    budget.charge_speculative(0.01)
+    assert (budget.has_spare_room(), budget.may_speculate()) == (False, True)
+
+
+def test_the_rate_of_speculation_follows_the_load():
+    host = BudgetHost()
+    assert host.budget.speculative_rate() == pytest.approx((2 / 12, 1 / 12))
+    host.add_neighbors(1, report(fresh=0.375))
+    host.wait(0.25)
+    assert host.budget.speculative_rate() == pytest.approx((2 / 48, 1 / 48))
+    assert not host.budget.has_spare_room()

@@ -181,3 +181,23 @@ def test_a_slow_radio_gets_the_time_scale_that_silences_its_warning(rate):
 def test_a_buffer_that_expires_during_a_handoff_matters_only_with_devices(roaming):
     warnings = config_warnings.check(asdict(NodeConfig(client_age=1.0)), roaming)
     assert [key for key, _ in warnings] == ["client_age"] * roaming
+
+
+@pytest.mark.parametrize(
+    ("beside", "key", "accepted", "doubted"),
+    [
+        ({}, "ack_delay", 0.49, 0.5),
+        ({}, "channel_give_up", 0.6, 0.59),
+        ({}, "client_age", 2.0, 1.9),
+        ({"optimize": "mst"}, "exchange_wait", 0.3, 0.29),
+        ({"recovery": "combined"}, "cache_lifetime", 1.0, 0.9),
+    ],
+)
+def test_a_warning_begins_exactly_at_its_threshold(beside, key, accepted, doubted):
+    configs = [asdict(NodeConfig(**beside, **{key: value})) for value in (accepted, doubted)]
+    assert [list(dict(config_warnings.check(one, roaming=True))) for one in configs] == [[], [key]]
+
+
+def test_a_value_that_nothing_reads_is_not_doubted():
+    values = asdict(NodeConfig(**FLOOD, ack_delay=1.0, cache_lifetime=0.1, exchange_wait=0.1))
+    assert not list(config_warnings.check(values, roaming=True))

@@ -1,5 +1,6 @@
 """Which modules count as a plugin's code, and so decide whether a stored result is still valid."""
 
+import hashlib
 import sys
 
 import pytest
@@ -63,3 +64,27 @@ def test_an_error_is_located_from_the_innermost_module_outwards(load, tmp_path):
         load("from mine_package.inner import deep\ndeep.call()")
     places = "mine_package/limits.py:2, called from mine_package/inner/deep.py:3, called from plugin.py:3"
     assert f"(ValueError: too far, at {places})" in str(refused.value).replace(f"{tmp_path}/", "")
+
+
+def test_a_plugin_gives_its_source_only_while_the_file_is_unchanged(load, tmp_path):
+    plugin = load("")
+    source = b"PARTS = ()\n"
+    digest = hashlib.sha256(source).hexdigest()
+    assert plugin.manifest_entry() == {"name": "plugin", "from": "plugin.py", "file": "plugin.py", "sha256": digest}
+    assert (plugin.text(), plugin.is_installed(), plugins.source_digest(plugin)) == (source, False, digest)
+    versions = [plugin._replace(source=f"mine {version}") for version in (1, 2)]
+    assert len({digest, *map(plugins.source_digest, versions)}) == 3
+    (tmp_path / "plugin.py").write_text("PARTS = []")
+    assert plugin.is_stale()
+    with pytest.raises(plugins.PluginError, match="has changed since it was loaded"):
+        plugin.text()
+
+
+@pytest.mark.parametrize(
+    ("name", "error"),
+    [("absent.py", "cannot be read"), ("notes.txt", "not a Python file"), ("limits.py", "found no PARTS")],
+)
+def test_a_file_that_is_no_plugin_is_named_with_its_variable(load, tmp_path, name, error):
+    (tmp_path / "notes.txt").write_text("")
+    with pytest.raises(plugins.PluginError, match=f"^MY_PLUGINS: .*{name}: {error}"):
+        plugins.load(KIND, str(tmp_path / name))

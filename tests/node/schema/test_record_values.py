@@ -9,7 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.node import schema
+from roamcast.node import schema, wire
+from roamcast.node.schema import record_values
 from roamcast.node.schema.record_values import TEXT_PATTERNS, enumerations, unknown_values
 
 NODE = Path(__file__).parents[3] / "node"
@@ -74,3 +75,45 @@ def test_an_unknown_value_is_reported(kind, field):
     message = f"{kind}.{field} 'n\\x1bo'"
     assert list(unknown_values(record_with("n\x1bo"))) == [message]
     assert not list(unknown_values(record_with(None)))
+
+
+@pytest.mark.parametrize(
+    ("field", "valid", "invalid"),
+    [
+        ("event", ["0.1.0", "4294967295.4294967295.9007199254740992"], ["1.0.1", "01.1.1", "1.1", "1.1.01"]),
+        ("new_link", ["0-4294967295.0000beef"], ["1-2.beef", "1-2.0000BEEF", "1.2.0000beef"]),
+        ("x", ["", "00ff"], ["0", "0g"]),
+    ],
+)
+def test_a_pattern_accepts_exactly_the_text_that_a_node_writes(field, valid, invalid):
+    assert [text for text in valid + invalid if re.fullmatch(TEXT_PATTERNS[field], text)] == valid
+
+
+def test_a_number_has_the_range_of_its_name_or_else_that_of_its_type():
+    hosts = "from to host neighbor peer publisher leader parent received_from broker device previous_broker"
+    assert {record_values.number_range(name, True) for name in f"{hosts} counter crc".split()} == {(0, 2**32 - 1)}
+    whole = {"epoch": (1, 2**32 - 1), "hops": (0, 255), "signal": (-128, 127), "messages": (0, 2**53)}
+    assert {name: record_values.number_range(name, True) for name in whole} == whole
+    assert record_values.number_range("seconds", False)[0] == 0
+    assert record_values.number_range("y", False)[0] < -1e9
+    for quoted in ("n", "published", "cost", "expected"):  # another node chooses these
+        assert record_values.number_range(quoted, False)[1] > 1e308
+
+
+def test_each_reason_of_the_link_layer_is_known_in_the_records_of_its_users():
+    known = enumerations()
+    assert set(wire.REASONS) <= known["traffic"]["dropped.reason"]
+    assert known["event_rejected"]["reason"] <= known["traffic"]["dropped.reason"]
+    assert (
+        {"silent", "one_way", "restarted", "channel"}
+        <= known["neighbor_down"]["reason"]
+        <= known["link_lost"]["reason"]
+    )
+    for kind in ("link_lost", "device_detached", "session_suspended"):
+        assert {"channel", "reset", "overflow", "malformed", "out_of_sync"} <= known[kind]["reason"]
+
+
+def test_every_row_is_checked_and_the_classes_of_a_strategy_are_known_types():
+    sent = [{"type": name} for name in (record_values.counted_type("Ping"), "NO_SUCH_MESSAGE_AT_ALL", "HELLO", "SUB:x")]
+    record = {"kind": "traffic", "sent": sent, "received": [], "dropped": []}
+    assert list(unknown_values(record)) == ["traffic.sent.type 'NO_SUCH_MESSAGE_'", "traffic.sent.type 'SUB:x'"]

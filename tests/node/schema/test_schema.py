@@ -211,3 +211,28 @@ def test_valid_records(record):
 )
 def test_invalid_records(record, fault):
     assert schema.record_errors(COMMON | record) == [fault]
+
+
+def test_a_message_keeps_its_options_and_only_its_last_bytes_may_be_omitted():
+    number = {"name": "a", "type": "u8", "doc": "a number", "unit": "ms"}
+    tail = {"name": "b", "type": "bytes:4", "doc": "a tail", "omissible": True}
+    table = GOOD["PING"] | {"inside": True, "priority": "urgent", "exchange": "unaffected", "fields": [number, tail]}
+    message = schema.messages_from({"LONG_PING": table})["LONG_PING"]
+    fields = schema.Field("a", Type("u8"), "a number", "ms"), schema.Field("b", Type("bytes", 4), "a tail", "", True)
+    assert message == ("LONG_PING", 1, "hop", "test", True, "a test", fields, "urgent", "unaffected")
+    assert (message.class_name, message.required) == ("LongPing", 1)
+    for change in ({"fields": [tail, number]}, {"fields": [number | {"omissible": True}]}, {"priority": "high"}):
+        with pytest.raises(SchemaError, match="omissible|none of normal, urgent, backfill"):
+            schema.messages_from({"PING": table | change})
+
+
+def test_a_bound_is_that_of_the_field_or_of_the_type_at_a_path_inside():
+    assert (schema.bound("HELLO", "heard"), schema.bound("HELLO", "heard", 0)) == (64, 2)
+
+
+def test_a_records_units_are_declared_or_follow_from_the_names():
+    records = schema.records()
+    assert records["published"].units == {"bytes": "B", "lifetime": "s"}
+    assert (records["unheard"].units, records["event_rejected"].units) == ({"seconds": "s"}, {"published": "s"})
+    suffixed = [one.units.get(name) for one in records.values() for name in one.fields if name.endswith("_seconds")]
+    assert set(suffixed) == {"s"}

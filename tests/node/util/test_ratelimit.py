@@ -70,3 +70,20 @@ def test_fake_ids_use_bounded_memory():
         assert limiter.allow("route_requests", node)
         assert limiter.should_log(node)
     assert len(limiter._per_neighbor) == len(limiter._logged_at) == MAX_TRACKED
+
+
+def test_a_configured_class_charges_its_cost_and_belongs_to_one_limiter():
+    env = Runtime()
+    limits = {"pings": Limit(total=Rate(1, 1))}
+    limiter = RateLimiter(env, limits)
+    limiter.configure("bytes", Limit(per_neighbor=Rate(10, 2), total=Rate(100, 30.5)))
+    assert [limiter.allow("bytes", cost=cost) for cost in (60, 41, 40)] == [True, False, True]
+    assert env.records == [{"kind": "limit_reached", "name": "bytes", "limit": 31, "detail": None}]
+    assert (limiter.allow("pings"), list(limits)) == (True, ["pings"])
+
+
+def test_each_class_has_its_own_bucket_for_a_neighbor_and_none_applies_unless_enforced():
+    limiter = RateLimiter(Runtime(), dict.fromkeys("ab", Limit(per_neighbor=Rate(1, 1))))
+    assert [limiter.allow(name, 0) for name in "abab"] == [True, True, False, False]
+    limiter.enforced = False
+    assert limiter.allow("a", 0)

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from roamcast.node.util.timers import DriftFreeSchedule
+from roamcast.node.util.timers import DriftFreeSchedule, PeriodicTimer
 from tests.node.support.lossy_air import Air, Host
 
 
@@ -71,3 +71,15 @@ def test_late_timers_do_not_lower_the_beacon_rate(late):
     host.neighbors.start()
     air.run(500.0)
     assert host.neighbors._sequence == pytest.approx(1000, abs=8)  # each is jittered by a tenth
+
+
+@pytest.mark.parametrize(("elapsed", "first"), [(0, 8), (0.25, 6), (3.75, 2), (-0.25, 2)])
+def test_a_periodic_timer_restarts_with_the_rest_of_its_period(elapsed, first):
+    air = Air()
+    times = []
+    timer = PeriodicTimer(Host(air, 1), 8.0, lambda: times.append(air.time))
+    timer.set(0.5)
+    air.run(5)
+    timer.set(elapsed)
+    air.run(5 + first + 20)
+    assert times == [4, 5 + first, 5 + first + 8, 5 + first + 16]

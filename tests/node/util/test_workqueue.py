@@ -179,3 +179,21 @@ def test_the_largest_documented_workload_causes_no_link_timeout(config, timed, r
     assert not publisher.routing.snapshot()
     assert [record["neighbor"] for record in world.of_kind("link_lost")] == [2], world.longest
     print(f"longest input: {world.longest:.2f} s")
+
+
+def test_a_lane_counts_its_running_job_which_only_clearing_stops_and_reports_each_slice():
+    (env, queue) = queue_with(20)
+    log = []
+    lengths = []
+    lane = Lane(queue, on_progress=lambda: lengths.append(len(lane)))
+    for steps in ("abc", "d", "efghi", "j"):
+        lane.submit(job(log, steps), key=steps)
+    lane.cancel("abc")
+    lane.cancel("d")
+    assert (len(lane), lengths) == (3, [])
+    run_slices(env, 2)
+    lane.clear()
+    run_slices(env)
+    assert ("".join(log), lengths, len(lane)) == ("abcefg", [2, 2], 0)
+    lane.submit(job(log, "k"))
+    assert log[-1] == "k"

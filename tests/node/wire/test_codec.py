@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 
 from roamcast.node import wire
 from roamcast.node.filters import parse
+from roamcast.node.schema import canonical
 from roamcast.node.types import LinkId, Peer
 from tests.node.support.mac import MAC_CONTEXT
 from tests.node.support.message_strategies import as_cbor, hop_messages, inside_messages
@@ -125,3 +126,35 @@ def test_forwarding_patches_the_hop_count(source, epoch, sequence, hops, options
     assert onward == event._replace(hop_count=min(hops + 1, 255))
     assert bool(onward.encoded) == (hops < 23)
     assert wire.encode_message(onward) == cbor2.dumps(as_cbor(onward))
+
+
+def test_the_size_of_an_event_counts_its_payload_names_and_strings_in_bytes():
+    assert wire.event_bytes({"é": "üü", "raw": b"12345", "n": 10**9}, bytes(100)) == 100 + (2 + 4) + (3 + 5) + 1
+
+
+def test_an_event_may_reach_its_limit_but_a_receiver_refuses_a_larger_one():
+    attributes = {f"{number:02}": bytes(998) for number in range(30)}
+    largest = EVENT._replace(attributes=attributes, payload=bytes(wire.MAX_EVENT - 30_000))
+    assert wire.decode_message(wire.encode_message(largest)) == largest
+    with pytest.raises(wire.Malformed, match="oversize"):
+        wire.decode_message(wire.encode_message(largest._replace(payload=largest.payload + b"x")))
+
+
+@pytest.mark.parametrize("text", ["*", "a exists", "a in [1, 2, 3] and b > 2.5"])
+def test_senders_price_a_filter_as_the_decoder_does(text):
+    assert wire.filter_steps(parse(text)) == canonical.steps(parse(text).key, 1000)
+
+
+def test_a_message_with_filters_has_a_lower_limit():
+    long = parse(" and ".join(f"{name} = '{'x' * 1000}'" for name in "abcd"))
+    assert wire.encode_message(wire.Sub((long,) * 16, None))
+    with pytest.raises(wire.TooLong, match="at most 65536"):
+        wire.encode_message(wire.Sub((long,) * 17, None))
+    with pytest.raises(wire.Malformed, match="65536 bytes"):
+        wire.decode_message(cbor2.dumps(as_cbor(wire.Sub((long,) * 17, None))))
+
+
+def test_forwarding_changes_only_the_hop_count_of_either_kind_of_event():
+    event = EVENT._replace(hop_count=4, signature=b"s", options=b"o", silences=b"q")
+    for one in (event, wire.TaggedEvent(*event[:7], ((b"1", 3),), (9,), *event[7:])):
+        assert wire.forwarded(one) == one._replace(hop_count=5)

@@ -421,3 +421,24 @@ def test_reasons_are_slugs():
     assert all(re.fullmatch("[a-z]+", one) for one in wire.REASONS)
     assert len(set(wire.REASONS)) == len(wire.REASONS)
     assert str(wire.Malformed("field", "RESET.link_token is wrong")) == "field: RESET.link_token is wrong"
+
+
+@pytest.mark.parametrize("destination", [None, 0, 5])
+def test_a_replaced_mac_is_that_of_the_new_address_and_a_broadcast_stays_one(destination):
+    before = MAC_CONTEXT._replace(source=b"before", destination=destination)
+    signed = wire.encode(LOCAL, 1, [HELLO], before)
+    replaced = wire.replace_mac(signed, MAC_CONTEXT._replace(destination=5 if destination is None else destination))
+    assert replaced == wire.encode(LOCAL, 1, [HELLO], MAC_CONTEXT._replace(destination=destination))
+    assert wire.is_unicast(signed) == (destination is not None)
+
+
+def test_the_claimed_sender_is_read_even_from_a_truncated_datagram():
+    data = wire.encode(LOCAL, 9, [HELLO])
+    assert wire.claimed_sender(data) == wire.claimed_sender(data[:8]) == 17
+
+
+def test_a_message_fits_exactly_if_its_authenticated_datagram_does():
+    size = 300 + wire.MAX_BODY - wire.encoded_size(wire.Data((), EVENT._replace(payload=bytes(300))))
+    largest, larger = (wire.Data((), EVENT._replace(payload=bytes(size + more))) for more in (0, 1))
+    assert len(wire.encode(LOCAL, 1, [largest], MAC_CONTEXT)) == wire.MAX_DATAGRAM
+    assert [wire.fits(one) for one in (largest, larger, wire.Missed((1,) * 17))] == [True, False, False]

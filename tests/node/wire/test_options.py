@@ -6,7 +6,7 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.filters.nested import flatten
 from roamcast.node.wire.events import MAX_AGE, BufferedEvent, age_of, unwrap_event
-from roamcast.node.wire.options import NO_OPTIONS, EventOptions, decode_options, default_key
+from roamcast.node.wire.options import NO_OPTIONS, EventOptions, decode_options, default_key, is_best_effort, options_of
 
 OPTIONS = EventOptions(2.5, "key", True, 7)
 
@@ -38,3 +38,31 @@ def test_a_late_event_keeps_its_age_between_two_clocks_and_a_fresh_one_stays_fre
     event = wire.Event(7, 1, 1, 123.0, 1, {}, b"")
     assert unwrap_event(BufferedEvent(event, 90.0).to_message(100.0), 5000.0) == (event, 4990.0)
     assert unwrap_event(BufferedEvent(event).to_message(100.0), 5000.0) == (event, None)
+
+
+@pytest.mark.parametrize(
+    ("name", "largest", "beyond"),
+    [
+        ("lifetime", 30 * 86400, 30 * 86400 + 0.5),
+        ("retain", "é" * 512, "é" * 512 + "x"),
+        ("revision", 2**32 - 1, 2**32),
+    ],
+    ids=["lifetime", "retain", "revision"],
+)
+def test_an_option_may_reach_its_limit(name, largest, beyond):
+    options = EventOptions(**{name: largest})
+    assert options_of(wire.Event(7, 1, 1, 0.0, 0, {}, b"", options=options.encode())) == options
+    with pytest.raises(ValueError, match=f"^{name}: found"):
+        EventOptions(**{name: beyond}).check()
+
+
+def test_only_a_retained_event_that_does_not_clear_its_key_is_a_value():
+    options = [NO_OPTIONS, EventOptions(retain=True), EventOptions(retain="k"), EventOptions(retain="k", clear=True)]
+    assert [(one.key, one.is_value) for one in options] == [(None, False), (None, False), ("k", True), ("k", False)]
+    assert NO_OPTIONS.encode() == b""
+
+
+def test_an_event_is_best_effort_by_its_flag_or_its_hop_limit():
+    attributes = [{"best_effort": True}, {"@max_hops": 2}, {"best_effort": 1}, {"best_effort": False}, {}]
+    found = [is_best_effort(wire.Event(7, 1, 1, 0.0, 0, one, b"")) for one in attributes]
+    assert found == [True, True, False, False, False]

@@ -48,3 +48,34 @@ def test_an_impossible_destination_is_refused(limits, problem):
 def test_a_filters_area_has_the_tightest_bound_of_each_side():
     assert area_of(parse("n > 3")) is None
     assert area_of(restrict(restrict(parse("n > 3"), AREA), (5, 0, 40, 25))) == (5, 10, 20, 25)
+
+
+def test_a_publication_gets_the_latest_position_in_meters_and_every_fix_is_recorded():
+    node = LoneNode()
+    locator = Locator(node.env)
+    assert locator.stamp({"n": 1}) == {"n": 1}
+    locator.update(Position(3, 7, 60.5, 10.5, 1.7e9))
+    locator.update(Position(latitude=61, longitude=11))
+    assert locator.stamp({"n": 1, "@x": 99, "@radius": 5}) == {"n": 1, "@x": 3, "@y": 7, "@radius": 5}
+    fields = "kind", "x", "y", "latitude", "longitude", "unix_time"
+    assert [[record[name] for name in fields] for record in node.records] == [
+        ["position", 3, 7, 60.5, 10.5, 1.7e9],
+        ["position", None, None, 61, 11, None],
+    ]
+
+
+@pytest.mark.parametrize(
+    ("attributes", "problem"),
+    [({"@radius": 5}, "no position yet"), ({"@area": "1,2,3"}, "four numbers"), ({"@max_hops": 0}, "from 1 to 255")],
+)
+def test_a_publication_with_an_unusable_destination_is_refused(attributes, problem):
+    with pytest.raises(FilterError, match=problem):
+        Locator(LoneNode().env).stamp(attributes)
+
+
+def test_the_position_takes_two_of_the_128_attributes():
+    locator = Locator(LoneNode().env)
+    locator.update(Position(0, 0))
+    assert len(locator.stamp({f"a{n}": n for n in range(126)})) == 128
+    with pytest.raises(FilterError, match="found 127 attributes; expected at most 126"):
+        locator.stamp({f"a{n}": n for n in range(127)})

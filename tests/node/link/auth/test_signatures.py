@@ -12,11 +12,13 @@ from roamcast.node import schema, wire
 from roamcast.node.broker.broker import Broker
 from roamcast.node.link.auth import signing
 from roamcast.node.link.auth.keys import Key, Keyring
+from roamcast.node.link.auth.signatures import Signatures
 from roamcast.node.link.auth.signing import SigningKeys
 from roamcast.node.routing import duplicates
 from roamcast.node.types import Peer
 from roamcast.node.util.ratelimit import LIMITS
 from tests.node.support import roaming_world
+from tests.node.support.lossy_air import LoneHost
 from tests.node.support.radio_world import RadioWorld
 
 PUBLISHER, VICTIM, MEMBER, BEHIND = range(4)
@@ -324,3 +326,36 @@ def test_an_unsigned_event_omits_the_signature_field_and_has_one_encoding():
     ):
         with pytest.raises(wire.Malformed):
             wire.decode(head + cbor2.dumps([[50, wrong]]))
+
+
+def lone_signer(keys=None, **config):
+    host = LoneHost(**config)
+    host.keys = Keyring((OLD, NEW), NEW.number)
+    host.wait(1000)
+    return host, Signatures(host, keys)
+
+
+@pytest.mark.parametrize(("config", "earliest"), [({}, 990), ({"recovery": "push"}, 965), ({"carry": "epidemic"}, 3)])
+def test_a_late_event_is_taken_to_be_no_older_than_the_protocols_can_make_it(config, earliest):
+    _, signatures = lone_signer(backfill_window=10, cache_lifetime=25, **config)
+    assert [signatures.clamp_publication_time(time) for time in (3, 995)] == [earliest, 995]
+
+
+def test_each_key_of_a_publisher_is_accepted_during_a_change_and_a_rejection_names_the_event():
+    roster = {1: ROSTER[2] + ROSTER[3]}
+    host, receiver = lone_signer(SigningKeys(PRIVATE[0], roster))
+    event = wire.Event(1, 6, 8, 12.5, 0, {"n": 1}, b"")
+    signed = [lone_signer(SigningKeys(PRIVATE[index], roster))[1].sign(event) for index in (2, 3, 4)]
+    assert [receiver.verify(wire.Late(5, one), previous_hop=7) for one in signed] == [True, True, False]
+    fields = {"event": "1.6.8", "published": 12.5, "received_from": 7, "reason": "unknown_signer"}
+    assert host.records == [{"t": 1000, "kind": "event_rejected", **fields}]
+
+
+def test_a_journal_keeps_the_whole_roster_and_no_private_key():
+    roster = {7: ROSTER[0] + ROSTER[1], 12: ROSTER[2]}
+    fields = signing.as_json(SigningKeys(PRIVATE[0], roster))
+    assert signing.from_json(7, **fields) == SigningKeys(signing.emulated_key(7), roster)
+    assert signing.as_json(SigningKeys(PRIVATE[0], None)) == signing.as_json(None) == {}
+    assert signing.emulated_key(7) != signing.emulated_key(12)
+    with pytest.raises(ValueError, match="32 bytes"):
+        signing.from_json(7, {"7": ["00" * 32, "00" * 31]})

@@ -5,8 +5,9 @@ from __future__ import annotations
 import pytest
 
 from roamcast.node import wire
+from roamcast.node.config import NodeConfig
 from roamcast.node.link.airtime import broadcast_cost
-from roamcast.node.link.discovery.beacon_backoff import BEACON_SHARE
+from roamcast.node.link.discovery.beacon_backoff import BEACON_SHARE, BeaconBackoff
 from tests.node.support.lossy_air import Air, Host
 
 
@@ -102,3 +103,75 @@ def test_an_isolated_carrier_backs_off_until_it_hears_a_node(config, alone):
     newcomer.running = False
     air.run(70.0)
     assert interval(host) == pytest.approx(alone, rel=0.1)
+
+
+def test_four_beacons_announce_each_doubling_of_the_interval_and_a_shorter_one_applies_at_once():
+    backoff = BeaconBackoff(NodeConfig())
+    announced = {}
+    for tick in range(1, 18):
+        if backoff.tick(idle=tick < 17):
+            announced[tick] = backoff.factor
+            backoff.sent(10, neighbors=12)
+    assert announced == {1: 2, 2: 2, 3: 2, 4: 2, 6: 4, 8: 4, 10: 4, 12: 4, 16: 4, 17: 1}
+
+
+@pytest.mark.parametrize(("neighbors", "factor"), [(21, 2), (22, 3)])
+def test_the_budget_counts_the_node_itself_and_a_quarter_of_one_long_beacon(neighbors, factor):
+    backoff = BeaconBackoff(NodeConfig(base_rate=1e6))
+    backoff.sent(500, neighbors)  # 5.2 ms after 1.2 ms average 2.2 ms, of 25 ms per interval
+    assert backoff.budget_factor == factor
+
+
+@pytest.mark.parametrize(("hello_interval", "factor"), [(0.1, 8), (1.0, 4), (1.5, 2), (9.0, 1)])
+def test_a_backoff_ends_at_eight_intervals_or_four_seconds(hello_interval, factor):
+    backoff = BeaconBackoff(NodeConfig(hello_interval=hello_interval, base_rate=1e4))
+    backoff.sent(1000, neighbors=200)
+    assert backoff.budget_factor == factor
+
+
+def ticks_until_the_mode_changes(backoff, neighbors):
+    was_sparse = backoff.sparse
+    backoff.sent(10, neighbors)
+    for tick in range(1, 100):
+        backoff.tick(idle=False)
+        if backoff.sparse != was_sparse:
+            return tick
+    return None
+
+
+def test_sparse_mode_begins_after_eight_seconds_alone_and_ends_after_two_minutes_of_contact_each_time():
+    backoff = BeaconBackoff(NodeConfig(carry="epidemic"))
+    ticks = [ticks_until_the_mode_changes(backoff, neighbors) for neighbors in (0, 1, 0, 1)]
+    assert ticks == [8 / 0.5 + 1, 120 / 4 + 1] * 2
+
+
+def test_brief_contacts_do_not_add_up():
+    backoff = BeaconBackoff(NodeConfig(carry="epidemic"))
+    ticks_until_the_mode_changes(backoff, 0)
+    for neighbors in ([1] * 20 + [0]) * 3:
+        backoff.sent(10, neighbors)
+        assert (backoff.tick(idle=False), backoff.sparse) == (True, True)
+
+
+@pytest.mark.parametrize(
+    ("config", "is_ended", "stays"),
+    [
+        ({"carry": "epidemic"}, False, True),
+        ({"carry": "epidemic"}, True, False),
+        ({"carry": "epidemic", "strategy": "flood"}, False, False),
+        ({"carry": "spray_and_wait"}, False, False),
+    ],
+)
+def test_only_an_epidemic_carrier_with_a_tree_stays_sparse_after_a_few_quick_beacons(config, is_ended, stays):
+    backoff = BeaconBackoff(NodeConfig(**config, hello_up=2))
+    assert ticks_until_the_mode_changes(backoff, 0)
+    backoff.wake(is_ended)
+    steps = [backoff.step for _ in range(4) if backoff.tick(idle=False)]
+    assert (backoff.sparse, steps) == (stays, [1, 1, 8, 8] if stays else [1] * 4)
+
+
+def test_a_sender_is_sparse_only_with_the_longest_interval_few_neighbors_and_no_parent():
+    hello = wire.Hello(1, 4000, (), 4, 7, 0, False, ())
+    changes = [{}, {"interval": 3999}, {"heard_count": 5}, {"depth": 1}]
+    backoff = BeaconBackoff(NodeConfig(carry="epidemic"))
+    assert [backoff.sender_is_sparse(hello._replace(**one)) for one in changes] == [True, False, False, False]

@@ -242,3 +242,23 @@ def test_a_shortened_list_is_sent_three_times():
     encoder.encode(wire.Hello(0, 500, ((2, 1),), 1, 1, 0, False, ()))
     beacons = [encoder.encode(wire.Hello(n, 500, (), 0, 1, 0, False, ())) for n in range(1, 5)]
     assert [type(beacon) for beacon in beacons] == [wire.News] * 3 + [wire.Beat]
+
+
+def test_the_interval_is_stated_during_each_backoff_and_in_four_beacons_after_it():
+    encoder = BeaconEncoder()
+    decoder = BeaconDecoder()
+    stated = []
+    for sequence, interval in enumerate([500] + ([1000] * 2 + [500] * 5) * 2):
+        hello = wire.Hello(sequence, interval, ((2, 6),), 1, 7, 3, True, ())
+        beacon = encoder.encode(hello, backs_off=interval > 500)
+        received(decoder, beacon)
+        assert decoder.hello[1:] == hello[1:]
+        stated.append(getattr(beacon, "interval", None))
+    assert stated[1:] == [1000, 1000, 500, 500, 500, 500, None] * 2
+
+
+def test_the_checksum_covers_every_field_but_the_sequence_number():
+    hello = wire.Hello(1, 500, ((2, 6),), 1, 7, 3, True, ())
+    other = wire.Hello(2, 600, ((2, 5),), 4, 8, 2, False, ((2, 7, 4, bytes(8)),))
+    changed = {name: hello._replace(**{name: value}) for name, value in zip(hello._fields, other)}
+    assert [name for name in changed if checksum(changed[name]) == checksum(hello)] == ["sequence"]

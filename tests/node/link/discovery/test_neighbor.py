@@ -2,6 +2,7 @@
 
 import pytest
 
+from roamcast.node import wire
 from roamcast.node.link.discovery.neighbor import Neighbor, beacons_until_timeout, clamp_interval, probe_schedule
 from roamcast.node.types import Peer
 
@@ -100,3 +101,16 @@ def test_only_the_next_beat_with_the_same_checksum_is_a_repeat(truncated, checks
     entry.heard_at += silence
     assert entry.count_if_repeated(truncated, checksum, 3) == counted
     assert (entry.sequence, entry.beacons) == ((33, 0b11) if counted else (32, 1))
+
+
+def test_no_announced_interval_keeps_a_silent_neighbor_for_more_than_41_of_our_own():
+    entry = after_beacons()
+    entry.count_beacon(1, 4.0, 3)
+    assert entry.timeout == 41 * 0.5
+
+
+def test_a_compressed_beacon_changes_the_interval_only_if_it_states_one():
+    entry = after_beacons()
+    entry.count_beacon(1, 2.0, 3)
+    beacons = [wire.News(2, interval, None, None, None, 7) for interval in (1500, 9000, None)]
+    assert [entry.interval_after(one) for one in (*beacons, wire.Beat(2, 7))] == [1.5, 4.0, 2.0, 2.0]

@@ -265,3 +265,161 @@ def test_silent_neighbors_leave_their_room_to_as_many_others(host, monkeypatch):
             host.hello(node, 1, 2, 3)
         assert list(host.neighbors.two_way) == [first, first + 1, first + 2]
         host.wait(5)
+
+
+UNLISTED = {"heard": ((9, 1),), "heard_count": 1}
+
+
+def test_the_queries_describe_each_node_by_its_own_beacons(host):
+    host.wait(10)
+    host.hello(2, 17, 18, 20, interval=2000)
+    host.hello(3, 5, **UNLISTED)
+    host.hello(4, 8, 9, **UNLISTED)
+    host.wait(0.25)
+    host.receive(5)
+    host.wait(0.75)
+    neighbors = host.neighbors
+    queries = neighbors.hears_us, neighbors.beacon_sequence, neighbors.beacon_interval, neighbors.heard_at
+    assert {node: [query(node) for query in queries] for node in range(2, 7)} == {
+        2: [True, 4, 2.0, 10],
+        3: [True, 5, 0.5, 10],
+        4: [False, 9, 0.5, 10],
+        5: [False, None, 0.5, 10.25],
+        6: [False, None, 0.5, float("-inf")],
+    }
+    assert [neighbors.heard_within(intervals) for intervals in (0.5, 2, 2.1)] == [[], [2], [2, 3]]
+    assert neighbors.loss(2) == pytest.approx((0.6 + 1) / 6)
+
+
+def test_the_records_name_the_incarnation_that_comes_and_goes(host):
+    for sequence in (1, 2, 3):
+        host.neighbors.heard(Peer(2, 77), sequence)
+        host.handlers[wire.Hello](Peer(2, 77), wire.Hello(sequence, 500, ((1, 1),), 1, 1, 0, False, ()))
+    host.wait(0.25)
+    host.neighbors.heard(Peer(2, 33), 1)
+    assert host.records == [
+        {"t": 0, "kind": "neighbor_up", "neighbor": 2, "epoch": 77},
+        {"t": 0.25, "kind": "neighbor_down", "neighbor": 2, "epoch": 77, "reason": "restarted"},
+    ]
+
+
+def test_a_beacon_gives_the_place_in_the_tree_and_lists_only_the_senders_of_beacons(host):
+    host.tree_status = lambda: TreeStatus(leader=9, depth=4, parent=6, repairing=True)
+    host.beacon_digests = [(2, 7, 5, bytes(8))]
+    host.neighbors.start()
+    host.hello(2, 1)
+    host.receive(3)
+    host.wait(0.5)
+    assert host.messages(*BEACONS) == [wire.Hello(1, 500, ((2, 1),), 1, 9, 4, True, ((2, 7, 5, bytes(8)),))]
+
+
+@pytest.mark.parametrize(("named", "answer"), [((3, 1), wire.Hello), ((3, 2), wire.Beat)])
+def test_only_a_missed_that_names_this_node_brings_a_full_hello(host, named, answer):
+    host.neighbors.start()
+    host.wait(0.5)
+    host.receive(2, wire.Missed(named))
+    host.wait(1)
+    assert list(map(type, host.messages(*BEACONS))) == [wire.Hello, answer, wire.Beat]
+
+
+def test_periodic_messages_keep_their_interval_while_the_beacons_back_off(host):
+    periodic, status = wire.Reset(7), wire.Load(3, 4)
+    host.neighbors.periodic_extensions.append(lambda: [periodic])
+    host.neighbors.beacon_extensions.append(lambda: [status])
+    host.is_idle = True
+    host.neighbors.start()
+    host.wait(4)
+    assert host.times(wire.Reset) == [0.25 + 0.5 * tick for tick in range(8)]
+    assert host.times(wire.Load) == host.times(*BEACONS) == [0.25, 0.75, 1.25, 1.75, 2.75, 3.75]
+
+
+def test_being_unheard_is_recorded_for_every_eight_beacons_after_16_seconds_without_a_neighbor(host):
+    host.hello(3, 1, 2, 3)
+    for sequence in range(1, 41):
+        host.wait(0.75)
+        host.hello(2, sequence, interval=750, **UNLISTED)
+    assert downs(host) == [(3.125, 3, "silent")]
+    assert host.recorded("unheard") == [{"t": t, "kind": "unheard", "neighbor": 2, "seconds": 6} for t in (24, 30)]
+
+
+@pytest.mark.parametrize(
+    ("beacons", "silence", "other", "unheard"),
+    [(8, 0, (), [2]), (7, 0, (), []), (8, 3, (), []), (8, 0, (1, 2, 3), [])],
+    ids=["unheard", "too few beacons", "fading", "heard by another"],
+)
+def test_only_a_node_that_nobody_hears_is_unheard_by_those_that_it_hears_well(host, beacons, silence, other, unheard):
+    host.wait(16)
+    host.hello(2, *range(beacons), **UNLISTED)
+    host.hello(3, *other)
+    host.wait(silence)
+    assert host.neighbors.unheard_by() == unheard
+
+
+@pytest.mark.parametrize(
+    ("beacons", "fields", "silence", "expected"),
+    [
+        (8, {}, 0, True),
+        (7, {}, 0, False),
+        (8, {}, 3, False),
+        (8, {"leader": 1}, 0, False),
+        (8, {"heard": (), "heard_count": 0}, 0, False),
+    ],
+    ids=["another tree", "too few beacons", "fading", "the same tree", "a node that hears nobody"],
+)
+def test_a_lasting_one_way_link_reveals_another_tree(host, beacons, fields, silence, expected):
+    host.hello(3, *range(8), **UNLISTED)
+    host.hello(2, *range(beacons), **UNLISTED | {"leader": 7} | fields)
+    host.wait(silence)
+    assert host.neighbors.hears_other_tree() == expected
+
+
+@pytest.mark.parametrize(("seeking", "repairing", "beacons"), [(True, False, 4), (False, True, 4), (True, True, 2)])
+def test_two_subtrees_that_both_seek_a_parent_trigger_no_beacons(host, seeking, repairing, beacons):
+    host.tree_status = lambda: TreeStatus(1, 0, None, repairing)
+    host.neighbors.start()
+    host.wait(8)
+    host.sent.clear()
+    host.hello(2, 16, leader=2, seeking=seeking)
+    host.wait(1)
+    assert len(host.sent) == beacons
+
+
+def test_a_shorter_announced_interval_shortens_the_timeout_at_once(host):
+    host.hello(2, 1, 2, 3, interval=4000)
+    host.hello(2, 4)
+    host.wait(3)
+    assert downs(host) == [(5.25 * 0.5, 2, "silent")]
+
+
+def sparse_host():
+    """Return a carrier that has been alone for 17 s, and whose next beacon is due at 20.25 s."""
+    host = LoneHost(carry="epidemic")
+    attach_device(host, 5)
+    host.neighbors.start()
+    host.wait(17)
+    host.sent.clear()
+    host.neighbors.end_sparse_mode()  # without a neighbor, there is no network to join
+    assert host.neighbors.is_sparse()
+    return host
+
+
+def test_two_sparse_carriers_meet_with_a_few_quick_beacons():
+    host = sparse_host()
+    host.hello(2, 1, 2, 3, interval=4000)
+    host.wait(2)
+    host.hello(2, 4, interval=4000)
+    host.wait(4)
+    assert host.times(*BEACONS) == [17.0375, 17.5375, 18.0375, 18.5375, 22.5375]
+    assert host.neighbors.is_sparse()
+    host.neighbors.end_sparse_mode()
+    assert not host.neighbors.is_sparse()
+
+
+@pytest.mark.parametrize("met", ["device", "network"])
+def test_a_device_or_a_member_of_a_network_ends_sparse_mode(met):
+    host = sparse_host()
+    if met == "device":
+        host.receive(5)
+    else:
+        host.hello(2, 1, 2, 3)
+    assert not host.neighbors.is_sparse()

@@ -235,3 +235,16 @@ def test_a_cleared_backlog_is_empty():
     assert backlog.delay(3) == 2
     backlog.clear()
     assert (len(backlog), backlog.bytes, backlog.delay(3)) == (0, 0, 0)
+
+
+def test_the_wait_of_a_long_event_is_reported_once_and_ends_with_its_first_fragment():
+    delays = []
+    backlog = Backlog(0.5, delays.append, pytest.fail)
+    backlog.add(queued("a1", 1, 2000, queued_at=1.0))
+    backlog.add(queued("a2", 2, 500, queued_at=1.125))
+    assert backlog.delay(1.25) == 0.25
+    backlog.pop(1.25)
+    assert backlog.delay(1.25) == 0.125
+    backlog.pop(1.375)
+    backlog.pop(1.5)
+    assert (delays, backlog.bytes) == ([0.25, 0.375], 0)

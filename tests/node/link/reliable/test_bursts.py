@@ -159,3 +159,18 @@ def test_a_session_with_a_backlog_sends_bursts():
     host.links.send([session], wire.HandOut(1, False, event_of_size(5000)))
     host.wait(0.005)
     assert {burst.recipient for burst in host.messages(wire.Burst)} == {5}
+
+
+def test_after_a_pause_the_bursts_of_others_reserve_the_channel_anew():
+    turns = Turns(1, 6e6)
+    for start in (10, 20):
+        turns.on_burst(2, wire.Burst(3, 80, 50, 20), start)
+        assert turns.resume_at() == about(start + 0.005 * 1.1 + 0.002)
+
+
+def test_a_burst_of_the_recipient_is_its_reply_and_keeps_the_sender_active():
+    turns = Turns(1, 6e6)
+    turns.announce(2, FRAMES, 10)
+    turns.on_burst(2, wire.Burst(3, 20, 0, 5), 10.009)
+    assert turns.resume_at() == about(10.0095)
+    assert [turns.is_active(now) for now in (10.49, 10.5)] == [True, False]

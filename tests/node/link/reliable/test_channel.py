@@ -450,3 +450,18 @@ def test_a_buffered_segment_needs_another_ack_when_it_is_delivered():
     end.take_ack(0)
     end.take_buffered()
     assert (end.unacknowledged, end.has_gap) == (1, False)
+
+
+def test_a_steady_round_trip_leaves_the_clocks_granularity_as_the_margin():
+    rtt = RttEstimator(NodeConfig(rto_min=0.001))
+    for _ in range(40):
+        rtt.sample(0.05)
+    assert rtt.timeout == pytest.approx(0.051)
+
+
+def test_a_new_sample_ends_the_backoff():
+    rtt = RttEstimator(CONFIG)
+    rtt.back_off()
+    assert (rtt.backed_off, rtt.timeout) == (True, 0.5)
+    rtt.sample(0.1)
+    assert (rtt.backed_off, rtt.timeout) == (False, pytest.approx(0.3))

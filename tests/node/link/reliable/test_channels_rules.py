@@ -386,3 +386,65 @@ def test_each_burst_of_events_overflows_the_queue_at_the_same_point():
         assert host.links.is_drained(LINK)
     assert 0 < dropped[0] < 30
     assert dropped == dropped[:1] * 4
+
+
+TAGGED = wire.TaggedEvent(1, 1, 4, 0.0, 0, {}, b"", (), ())
+WRAPPED = [event(0), wire.Late(9, event(1)), wire.Gray(9, event(2)), wire.InColor(1, event(3)), TAGGED]
+
+
+def test_an_event_is_recorded_with_its_link_in_every_envelope_in_which_it_is_lost():
+    host = opened()
+    for message in WRAPPED:
+        host.links.send([LINK, OTHER], message)
+    host.links.close(OTHER)
+    assert host.records == [
+        {"t": 10, "kind": "event_dropped", "event": f"1.1.{n}", "link": "1-3.00000007", "reason": "link_lost"}
+        for n in range(5)
+    ]
+
+
+def test_without_retransmission_only_what_no_table_or_session_depends_on_is_sent_once():
+    once = [*WRAPPED, wire.PushGossip((1,), b"", ()), wire.SubscriberPull((1,), b"", ())]
+    reliable = [CONTROL, wire.HandOut(1, False, event(5)), wire.Publish(event(6))]
+    host = opened(*once, *reliable, retransmission=False)
+    host.wait()
+    assert host.messages(wire.Once) == [wire.Once(((2, 7),), message) for message in once]
+    assert host.messages(wire.Data) == [wire.Data(((2, 7, n),), message) for n, message in enumerate(reliable)]
+
+
+def test_a_channel_with_its_own_owner_reports_nothing_to_the_listener():
+    host = LoneHost()
+    owner = LoneHost()
+    host.links.open(LINK, owner=owner)
+    host.links.send([LINK], CONTROL)
+    host.wait(0.4)
+    host.receive(2, data(0), wire.Once(((1, 7),), event(5)), wire.Reset(7))
+    assert (owner.received, owner.unanswered) == ({LINK: [event(0), event(5)]}, [(LINK, 0)])
+    assert [failure[1:] for failure in owner.failed] == [(LINK, "reset")]
+    assert (host.received, host.unanswered, host.failed) == ({}, [], [])
+
+
+def test_a_queued_message_learns_the_position_whose_ack_covers_it():
+    host = opened(CONTROL)
+    queued = [host.links.enqueue([LINK], wire.Publish(event_of_size(size))) for size in (300, 1500)]
+    host.wait(0.01)
+    assert [message.end for message in queued] == [2, 4]
+    assert host.links.sent_position(LINK) == 4
+
+
+def test_a_receiver_repeats_its_ack_only_after_twenty_seconds_without_data():
+    host = LoneHost()
+    host.links.open(LINK)
+    host.wait(10)
+    host.receive(2, data(0))
+    host.wait(55)
+    assert host.times(wire.Ack) == [10.075, 40, 60]
+    assert host.messages(wire.Ack)[-1] == wire.Ack(2, 7, 1, 0, 50_000)
+
+
+def test_the_queueing_record_follows_the_traffic_interval_and_counts_the_backlogs_of_all_links():
+    host = opened(*[event_of_size(1000)] * 6, channel_queue=4096, channel_window=1, traffic_interval=0.125)
+    for number in range(3):
+        host.links.send([OTHER], event(number))
+    host.wait(0.2)  # on each link, one event is in flight and the next has left the backlog
+    assert [(one["t"], one["dropped"], one["queued"]) for one in host.recorded("queueing")] == [(10.125, 2, 2 + 1)]

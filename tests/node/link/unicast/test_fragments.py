@@ -101,3 +101,14 @@ def test_an_index_equal_to_a_later_count_is_refused():
     receiver.put(1, wire.RoutedFragment(1, 2, MAX_FRAGMENTS, b"x"))
     with pytest.raises(wire.Malformed):
         receiver.put(1, wire.RoutedFragment(1, 0, 2, b"x"))
+
+
+def test_the_fragments_of_two_senders_with_the_same_number_stay_apart_and_each_restarts_the_timeout():
+    clock = Clock()
+    receiver = Fragmenter(clock)
+    messages = {sender: event_of_size(3000, sender) for sender in (7, 8)}
+    fragments = {sender: list(Fragmenter(clock).split(message)) for sender, message in messages.items()}
+    for index in range(3):
+        clock.time += 0.9 * REASSEMBLY_TIMEOUT
+        results = {sender: receiver.put(sender, fragments[sender][index]) for sender in messages}
+    assert results == messages

@@ -197,3 +197,58 @@ def test_a_reroutable_message_that_a_full_queue_drops_is_handed_back(kind, monke
         sender.transport.unicast(2, message, True, failures.append)
     air.run(3)
     assert (failures, len(receiver.inbox)) == ([SendFailure.QUEUE_FULL], 1)
+
+
+def with_stranger():
+    """Return the air, a station, and a second one that it has heard but that is no neighbor yet."""
+    air = Air()
+    sender, receiver = Station(air, 1), Station(air, 2)
+    sender.neighbors.heard(receiver.local, 0)
+    return air, sender, receiver
+
+
+@pytest.mark.parametrize(
+    ("message", "retransmit", "on_failure", "has_feedback", "inbox"),
+    [
+        (SHORT, False, None, True, [(None, SHORT)]),
+        (SHORT, True, None, True, [((1, 2), SHORT)]),
+        (LONG, False, None, True, [((1, 2), LONG)]),
+        (SHORT, False, pytest.fail, True, []),
+        (SHORT, False, pytest.fail, False, [((1, 2), SHORT)]),
+        (SHORT, True, pytest.fail, True, [((1, 2), SHORT)]),
+        (LONG, False, pytest.fail, True, [((1, 2), LONG)]),
+    ],
+)
+def test_a_node_that_was_heard_gets_a_message_in_the_cheapest_way_that_keeps_the_promise(
+    message, retransmit, on_failure, has_feedback, inbox
+):
+    air, sender, receiver = with_stranger()
+    by_radio = []
+    sender.try_unicast_with_feedback = lambda *call: has_feedback and not by_radio.append(call)
+    assert sender.transport.send(2, message, retransmit, on_failure)
+    air.run(0.05)
+    assert (receiver.inbox, by_radio) == (inbox, [] if inbox else [(2, message, on_failure)])
+
+
+def test_a_message_for_a_node_that_was_never_heard_fails_after_the_call():
+    air, sender, _ = with_stranger()
+    failures = []
+    assert (sender.transport.send(9, SHORT, True, failures.append), failures) == (False, [])
+    air.run(0.001)
+    assert (failures, sender.drops, sender.sent) == ([SendFailure.NO_ACK], {"not_relayed": 1}, [])
+
+
+def test_both_ends_know_that_a_long_unicast_is_under_way():
+    air, sender, receiver = cell(2)
+    sender.transport.send(2, LONG, False, None)
+    assert [sender.transport.is_sending(node) for node in (2, 3)] == [True, False]
+    air.run(2.05)
+    assert not sender.transport.is_sending(2)
+    assert sender.transport.last_fragment_at < 0 < 2 < receiver.transport.last_fragment_at < 2.01
+
+
+@pytest.mark.parametrize("message", [wire.StrategyControl("Ping", b"\x80"), wire.HostFilters(7, 1, 0, 1, 0, b"")])
+def test_the_control_messages_of_a_strategy_may_be_broadcast_in_fragments_too(message):
+    _, station, sender = with_stranger()
+    station.transport.fragment_received(sender.local, wire.BroadcastFragment(0, 0, 1, wire.encode_message(message)))
+    assert station.inbox == [((2, 1), message)]

@@ -414,3 +414,13 @@ def test_finished_messages_leave_their_room_to_others(endpoint, way):
         else:
             for _, envelope in endpoint.sent:
                 relay.hop_handlers[wire.RelayAck](Peer(1, 1), wire.RelayAck(envelope.number))
+
+
+def test_each_try_counts_as_load_and_the_relay_reports_the_state_of_the_channel():
+    host, relay = lone_relay(data_rate=1e5)
+    assert (relay.was_quiet(), relay.is_busy(), relay.slowdown(), relay.is_congested()) == (True, False, 1, False)
+    relay.send(2, event(0, bytes(200)))
+    host.wait(0.5)  # one try takes under 5 % of this time, and five take over 20 %
+    host.monitor.sample(8 * 0.015, host.now())
+    assert (relay.was_quiet(), relay.is_busy(), relay.is_congested()) == (False, True, False)
+    assert relay.slowdown() == pytest.approx(3)

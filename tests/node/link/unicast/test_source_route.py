@@ -8,12 +8,13 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
+from roamcast.node.link.airtime import unicast_cost
 from roamcast.node.link.unicast import source_route
 from roamcast.node.link.unicast.fragments import FRAGMENT_BYTES
 from roamcast.node.link.unicast.relay import ACK_TIMEOUTS, Relay
 from roamcast.node.link.unicast.source_route import MAX_QUEUED_FRAGMENTS, MAX_WAIT, SourceRouter
 from roamcast.node.types import Peer, SendFailure
-from tests.node.support.lossy_air import LoneHost, event
+from tests.node.support.lossy_air import LoneHost, event, event_of_size
 from tests.node.support.radio_world import RadioWorld
 
 LOCAL = 2
@@ -196,3 +197,50 @@ def test_a_full_queue_hands_back_a_message_of_the_longest_flow_but_not_from_with
     assert (send("new", event(3, source=source)), failures) == (returned != "new", [])
     host.wait(0)
     assert failures == [(returned, SendFailure.QUEUE_FULL)]
+
+
+ANSWERS = [
+    wire.GossipAnswer(0, event(1)),
+    wire.LogReply(1, 9, 1, None, (), (1, 0), True, (1, 0), False, 0),
+    wire.RoutedFragment(1, 0, 2, b"x"),
+]
+
+
+def test_a_selfish_node_relays_no_events_but_all_else_and_receives_its_own(core):
+    core.config = NodeConfig(selfish=True)
+    for message in (*ANSWERS, MESSAGE):
+        core.source_router.relay_handlers[wire.Routed](Peer(1, 1), wire.Routed((1, LOCAL, 9), message))
+    core.source_router.relay_handlers[wire.Routed](Peer(1, 1), wire.Routed((1, LOCAL), ANSWERS[0]))
+    assert [routed.message for _, routed, _ in core.relayed] == [MESSAGE]
+    assert (core.drops, core.arrived) == (["not_relayed"] * 3, [((1, LOCAL), ANSWERS[0])])
+
+
+def test_the_answers_of_every_recovery_count_towards_its_budget(core):
+    answers = [*ANSWERS, wire.PublisherFound(())]
+    for message in answers:
+        core.source_router.send((LOCAL, 9, 8), message)
+    assert core.recovery_sizes == [len(wire.encode_message(wire.Routed((LOCAL, 9, 8), one))) for one in answers]
+
+
+def test_a_queue_is_a_backlog_once_a_message_has_waited_a_tenth_of_a_second():
+    host, router = lone_router()
+    for number in range(2):
+        router.send_paced((1, 2), event(number))
+    host.wait(0.09)
+    assert not router.has_backlog()
+    host.wait(0.02)
+    assert router.has_backlog()
+
+
+def test_a_reroutable_fragment_waits_three_airtimes_and_gets_a_second_try_once_its_predecessor_has_arrived():
+    host = LoneHost(base_rate=1e6, data_rate=2e6)
+    relay = Relay(host, host.neighbors, host.monitor)
+    host.handlers |= relay.hop_handlers
+    failures = []
+    SourceRouter(host, relay, host).send_paced((1, 2), event_of_size(3000), failures.append)
+    host.wait(0.001)
+    host.receive(2, wire.RelayAck(host.messages(wire.Relay)[0].number))
+    host.wait(0.5)
+    assert [relayed.message.message.index for relayed in host.messages(wire.Relay)] == [0, 1, 1]
+    assert 0 <= host.times(wire.Relay)[1] - 3 * unicast_cost(wire.MAX_BODY, 1e6, 2e6) < source_route.POLL_INTERVAL
+    assert failures == [SendFailure.NO_ACK]
