@@ -110,3 +110,16 @@ def test_the_estimate_equals_the_airtime_at_a_recorded_rate(tmp_path, rate):
 def test_the_estimate_follows_the_standard_of_the_emulated_medium(tmp_path, standard, rate, microseconds):
     frames = decode_bytes(tmp_path, build.pcap([PLAIN[:24] + bytes(72)], 105), rates=DefaultRates(rate, rate, standard))
     assert frames["estimated_airtime"].to_pylist() == pytest.approx([microseconds / 1e6])
+
+
+@pytest.mark.parametrize(
+    ("header", "microseconds"),
+    [
+        (ht(24), 48 + 8 * 4),
+        ((6, b"\x80\x80"), 36 + 32 * 3.6),
+        ((4 | 1 << 18, struct.pack("<B3xIH2x", 0x80, 0x20000, 5180)), 36 + 16 * 4),
+    ],
+    ids=["four streams", "FreeBSD's short guard interval", "FreeBSD's 40 MHz"],
+)
+def test_further_streams_and_freebsds_flags_shorten_a_frame(tmp_path, header, microseconds):
+    assert decode_100_byte_frames(tmp_path, header)["airtime"].to_pylist() == pytest.approx([microseconds / 1e6])

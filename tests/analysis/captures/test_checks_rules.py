@@ -95,3 +95,44 @@ def test_only_a_surplus_of_sent_datagrams_is_normal():
         "datagrams sent (nodes 1, 2): 12 recorded, 4 captured",
         "events (nodes 0): 2 recorded, 4 captured",
     ]
+
+
+@pytest.mark.parametrize(
+    ("given", "text"),
+    [
+        ({"defects": ["unread", "filtered"]}, "incomplete or missing (filtered, unread)"),
+        ({"links": [{"signal_min": -126, "signal_max": -1}]}, None),
+        ({"links": [{"signal_min": -127, "signal_max": 0}]}, "signals of -127, 0 dBm"),
+        ({"profile": [{}, {"interface": 1, "kind": "monitor"}]}, None),
+        ({"profile": [{}, {"reports": 1}], "name": "roof"}, "looks like a host's capture"),
+        ({"profile": rows("sender authenticated", (0, True), (1, False))}, "using a group key"),
+        ({"profile": rows("sender broadcast_address", (0, "a"), (1, "b"))}, "their broadcast address"),
+        ({"links": [{"step_back": 1.0}]}, None),
+        ({"profile": [PAUSE[0], PAUSE[2] | {"first": 35.0}], "links": [{"beacons_missed": 1}]}, None),
+    ],
+)
+def test_lost_frames_placeholders_and_differing_settings_have_one_warning_each(given, text):
+    messages = warnings(**given)
+    assert [text in message for message in messages] == [True] * bool(text), messages
+
+
+@pytest.mark.parametrize(
+    ("types", "secrets", "texts"),
+    [
+        (["HANDED", "CHANNEL_FRAGMENT"], (), ["was not captured (2)", "inside CHANNEL_FRAGMENT and HANDED messages"]),
+        (["ENCRYPTED"], (), ["datagrams are encrypted, so"]),
+        (["ENCRYPTED"], (b"key",), ["datagrams are encrypted with another key, so"]),
+    ],
+)
+def test_what_the_tables_lack_is_named(types, secrets, texts):
+    """The beacons of nodes 1 and 2 report one and two neighbors, but only one of each was captured."""
+    links = rows("receiver sender neighbors said", ("1", 1, 1, None), ("2", 2, 2, None), ("1", 2, None, 3))
+    aggregates = {
+        "profile": pa.Table.from_pylist([FRAMES | {"capture": "roof", "sender": sender} for sender in (1, 2, None)]),
+        "links": pa.Table.from_pylist([LINK | row for row in (*links, {"receiver": "2", "said": 3})]),
+        "airtime": pa.table({"type": types}),
+        "malformed": pa.table({}),
+    }
+    captures = CaptureSet("", [Capture("roof", Path("roof.pcap"))], secrets=secrets)
+    found = checks.check_captures(CaptureSummary(captures, aggregates))
+    assert all(text in one.message for text, one in zip(texts, found, strict=True))

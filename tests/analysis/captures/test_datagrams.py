@@ -6,7 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from roamcast.analysis.captures import datagrams, headers
+from roamcast.analysis.captures import datagrams, decode, headers
+from roamcast.analysis.captures.packet import Packet
 from roamcast.node import schema, wire
 from roamcast.node.link import traffic
 from roamcast.node.schema import encryption
@@ -113,3 +114,59 @@ def test_fields_can_be_limited_to_some_types():
     payload = build.datagram(1, 1, build.message("BEAT"), build.message("RESET", link_token=9))
     messages = datagrams.decode_datagram(payload, with_fields=frozenset({"RESET"})).messages
     assert [item.fields for item in messages] == [None, '{"link_token":9}']
+
+
+def with_field(message: list, name: str, value: object) -> list:
+    [spec] = [spec for spec in schema.messages().values() if spec.code == message[0]]
+    index = 1 + [field.name for field in spec.fields].index(name)
+    return [*message[:index], value, *message[index + 1 :]]
+
+
+EVENT = build.event_message(1)
+RESET = build.message("RESET", link_token=9)
+
+
+@pytest.mark.parametrize(
+    ("payload", "error"),
+    [
+        (build.datagram(1, 1, RESET, epoch=0), "epoch: 0"),
+        (build.patched(build.datagram(1, 1, RESET), 3, bytes([encryption.FLAG])), "flags: 0x4"),
+        (build.datagram(1, 1), "message: none in the datagram"),
+        (build.datagram(1, 1, [250]), "message: not in the schema"),
+        (build.datagram(1, 1, RESET[:1]), "message: RESET has 1 fields, found 0"),
+        (build.datagram(1, 1, [*RESET, 1]), "message: RESET has 1 fields, found 2"),
+        (build.datagram(1, 1, RESET)[:-1] + b"\x18\x09", "noncanonical"),
+        (build.datagram(1, 1, with_field(EVENT, "epoch", 0)), "field: EVENT.epoch"),
+        (build.datagram(1, 1, with_field(EVENT, "hop_count", 256)), "field: EVENT.hop_count"),
+        (build.datagram(1, 1, with_field(EVENT, "source", True)), "field: EVENT.source"),
+        (build.datagram(1, 1, with_field(EVENT, "published", 1)), "field: EVENT.published"),
+        (build.datagram(1, 1, with_field(EVENT, "attributes", {"a": []})), "field: EVENT.attributes"),
+        (build.datagram(1, 1, build.message("REPLY", nonce=bytes(99))), "field: REPLY.nonce"),
+        (build.datagram(1, 1, build.message("DATA", recipients=[[4, 7]], message=EVENT)), "field: DATA.recipients"),
+        (build.datagram(1, 1, build.message("DATA", recipients=[[4, 7, 1]], message=[250])), "message: not in"),
+    ],
+    ids=lambda value: value if isinstance(value, str) else "",
+)
+def test_what_a_node_refuses_is_malformed_with_its_reason(payload, error):
+    with pytest.raises(wire.Malformed):
+        wire.decode(payload)
+    with pytest.raises(datagrams.Malformed, match=error):
+        datagrams.decode_datagram(payload)
+
+
+def test_the_first_message_counts_the_header_and_an_acknowledgement_names_its_channel():
+    payload = build.datagram(1, 1, build.message("ACK", recipient=5, link_token=77, sack=0), RESET)
+    messages = datagrams.decode_datagram(payload).messages
+    assert [(item.bytes, item.to) for item in messages] == [(len(payload) - 3, [(5, 77, None)]), (3, [])]
+
+
+def test_any_of_the_given_keys_opens_an_encrypted_frame():
+    plain, key = build.datagram(1, 1, RESET), bytes(32)
+    header = build.patched(plain, 3, bytes([1 | encryption.FLAG]))[: datagrams.HEADER_BYTES]
+    payload = header + encryption.encrypt(key, header, bytes(8), plain[len(header) :]) + bytes(build.HEADER.tag_bytes)
+    assert list(map(datagrams.is_encrypted, (payload, build.patched(plain, 3, b"\1"), b"text"))) == [True, False, False]
+    frame = build.ethernet(1, payload)
+    packet = Packet(0, len(frame), 0, headers.ETHERNET, len(frame), frame)
+    for secrets, name in (((b"other",), "ENCRYPTED"), ((b"other", key), "RESET")):
+        [batch] = decode.decode_frames([packet], "a", secrets=secrets)
+        assert [(item["type"], item["bytes"]) for item in batch["messages"][0].as_py()] == [(name, len(payload))]

@@ -7,6 +7,8 @@ import pytest
 from roamcast.analysis.captures.files import GZIP_RATIO, CaptureSet, list_captures
 from roamcast.analysis.captures.scan import read_split, split_captures
 from tests.analysis.support import captures as build
+from tests.analysis.support.in_memory import run_of
+from tests.analysis.support.rundirs import Log
 
 
 def listing(folder, *names):
@@ -71,3 +73,17 @@ def test_without_any_air_capture_no_host_counts_as_wired(tmp_path):
 def test_a_gzipped_file_counts_with_its_estimated_size(tmp_path):
     run = build.field_run(tmp_path, {"0.pcap": bytes(100), "1.pcap.gz": bytes(10)})
     assert CaptureSet.of_run(run).size == 100 + 10 * GZIP_RATIO
+
+
+@pytest.mark.parametrize(
+    ("world", "radio", "rates"),
+    [
+        ("sim", {"data_rate": 11e6, "standard": "802.11b"}, (1e6, 11e6, "802.11b")),
+        ("netns", {}, (1e6, 2e6, "802.11a")),
+        ("hwsim", {}, (1e6, 2e6, "802.11a")),
+        ("field", {"standard": "802.11b"}, (1e6, 2e6, None)),
+    ],
+)
+def test_the_radios_rates_precede_the_nodes_and_only_the_emulated_medium_has_a_standard(world, radio, rates):
+    scenario = {"node": {"base_rate": 1e6, "data_rate": 2e6}, "radio": radio}
+    assert CaptureSet("", [], run_of(Log(1, 60.0, world=world), scenario=scenario)).rates == rates

@@ -285,3 +285,31 @@ def test_header_errors(tmp_path, data, error):
 
 def test_a_frame_to_an_access_point_has_no_cell(tmp_path):
     assert decode_bytes(tmp_path, build.pcap([patched(AIR, 16, b"\1")], 127))["cell"].to_pylist() == [None]
+
+
+def test_a_frames_kind_follows_from_its_type_and_subtype_and_a_short_one_has_no_transmitter():
+    """IEEE 802.11-2020, table 9-1."""
+    kinds = {0x00: "association", 0x30: "association", 0x40: "probe", 0x50: "probe", 0x80: "802.11 beacon"}
+    kinds |= {0x90: "802.11 management", 0xA0: "disassociation", 0xB0: "authentication", 0xC0: "deauthentication"}
+    kinds |= {0xD0: "action", 0x84: "block ack", 0x94: "block ack", 0xA4: "ps-poll", 0xB4: "rts", 0xC4: "cts"}
+    kinds |= {0xD4: "802.11 ack", 0xE4: "802.11 control", 0x0C: "802.11 extension", 0x48: "data"}
+    found = {first: headers.decode_headers(headers.IEEE802_11, 24, bytes([first]) + PLAIN[1:24]) for first in kinds}
+    assert {first: frame.kind for first, frame in found.items()} == kinds
+    assert [first for first, frame in found.items() if frame.station != mac(1).hex(":")] == [0xC4, 0xD4]
+
+
+@pytest.mark.parametrize(
+    ("frame", "kind", "payload"),
+    [
+        (patched(PLAIN, 1, b"\x40"), "encrypted data", None),
+        (patched(PLAIN, 1, b"\2"), "relayed data", HELLO),
+        (patched(patched(PLAIN, 1, b"\2"), 16, mac(1)), "data", HELLO),
+        (patched(PLAIN[:24], 1, b"\3") + mac(2) + BODY, "relayed data", HELLO),
+        (patched(PLAIN[:24], 1, b"\3") + mac(1) + BODY, "data", HELLO),
+        (patched(QOS, 1, b"\x80") + bytes(6) + BODY, "data", HELLO),
+    ],
+    ids=["protected", "through an access point", "from it", "through a mesh point", "from that", "HT control"],
+)
+def test_a_data_frame_is_relayed_if_its_source_is_not_its_transmitter(frame, kind, payload):
+    found = headers.decode_headers(headers.IEEE802_11, len(frame), frame)
+    assert (found.kind, found.payload, found.error) == (kind, payload, None)

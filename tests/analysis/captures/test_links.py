@@ -7,7 +7,7 @@ import json
 import pyarrow as pa
 import pytest
 
-from roamcast.analysis.captures.links import _receptions, beacon_gaps
+from roamcast.analysis.captures.links import MAX_SILENCE, _receptions, beacon_gaps
 
 
 def beacon(number: int, *, full=False, **overrides) -> dict:
@@ -74,3 +74,18 @@ def test_a_links_signals_are_summarized_by_levels_that_occurred():
     rows = [beacon(k, promiscuous=False, signal=-k) for k in range(40, 90)]
     [link] = _receptions(pa.Table.from_pylist(rows)).to_pylist()
     assert [link[f"signal_{name}"] for name in ("min", "weak", "median", "max")] == [-89, -87, -65, -40]
+
+
+def test_the_largest_steps_of_a_captures_clock_are_kept_in_both_directions():
+    rows = [beacon(k, full=True, time=t * 10**9) for k, t in enumerate((100, 101, 98, 99, 92, 142, 172), 1)]
+    [link] = beacon_gaps(pa.Table.from_pylist(rows)).to_pylist()
+    assert (link["step_back"], link["step_ahead"], link["beacons_missed"]) == (7, 50, 0)
+
+
+def test_only_a_long_silence_divides_the_time_in_which_a_sender_is_heard():
+    silence = round(MAX_SILENCE * 1e9)
+    times = [3 * silence, 0, silence - 1, 3 * silence + 5]
+    rows = [beacon(1, promiscuous=False, signal=-60, time=time) for time in times]
+    [link] = _receptions(pa.Table.from_pylist(rows)).to_pylist()
+    assert link["periods"] == [[0, silence - 1], [3 * silence, 3 * silence + 5]]
+    assert (link["first"], link["last"]) == (0, 3 * silence + 5)

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from roamcast.analysis.captures import headers
+from roamcast.analysis.captures.pcap import split_file
 from roamcast.analysis.captures.pcapng import FILTERED, SECTION
 from roamcast.cli.commands.capture import dissect
 from tests.analysis.support.captures import (
@@ -83,3 +84,23 @@ def test_a_capture_filter_is_listed(expression):
 def test_unknown_blocks_are_skipped_and_unknown_interfaces_are_malformed():
     errors = [row["malformed"] for row in rows(block(0x4242, b"data") + packet() + packet(first=1))]
     assert errors == [None, "block: invalid interface or packet length"]
+
+
+def test_each_packet_has_the_clock_of_its_interface_also_in_a_later_split():
+    binary = block(1, struct.pack("<IIHHB3xHHq", headers.IEEE802_11, 0, 9, 1, 128 | 2, 14, 8, 60))
+    before_1970 = block(1, struct.pack("<IIHHq", headers.IEEE802_11, 0, 14, 8, -1))
+    path = pcapng(packet() + binary + packet(first=1) + before_1970 + packet(first=2) + packet())
+    assert len(split_file(path, path.stat().st_size, 100)) > 2
+    table = decode_file(path, 100)
+    assert table == decode_file(path)
+    assert table.select(["interface", "time"]).to_pydict() == {
+        "interface": [0, 1, 2, 0],
+        "time": [1000, 60_250_000_000, None, 1000],
+    }
+    assert table["malformed"].drop_null().to_pylist() == ["block: the timestamp is before 1970 or after 2262"]
+
+
+@pytest.mark.parametrize(("by_interface", "total"), [(2, 9), (-1, 7)])
+def test_the_drops_of_the_interface_and_the_system_add_up_unless_one_is_unknown(by_interface, total):
+    [row] = rows(block(5, struct.pack("<12xHHqHHq", 5, 8, by_interface, 7, 8, 7)))
+    assert f"missed {total} packets" in row["malformed"]

@@ -110,3 +110,47 @@ def test_a_sniffers_profile_has_a_row_for_every_ten_seconds(reduce):
     frames = [radiotap(1, build.hello(1, counter)) for counter in range(12)]
     rows = reduce("profile", {"2": frames, "roof": frames})
     assert [pick(row, "host frames") for row in rows] == [[2, 12], [None, 10], [None, 2]]
+
+
+def test_foreign_frames_count_by_witness_and_a_hosts_own_also_among_all_reports(reduce):
+    beacon = build.patched(radiotap(5, b"other"), 15, b"\x80")
+    captures = {"1": [sent(b"other", 2, retries=2)], "roof": [radiotap(1, b"other", 2, retry=True), beacon, beacon]}
+    size = len(build.ieee802_11(1, b"other")) + 4
+    rows = reduce("transmissions", captures)
+    assert sorted(pick(row, "foreign_kind witness attempts frame_bytes") for row in rows) == [
+        ["802.11 beacon", "roof", 2, 2 * size],
+        ["other data", "/reports", 3, 3 * size],
+        ["other data", "1", 3, 3 * size],
+        ["other data", "roof", 1, size],
+    ]
+    shares = sorted(row["first_attempt_airtime"] / row["airtime"] for row in rows)
+    assert shares == pytest.approx([0, 1 / 3, 1 / 3, 1])
+
+
+def test_a_damaged_frame_is_a_defect_and_neither_a_report_nor_a_transmission(reduce):
+    failed = build.transmit_report(build.ieee802_11(1, EVENT, 2), 6, failed=True)
+    captures = {"1": [failed, sent(EVENT[:-1], 2), radiotap(2, build.hello(2, 1))]}
+    assert [pick(row, "target rate retries failed") for row in reduce("reports", captures)] == [
+        [build.mac(2).hex(":"), 6e6, 6, True]
+    ]
+    assert [row["offset"] for row in reduce("defects", captures)] == [24 + 16 + len(failed)]
+    assert sorted(pick(row, "sender captured_by_sender") for row in reduce("transmissions", captures)) == [
+        [1, True],
+        [2, False],
+    ]
+
+
+def test_a_profile_has_the_addresses_of_roamcasts_frames_alone_and_counts_those_without_a_rate(reduce):
+    frames = [sent(EVENT), sent(EVENT), radiotap(2, build.hello(2, 1), 1, rate=0), radiotap(3, b"other")]
+    rows = reduce("profile", {"1": frames})
+    assert [pick(row, "sender source broadcast_address frames reports unrated") for row in rows] == [
+        [1, "10.0.0.2", "10.255.255.255", 2, 2, 0],
+        [2, "10.0.0.3", None, 1, 0, 1],
+        [None, None, None, 1, 0, 0],
+    ]
+    assert pick(rows[0], "first last") == [SECOND * 10**9, (SECOND + 1) * 10**9]
+
+
+def test_a_counter_with_datagrams_of_two_sizes_is_a_conflict_but_not_across_epochs(link):
+    payloads = [EVENT, datagram(1, 1, message("UNSUB")), build.hello(1, 2), datagram(1, 2, message("UNSUB"), epoch=2)]
+    assert link({"2": [radiotap(1, payload) for payload in payloads]}, "1")["counter_conflicts"] == 1

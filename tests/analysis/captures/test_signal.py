@@ -129,3 +129,17 @@ def test_a_fade_is_the_signal_minus_the_path_loss_model(tmp_path, gain):
     table = signals.to_pydict()
     assert table["distance"] + table["model"] + table["fade"] == pytest.approx([10, 100, gain - 60, gain - 90, -4, 2])
     assert result.fades == pytest.approx((-1, 3))
+
+
+def test_a_row_has_its_frames_rate_and_size_and_only_the_window_counts_for_the_fades(tmp_path):
+    frames = datagram(2, -40), build.radiotap(2, hello(2, 1), signal=-33, rate=108)
+    model = {"signal": -30, "distance": 20, "exponent": 3}  # Within the reference distance, the signal is constant.
+    run = field_run(tmp_path, {"1.pcap": capture(*frames, start=4)}, path_loss=model)
+    places = [mobility.Trajectory([0], [point]) for point in ([90, 90], [1, 2], [4, 6])]
+    table, result = read_signals(replace(run, window=(5, 60)), mobility.Movement(list("abc"), places, 60))
+    size = len(build.ieee802_11(2, hello(2, 1))) + 4
+    assert [tuple(row.values()) for row in table.to_pylist()] == [
+        (1, 2, 4, -40, 6e6, size, 5, -30, -10, False),
+        (1, 2, 5, -33, 54e6, size, 5, -30, -3, True),
+    ]
+    assert result.fades == (-3, 0)

@@ -12,6 +12,7 @@ from scapy.layers.l2 import ARP
 from roamcast.analysis import load
 from roamcast.analysis.captures import datagrams, headers
 from roamcast.analysis.captures.reassembly import MAX_PACKETS
+from roamcast.analysis.captures.transport import read_ports, skip_ipv6_extensions
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.node.schema.ieee80211 import Phy
 from tests.analysis.support import captures as build
@@ -110,3 +111,10 @@ def test_the_documented_query_splits_the_airtime_by_program(tmp_path, spark):
         ("ipv4", 17, 698): pytest.approx((3, seconds["olsr"])),
         ("arp", None, None): pytest.approx((1, seconds["arp"])),
     }
+
+
+def test_each_ipv6_extension_has_its_own_length_and_only_some_protocols_have_ports():
+    packet = bytes(6) + b"\x2b" + bytes(33) + b"\x3c\2" + bytes(22) + b"\x84\0" + bytes(6)  # routing, options, SCTP
+    assert [skip_ipv6_extensions(packet[:size]) for size in (72, 66, 65)] == [(132, 72), (132, 72), (60, 64)]
+    assert [read_ports(protocol, b"\1\2\3\4") for protocol in (33, 132, 136, 47)] == [(258, 772)] * 3 + [None]
+    assert read_ports(17, b"\1\2\3") is None

@@ -4,6 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from roamcast.analysis.definitions.reasons import withheld_by
 from roamcast.analysis.delivery.event import PublishedEvent
 from roamcast.analysis.delivery.evidence import LinkProgress, Rejections
 from roamcast.analysis.delivery.loss_causes import LossClassifier
@@ -370,3 +371,37 @@ def test_the_last_frame_before_the_deadline_tells_how_a_hop_failed():
 )
 def test_a_full_radio_is_the_cause_only_on_the_failed_hop(host, recipients, is_cause):
     assert ("queue" in on_the_air((12, "faded"), radio_dropped=[(host, recipients, "overflow")])) == is_cause
+
+
+def test_a_selfish_holder_is_blamed_on_the_trees_path_or_if_no_radio_path_avoids_it():
+    blamed = "{}: {}".format(*withheld_by([1]))
+    held = {**ON_A, "event_received": [(11, 1)], "selfish_hosts": frozenset({0, 1})}
+    assert cause(**held, radio_known=False).startswith(blamed)
+    assert cause(**held, forest=forest(A)).startswith(blamed)
+    assert cause(**held, forest=forest(A), radio_known=False).startswith("separate_trees")
+    assert cause(**held | ON_B).startswith("radio")
+    assert cause(**held | {"event_received": [(11, 1), (12, 2)]}).startswith("unknown")
+
+
+def test_a_weak_link_explains_a_loss_unless_the_event_reached_a_slow_client():
+    assert cause(strong_radio=radio(b_from=16)).startswith("weak_link")
+    assert cause(strong_radio=radio(b_from=14)).startswith("stale_route")
+    assert "read too slowly" in cause(strong_radio=radio(b_from=16), undelivered=[(12, 2, "app")])
+
+
+def test_a_flood_with_a_hop_limit_is_not_followed_through_the_tree():
+    limited = {"attributes": [{"name": "@max_hops", "value": {"n": 2}}], "event_sent": [(10, 0, None)]}
+    assert cause(**limited) == "radio: broadcast in range of a host on the way, and not received (0, 1)"
+
+
+@pytest.mark.parametrize(
+    ("reason", "detail"),
+    [("age", "waited longer"), ("expired", "was away for longer"), ("stopped", "ended the client")],
+)
+def test_a_broker_says_why_it_dropped_an_event_for_its_client(reason, detail):
+    assert detail in cause(attachments=associations((2, 1, 0, END)), buffer_dropped=[(11, 1, 2, reason)])
+
+
+def test_a_frame_may_go_down_with_its_sender_and_a_later_reception_hides_an_earlier_loss():
+    assert on_the_air(radio_dropped=[(1, [2], "host_down")]) == "a host went down with it"
+    assert on_the_air((11, "faded"), (12, "received")) == "sent once over a link, and not seen beyond it"

@@ -1,11 +1,13 @@
 """Single rules for losses without a tree. Host 2 of support/chain.py is the subscriber, and never gets the event."""
 
+import numpy as np
 import pandas as pd
 import pytest
 
 from roamcast.analysis.definitions.reasons import withheld_by
 from roamcast.analysis.delivery.event import PublishedEvent
 from roamcast.analysis.delivery.mesh import MeshTrace
+from roamcast.analysis.network.reachability import ContactGraph
 from roamcast.analysis.network.uptime import UnknownPeriods
 from tests.analysis.support.chain import EVENT, associations, chain, radio
 
@@ -49,3 +51,16 @@ def test_a_selfish_host_is_blamed_only_beside_the_hosts_that_missed_the_event():
         ("radio", "sent to a host on the way, and not received"),
         (0, 1),
     )
+
+
+@pytest.mark.parametrize(
+    ("sent", "expected"),
+    [
+        ([(10.0, 0, 1), (11.0, 0, 1)], "radio: sent to a host on the way, and not received (0, 1)"),
+        ([(10.0, 0, 1), (11.0, 0, 7)], "not_forwarded: a host in range had the event, and did not send it"),
+    ],
+    ids=["one route", "several recipients"],
+)
+def test_a_failed_detour_is_the_cause_only_if_the_event_followed_one_route(sent, expected):
+    triangle = ContactGraph(*np.array([(i, j, 0, 99) for i in range(3) for j in range(3) if i != j]).T, hosts=3)
+    assert cause({0}, radio=triangle, event_sent=sent).startswith(expected)

@@ -3,12 +3,15 @@
 import numpy as np
 import pytest
 
+from roamcast.analysis.definitions.reasons import MAYBE_DELIVERED
 from roamcast.analysis.delivery.outcomes import EventTotals, evaluate_grouped
 from roamcast.analysis.delivery.safety import RecordedPublications
 from roamcast.analysis.network.routing import TableHop
 from roamcast.analysis.network.table_audit import MissingRoutes, TableError
+from roamcast.analysis.network.uptime import UnknownPeriods
 from roamcast.mobility import Trajectory
 from tests.analysis.support.chain import END, EVENT, A, B, associations, chain, delivery, positions, radio
+from tests.analysis.support.memory_tables import frame
 
 TO_AREA = [{"name": "@area", "value": {"s": "[0, 0, 10, 10]"}}]
 
@@ -189,3 +192,44 @@ def test_a_violation_names_its_five_earliest_deliveries_or_the_last_repeat():
 @pytest.mark.parametrize(("arrival", "count"), [(15, 1), (15.1, 0)])
 def test_costs_are_divided_only_among_the_deliveries_in_time(arrival, count):
     assert evaluate(delivered=[delivery(arrival)]).totals.counts["remote"] == count
+
+
+def unknown(host, start, end):
+    return UnknownPeriods(frame("node t unknown_until", (host, start, end)))
+
+
+def test_a_row_has_the_events_size_its_first_delivery_and_the_distance_in_space():
+    places = [Trajectory.fixed(point) for point in ((1, 2, 3), (0, 0, 0), (3, 5, 9))]
+    facts = {"delivered": [delivery(13), delivery(11, recovered=True)], "clocks": {0: 0.25, 2: 0.5}, "size": 40}
+    names = "payload", "delivered", "recovered", "times", "meters", "distance", "clocks_apart", "source_down"
+    assert rows(*names, trajectories=places, up={0: [(0, 14)]}, **facts) == [(40, 11, True, 2, 7, 2, 0.75, True)]
+
+
+@pytest.mark.parametrize(
+    ("facts", "reason"),
+    [
+        ({"radio": radio(b_from=12.5)}, MAYBE_DELIVERED),
+        ({"radio": radio(b_from=14)}, (None, None)),
+        ({"radio": radio(b_from=16), "radio_known": False}, MAYBE_DELIVERED),
+    ],
+)
+def test_an_event_may_have_been_delivered_if_it_could_arrive_while_records_were_lost(facts, reason):
+    assert rows("reason", "detail", up={2: [(0, 11)]}, unknown_periods=unknown(2, 11, 13), **facts) == [reason]
+
+
+@pytest.mark.parametrize(("host", "start", "due"), [(0, 15, []), (0, 21, [(20,)]), (1, 15, [(20,)])])
+def test_a_retained_value_is_not_due_if_its_publisher_may_have_replaced_it_unrecorded(host, start, due):
+    facts = {"subscribed": [(2, 20, END)], "retained_until": {EVENT: END}}
+    assert rows("published", unknown_periods=unknown(host, start, start + 2), **facts) == due
+
+
+@pytest.mark.parametrize(("limit", "hosts"), [(1, [1]), (2, [1, 2])])
+def test_a_host_beyond_the_hop_limit_neither_expects_the_event_nor_leaves_it(limit, hosts):
+    attributes = [{"name": "@max_hops", "value": {"n": limit}}]
+    assert rows("node", attributes=attributes, subscribed=[(1, 0, END), (2, 0, END)]) == [(host,) for host in hosts]
+    assert evaluate(attributes=attributes, subscribed=[(1, 0, 12), (2, 0, 12)]).totals.counts["left"] == len(hosts)
+
+
+def test_a_retained_value_is_a_delivery_whenever_it_comes_within_the_window():
+    retained = [evaluate(delivered=[delivery(t)], retained_until={EVENT: END}) for t in (40, 50)]
+    assert [result.totals.counts["remote"] for result in retained] == [1, 0]

@@ -3,8 +3,9 @@
 import pytest
 
 from roamcast.analysis.delivery.event import PublishedEvent
+from roamcast.analysis.delivery.expected import SubscriptionIndex
 from roamcast.analysis.delivery.safety import RecordedPublications, SafetyLog
-from tests.analysis.support.chain import END, EVENT, chain, delivery
+from tests.analysis.support.chain import END, EVENT, chain, columns, delivery
 
 
 def delivered(*deliveries, **changes):
@@ -42,3 +43,13 @@ def test_every_unwanted_delivery_counts_and_the_earliest_of_all_logs_are_the_exa
     assert unsubscribed.examples == [
         f"event 0.1.1 at client app of host 2, t = {t}.000 s" for t in (21, 22, 25, 26, 27)
     ]
+
+
+@pytest.mark.parametrize(("client", "twice"), [("app", 2), ("resuming-app", 1)])
+def test_a_durable_subscriber_may_get_an_event_again_on_a_new_connection(client, twice):
+    state, event = delivered(*((t, 2, client, 2, False, 10.0) for t in (11, 12, 31)))
+    connections = columns("hash client node up down", [("all", client, 2, 0, 20), ("all", client, 2, 30, END)])
+    subscribers = SubscriptionIndex(connections, connections, state.uptime).subscribers(frozenset(["all"]))
+    log = SafetyLog()
+    log.check_repeats(event, state.uptime, subscribers=subscribers)
+    assert log.counts == {"twice": twice}

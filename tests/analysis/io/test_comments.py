@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import json
+
 import pyarrow as pa
+import pyarrow.parquet as pq
 import pytest
 from pyspark.sql.pandas.types import from_arrow_schema
+from pyspark.sql.types import StructType
 
 from roamcast.analysis.io import records
 from roamcast.analysis.io.comments import format_comment, table_comments
@@ -61,3 +65,16 @@ def test_plain_spark_reads_the_comments_and_the_same_rows(tmp_path, spark, is_me
 
 def _spark_types(schema: pa.Schema) -> dict[str, str]:
     return {field.name: field.dataType.simpleString() for field in from_arrow_schema(schema)}
+
+
+@pytest.mark.parametrize("table", ["outcomes", "subscribed"])
+def test_a_file_has_its_types_and_comments_in_sparks_form(tmp_path, table):
+    tables = Warehouse(tmp_path).partition("a")
+    schema = arrow_schema(table)
+    tables.write(table, schema.empty_table())
+    stored = pq.read_metadata(tables.file(table, 0)).metadata[b"org.apache.spark.sql.parquet.row.metadata"]
+    struct = StructType.fromJson(json.loads(stored))
+    assert {field.name: field.dataType.simpleString() for field in struct} == _spark_types(schema) | {
+        "run_id": "string"
+    }
+    assert {field.name: field.metadata["comment"] for field in struct} == table_comments(table, struct.names)

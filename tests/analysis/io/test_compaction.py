@@ -13,6 +13,7 @@ import pandas as pd
 import pyarrow as pa
 import pytest
 
+from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io import compaction, locks, unfinished
 from roamcast.analysis.io.compaction import MAX_GENERATIONS, compact, updating
 from roamcast.analysis.io.schema import arrow_schema
@@ -239,3 +240,10 @@ def test_spark_reads_only_the_current_rows_of_the_selected_runs(warehouse, spark
     found = read_parquet(spark, selected, "uptime", arrow_schema("uptime")).collect()
     assert sorted((row.run_id, row.node) for row in found) == [("a", 9), ("c", 7)]
     assert read_parquet(spark, warehouse.partitions(), "misordered", arrow_schema("misordered")).count() == 0
+
+
+def test_a_warehouse_of_an_earlier_format_is_left_as_it_is(tmp_path):
+    (tmp_path / "_format").write_text("18\n")
+    with pytest.raises(AnalysisError, match="has version 18 .* left as it is"), updating(Warehouse(tmp_path)):
+        pytest.fail("it may be changed")
+    assert [path.read_text() for path in tmp_path.iterdir()] == ["18\n"]

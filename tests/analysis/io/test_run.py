@@ -77,3 +77,19 @@ def test_explains_why_a_path_is_not_a_run(tmp_path, name, message):
     (tmp_path / "1.jsonl").touch()
     with pytest.raises(AnalysisError, match=message):
         read(tmp_path / name)
+
+
+def test_a_scenario_gives_the_names_the_area_and_a_window_from_the_warm_up_to_the_last_deadline(tmp_path):
+    settings = {"duration": 60, "warm_up": 7, "deadline": 4, "grace": 2}
+    scenario = {"run": settings, "hosts": {"names": ["ann", "bo"]}, "mobility": {"area": [300, 200]}}
+    (tmp_path / "scenario.toml").write_text(tomli_w.dumps(scenario))
+    run = read(tmp_path)
+    assert (run.name, run.hosts, run.area) == (tmp_path.name, {0: "ann", 1: "bo"}, (300, 200))
+    assert (run.window, run.warm_up, run.grace, run.deadline) == ((7, 56), 7, 2, 4)
+
+
+def test_field_nodes_have_their_given_names_and_a_run_in_progress_has_no_end(tmp_path):
+    manifest = {"clocks": [{"node": 9}], "names": {"10": "ann"}, "outcome": "running"}
+    run = read(write_run(tmp_path, manifest, ["nodes/10.jsonl", "nodes/9.jsonl", "nodes/08.jsonl"], world="field"))
+    assert list(run.hosts.items()) == [(9, "9"), (10, "ann")]
+    assert math.isnan(run.ended)

@@ -63,3 +63,32 @@ def test_a_clock_has_its_worst_error_and_the_run_that_of_its_two_worst_bounded_c
 def test_only_a_run_that_was_cut_short_loses_the_end_of_its_window(ended, last, result):
     run = with_end(run_with(ended=ended, window=(5.0, 55.0)), last)
     assert (run.ended, run.window) == result
+
+
+def test_the_measurement_has_each_setting_in_its_place():
+    run = run_with(grace=2.0, scenario={"node": {"tree": "none", "retransmission": False}}, has_world_records=False)
+    assert run.measurement == ((5, 50), 2, 10, False, True, False, {}, 60)
+    assert math.isnan(run_with(manifest={"clocks": [{"node": 0, "error": 1.0}]}).measurement.clock_error)
+
+
+@pytest.mark.parametrize(
+    ("manifest", "name", "value"),
+    [
+        ({"epoch": 0.0, "started": "1970-01-01T02:01:00+02:00"}, "epoch", 0),
+        ({"started": "1970-01-01T02:01:00+02:00"}, "epoch", 60),
+        ({}, "epoch", None),
+        ({"outcome": "interrupted"}, "ended_cleanly", True),
+        ({"outcome": "disk_full"}, "ended_cleanly", False),
+        ({"fidelity": {"invalid_because": ["too slow"]}}, "invalid_because", ["too slow"]),
+        ({"fidelity": {"links": {"known": True, "reason": "checked"}}}, "links_unknown", None),
+        ({"fidelity": {"links": {"known": False, "reason": "two channels"}}}, "links_unknown", "two channels"),
+    ],
+)
+def test_the_manifest_decides_a_property(manifest, name, value):
+    assert getattr(run_with(scenario={"mininet": {}}, manifest=manifest), name) == value
+
+
+def test_field_nodes_have_positions_and_observe_their_own_links():
+    runs = [run_with(world=world, scenario={"mobility": {"model": "none"}}) for world in ("field", "netns")]
+    assert [(run.contacts_only, run.links_observed) for run in runs] == [(False, True), (True, False)]
+    assert run_with(scenario={"hosts": {"2": {"location": [48.1, 11.5]}}}).placed_hosts == {2}

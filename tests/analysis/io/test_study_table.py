@@ -1,5 +1,8 @@
 """The files of a study's table."""
 
+import csv
+import math
+
 import pandas as pd
 import pytest
 
@@ -37,3 +40,22 @@ def test_a_missing_or_damaged_table_is_refused(tmp_path):
     (tmp_path / "runs.parquet").write_bytes(b"PAR1 nonsense")
     with pytest.raises(AnalysisError, match="cannot be read"):
         study_table.read(tmp_path)
+
+
+def test_each_row_keeps_its_origin_and_a_spreadsheet_gets_plain_numbers_and_booleans(tmp_path):
+    keys = [study_table.Column("node.handoff", "", "", "on or off"), study_table.Column("radio.range", "m", "", "far")]
+    values = {"node.handoff": True, "radio.range": 50.0}
+    done = study_table.Row("a: x=1: y", values, 7, {"ratio": 0.125}, "", "a note", "s7", "1.2", "abc")
+    failed = study_table.Row("b", {"node.handoff": False, "radio.range": 2.5}, 8, {}, "no memory")
+    study_table.write(tmp_path, study_table.Table(keys, [done, failed], "grid", missing=3))
+    table = study_table.read(tmp_path)
+    assert (table.keys, table.study, table.missing) == (keys, "grid", 3)
+    assert [row._replace(numbers={}) for row in table.rows] == [done._replace(numbers={}), failed]
+    assert [row.numbers["ratio"] for row in table.rows] == pytest.approx([0.125, math.nan], nan_ok=True)
+    cells = csv.DictReader((tmp_path / "runs.csv").read_text("utf-8-sig").splitlines())
+    assert [[row[name] for name in ("label", "node_handoff", "radio_range", "ratio")] for row in cells] == [
+        ["a", "true", "50", "0.125"],
+        ["b", "false", "2.5", ""],
+    ]
+    study_table.remove(tmp_path)
+    assert [path.name for path in tmp_path.iterdir()] == ["columns.csv"]

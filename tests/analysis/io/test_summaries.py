@@ -29,3 +29,12 @@ def test_each_pair_of_links_has_its_latest_forwarding_and_its_newest_event():
 def test_dropped_datagrams_add_up_by_reason():
     reports = [(rows("reason datagrams", ("key", 1), ("version", 2)),), (rows("reason datagrams", ("key", 4)),)]
     assert summary("traffic", "dropped", *reports) == ("dropped", [("key", 5), ("version", 2)])
+
+
+def test_each_counted_incident_keeps_what_its_warning_needs():
+    queueing = [(1, 5.0, 2, 0.5), (1, 5.0, 4, 0.25), (1, 6.0, 8, 0.125)]
+    assert summary("queueing", "node t dropped max_delay", *queueing)[1] == [(1, 5, 2, 6, 0.5), (1, 6, 1, 8, 0.125)]
+    assert summary("slow_sync", "node seconds", (1, 3.0), (1, 2.0))[1] == [(1, 2, 3)]
+    assert summary("diameter_exceeded", "node hops", (1, 9), (1, 7))[1] == [(1, 2, 9)]
+    assert summary("records_lost", "node records", (1, 9), (1, 7))[1] == [(1, 2, 16)]
+    assert summary("identity_conflict", "node peer epochs", (1, 2, [3, 4]))[1] == [(1, 2, [3, 4], 1)]

@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+import os
 import shutil
 
 import pandas as pd
 import pytest
 
-from roamcast.analysis.io import warehouse
+from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.io import unfinished, warehouse
 from roamcast.analysis.io.run import read
 from roamcast.analysis.io.schema import arrow_schema
 from roamcast.analysis.io.warehouse import Warehouse, begin_analysis, run_id, run_tables
 from roamcast.migrations import tables as migrations
+from roamcast.migrations.formats import NewerFormatError
+from tests.analysis.support.in_memory import record_table
 from tests.analysis.support.ingest import tiny_run
 
 UPTIME = pd.DataFrame({"node": [3], "up": [0.0], "down": [9.0], "in_window": [True]})
@@ -85,3 +89,85 @@ def test_changed_analysis_code_makes_tables_stale(tmp_path, monkeypatch, change)
     else:
         monkeypatch.setattr(warehouse.plugins, "source_digest", str.upper)
     assert not tables.is_current(read(path))
+
+
+def test_a_studys_run_keeps_its_id_and_only_its_own_study_writes_into_its_folder(tmp_path):
+    run = read(tiny_run(tmp_path / "grid/runs/s1"))
+    study, separate = Warehouse(tmp_path / "grid/tables"), Warehouse(tmp_path / "all")
+    assert study.partition_of(run).run_id == run_id(run)
+    (tmp_path / "grid/study").touch()
+    assert warehouse.find_tables(run) == run_tables(run)
+    study.partition("s1").commit()
+    assert warehouse.find_tables(run) == study.partition_of(run) == study.partition("s1")
+    separate.partition("s1").commit(path="/another/runs/s1")
+    assert separate.partition_of(run).run_id == run_id(run)
+    separate.partition("s1-changed").commit(path=str(run.path))
+    assert [store.partition_of(run).report_path(run) for store in (study, separate)] == [
+        run.path / "report.html",
+        tmp_path / "all/reports/s1-changed.html",
+    ]
+    own = commit_empty(run.path)
+    assert warehouse.find_tables(run) == own
+
+
+@pytest.mark.parametrize("name", ["captures/0.pcap", "control/0.pcap", "trace.movements.gz"])
+def test_a_new_file_time_asks_for_an_analysis_but_only_other_content_outdates_the_results(tmp_path, name):
+    run = read(tiny_run(tmp_path / "run"))
+    file = run.path / name
+    file.parent.mkdir(exist_ok=True)
+    file.write_text("first")
+    tables = commit_empty(run.path)
+    os.utime(file, (1, 1))
+    assert (tables.is_current(run), tables.is_outdated(run)) == (False, False)
+    file.write_text("second")
+    assert tables.is_outdated(run)
+
+
+def test_tables_without_their_outcomes_are_not_current(tmp_path):
+    tables = commit_empty(tiny_run(tmp_path / "run"))
+    shutil.rmtree(tables.root / "outcomes")
+    assert not tables.is_current(read(tmp_path / "run"))
+
+
+def test_an_analysis_begins_without_the_old_report_and_summary_and_leaves_no_rows_if_it_fails(tmp_path):
+    run = read(tiny_run(tmp_path / "run"))
+    outputs = [run.path / "report.html", run.path / "summary.json"]
+    for path in outputs:
+        path.touch()
+    begin_analysis(run, Warehouse(tmp_path / "separate").partition("a"))
+    assert all(path.exists() for path in outputs)
+    with pytest.raises(AnalysisError, match="damaged"), warehouse.analysing(run):
+        assert (run.tables / "outcomes" / unfinished.FILE).is_file()
+        begin_analysis(run, run_tables(run))
+        run_tables(run).write("uptime", UPTIME)
+        raise AnalysisError("damaged")
+    assert not any(path.exists() for path in (*outputs, run.tables))
+
+
+def test_a_warehouse_has_its_stated_version_or_else_that_of_its_earliest_run(tmp_path):
+    store = Warehouse(tmp_path)
+    assert store.version() == migrations.TABLES.version
+    for name, version in (("a", 18), ("b", 13), ("c", 16)):
+        store.partition(name).commit(schema_version=version)
+    assert store.version() == 13
+    (tmp_path / "_format").write_text("16\n")
+    assert store.version() == 16
+    for text, error in ((str(migrations.TABLES.version + 1), NewerFormatError), ("new", AnalysisError)):
+        (tmp_path / "_format").write_text(text)
+        with pytest.raises(error):
+            store.version()
+
+
+def test_a_run_can_lose_its_records_alone_and_its_files_are_read_in_the_order_of_their_numbers(tmp_path):
+    store = Warehouse(tmp_path)
+    for name in "ab":
+        tables = store.partition(name)
+        tables.write("delivered", record_table("delivered", {"t": 1.0}))
+        for part in (10, 2):
+            tables.write("uptime", UPTIME.assign(node=part), part)
+        tables.staging.mkdir(parents=True)
+        tables.commit()
+        assert not tables.staging.exists()
+    store.partition("a").drop_records()
+    assert store.read("delivered", ["t"]).to_pylist() == [{"run_id": "b", "t": 1}]
+    assert store.read("uptime", ["node"]).to_pydict() == {"run_id": list("aabb"), "node": [2, 10, 2, 10]}

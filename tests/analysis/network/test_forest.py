@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pandas as pd
 
-from roamcast.analysis.network.forest import Forest, Hop
+from roamcast.analysis.network.forest import Forest, Hop, TreeStates
+from tests.analysis.support.memory_tables import frame
 
 END = 100.0
 
@@ -43,3 +44,17 @@ def test_queries_may_go_back_in_time():
     assert tree.path(0, 2, 5.0) == [Hop(0, 2, "c")]
     assert tree.path(0, 2, 4.0) is None
     assert tree.path(0, 2, 1.0) == [Hop(0, 1, "a"), Hop(1, 2, "b")]
+
+
+def test_a_half_open_link_joins_no_fragments_and_concerns_both_its_ends():
+    tree = forest(*ends("a", 0, 1), *ends("b", 2, 1, down=10.0, later=1.0), *ends("c", 2, 3), *ends("d", 4, 5))
+    assert (tree.fragments(0, 4, 9.0), tree.fragments(0, 4, 10.0)) == ({0, 1, 2, 3, 4, 5}, {0, 1, 4, 5})
+    assert [tree.neighbors({host}, 10.0) for host in (1, 2)] == [{0, 2}, {3}]
+    found = [[host for host in range(6) if tree.has_half_open_link({host}, at)] for at in (9.0, 10.0, 11.0)]
+    assert found == [[], [1, 2], []]
+
+
+def test_a_node_seeks_a_parent_from_one_record_until_the_next():
+    records = [(20.0, 3, 1, False), (10.0, 2, 1, True), (10.0, 1, 1, False), (30.0, 4, 1, True), (5.0, 0, 2, True)]
+    states = TreeStates(frame("t line node repairing", *records))
+    assert [at for at in (9, 10, 19, 20, 30) if states.seeking(1, at)] == [10, 19, 30]

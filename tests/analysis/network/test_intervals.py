@@ -90,3 +90,26 @@ def test_memory_is_not_quadratic_in_the_number_of_restarts():
         tracemalloc.stop()
     assert len(served) == len(intervals.contacts) == len(intervals.registered) == restarts
     assert peak < 8 * restarts**2  # one column of a cross join
+
+
+def test_a_nodes_own_records_correct_the_times_at_which_the_world_started_and_stopped_it():
+    log = Log(2, 60.0)
+    for host, t, epoch in [(0, 1.0, 1), (1, 0.0, 1), (1, 21.0, 2)]:
+        log.add(-1, t, "host_up", host=host, epoch=epoch)
+    for host, t, epoch in [(0, 0.5, 1), (1, 0.25, 1), (1, 19.0, 2)]:
+        log.add(host, t, "node_started", epoch=epoch)
+    log.add(-1, 10.0, "host_down", host=0)
+    log.add(0, 10.5, "node_stopped", epoch=1)
+    log.add(-1, 20.0, "host_down", host=1)
+    assert intervals_of(log).uptime.to_numpy().tolist() == [[0, 0.5, 10.5], [1, 0, 19], [1, 19, 60]]
+
+
+@pytest.mark.parametrize(
+    ("kinds", "uptime"), [(("host_down", "host_up"), [[0, 10], [10, 60]]), (("host_up", "host_down"), [[0, 10]])]
+)
+def test_the_last_record_of_an_instant_decides_whether_a_host_runs(kinds, uptime):
+    log = Log(1, 60.0)
+    log.up(0)
+    for kind in kinds:
+        log.add(-1, 10.0, kind, host=0, epoch=2)
+    assert intervals_of(log).uptime[["up", "down"]].to_numpy().tolist() == uptime

@@ -63,3 +63,12 @@ def test_a_link_is_strong_from_its_start_and_between_its_weak_periods():
     links = frame("tail head up down", (0, 1, 2.0, 10.0), (0, 1, 20.0, 30.0), (1, 0, 0.0, 30.0))
     strong = strong_links(summary_of(log).tables, links)
     assert values(strong, "tail up down") == [(0, 2, 5), (0, 8, 10), (0, 25, 30)]
+
+
+def test_a_host_may_have_relayed_while_its_records_were_lost_but_counts_as_down():
+    log = Log(2, END)
+    log.up(0, 1)
+    log.contact(0, 1, 1.0)
+    spans = build_intervals(summary_of(log).tables, END, frame("node t back unknown_until", (1, 20.0, None, 26.0)))
+    assert values(spans.uptime, "node down") == [(0, END), (1, 20)]
+    assert (spans.contacts["down"].tolist(), spans.radio_links["down"].tolist()) == ([20], [26, 26])

@@ -30,3 +30,9 @@ def test_a_broadcasting_host_is_no_fragment():
     assert shape["fragments"].tolist() == [2, 1, 1, 0]
     assert shape["radio_pairs"].tolist() == [1, 0, 0, 0]
     assert shape["partitions"].tolist() == [1] * 4
+
+
+def test_a_node_broadcasts_during_any_time_that_touches_its_own_suspension():
+    times = modes.BroadcastTimes(modes.suspensions(TABLES, UPTIME))
+    spans = [(1, 2.9), (1, 3), (4, 9), (4.1, 9)]
+    assert [times.overlap(1, *span) for span in spans] == [False, True, True, False]

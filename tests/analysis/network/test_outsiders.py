@@ -12,6 +12,7 @@ from roamcast.analysis.network.outsiders import Outsiders, outsiders
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report.map import playback_data
 from roamcast.analysis.report.text import Summary
+from tests.analysis.support.in_memory import run_of
 from tests.analysis.support.rundirs import Log
 
 
@@ -99,3 +100,10 @@ def test_the_broker_of_a_client_without_records_may_have_wanted_an_event(tmp_pat
     assert summary["misrouted_share"] == 0
     assert summary["tree_share"] == 1
     assert any("towards nodes without records (h3)" in note for note in summary.notes)
+
+
+@pytest.mark.parametrize(("world", "expected"), [("netns", ({1}, {2}, {3})), ("field", (set(), {1, 2}, {3}))])
+def test_a_hosts_own_setting_precedes_that_of_all_and_a_listed_client_is_no_broker(world, expected):
+    scenario = {"hosts": {"node": False, "2": {"node": True}}, "workload": {"roam": [3, 4]}}
+    run = run_of(Log(5, 30.0, world=world), scenario=scenario, missing_hosts=(1, 2, 3))
+    assert outsiders(run, recorded=[0, 4], linked=[0], attached=[4]) == expected

@@ -33,3 +33,10 @@ def test_records_without_coordinates_are_left_out():
     assert positions.recorded_positions(records).dropna(axis=1).to_dict("records") == [
         {"node": 4, "t": 2.0, "x": 5.0, "y": 6.0}
     ]
+
+
+def test_an_absent_host_has_neither_a_place_nor_a_speed_and_one_that_only_jumps_has_no_speed():
+    times = np.array([2.0, 6.0])
+    np.testing.assert_equal(positions.points(WALK, times), [[3, 4], [math.nan, math.nan]])
+    np.testing.assert_equal(positions.speeds(WALK, times), [5, math.nan])
+    assert np.isnan(positions.speeds(Trajectory([0, 3, 3, 9], [(0, 0), (0, 0), (5, 0), (5, 0)]), times)).all()

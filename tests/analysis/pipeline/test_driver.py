@@ -16,6 +16,7 @@ from roamcast.analysis.io.warehouse import Warehouse
 from roamcast.analysis.pipeline.driver import analyse_run
 from tests.analysis.support import reference
 from tests.analysis.support.crashes import crashing
+from tests.analysis.support.in_memory import values
 from tests.analysis.support.ingest import tiny_run
 from tests.analysis.support.rundirs import Log, network
 
@@ -164,3 +165,40 @@ def test_an_unwritable_warehouse_gives_one_error(tmp_path):
     (path / "tables").touch()
     with pytest.raises(AnalysisError, match=f"^{path}/tables.*: Not a directory$"):
         analyse_run(path)
+
+
+def test_a_killed_run_of_a_study_is_committed_with_its_origin_its_shorter_window_and_its_findings(tmp_path):
+    log = Log(2, 60.0, name="walk", seed=7, warm_up=5.0, grace=1.0, deadline=4.0)
+    log.scenario["node"]["order"] = "fifo"
+    written, files = {"churn.trace": "day-{seed}.csv"}, {"churn.trace": "day-7.csv"}
+    log.manifest = {"roamcast": "1.2", "commit": "abc", "as_written": written, "input_files": files}
+    log.manifest |= {"trace": "walk.csv", "fidelity": {"invalid_because": ["too slow"]}}
+    log.up(0, 1)
+    log.contact(0, 1, 0.0)
+    log.subscribe(1, 1.0, "app", [], "all")
+    for number, published, delivered in [(1, 10.0, 12.0), (2, 11.0, 11.5), (3, 37.0, 39.0), (4, 38.0, 38.5)]:
+        log.publish(0, published, f"0.1.{number}", {})
+        log.deliver(1, delivered, f"0.1.{number}", 1, published)
+    for host in (0, 1):
+        log.add(host, 40.0, "node_stopped", epoch=1)
+    log.deliver(1, 20.0, "0.1.2", 1, 11.0)  # a second time, which violates safety
+    path = log.write(tmp_path / "runs/s7")
+    tables = Warehouse(tmp_path / "tables").partition("s7")
+    result = analyse_run(path, tables, study="grid", setting="near", keep_records=False)
+    marker = tables.marker()
+    expected = {"path": None, "study": "grid", "setting": "near", "hosts": 2, "version": "1.2", "commit": "abc"}
+    expected |= {"outcome": "killed", "scenario": log.scenario, "as_written": written, "input_files": files}
+    assert {key: marker[key] for key in expected} == expected
+    assert marker["provenance"] == written | {"mobility.trace": "walk.csv"}
+    summary = json.loads((path / "summary.json").read_text())
+    expected = {"scenario": "walk", "world": "sim", "seed": 7, "window": [5, 36], "grace": 1, "deadline": 4}
+    expected |= {"ended": 40, "correct": False, "invalid_because": ["too slow"]}
+    assert {key: summary[key] for key in expected} == expected
+    assert summary == marker["summary"]
+    assert (summary["numbers"]["delivered"], summary["numbers"]["roam_moves"]) == (2, None)
+    misordered = tables.read("misordered").to_pandas()
+    assert values(misordered, "event after in_window") == [("0.1.1", "0.1.2", True), ("0.1.3", "0.1.4", False)]
+    assert tables.read("warnings").to_pylist() == [warning.to_dict() for warning in result.diagnostics] != []
+    assert tables.is_current(read(path))
+    assert not tables.sources("delivered")
+    assert not (path / "report.html").exists()

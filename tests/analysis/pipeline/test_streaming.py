@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import math
 from copy import deepcopy
 
@@ -15,6 +16,7 @@ from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.pipeline.streaming import MetricsCollector
 from roamcast.emulation import runner
 from roamcast.emulation.observe import observe
+from tests.analysis.support import simulated
 
 WALK = {
     "run": {"duration": 40, "warm_up": 8, "deadline": 4, "capture": False, "seed": 3},
@@ -131,3 +133,18 @@ def test_overhead_leaves_out_the_warm_up_and_the_last_deadline():
     keys = ("bytes", "links_lost", "deliveries", "misrouted_share")
     assert [metrics[key] for key in keys] == [1100, 2, 1, 1 / 2]
     assert "safety-violation" in [diagnostic.code for diagnostic in collector.diagnostics()]  # nobody subscribed
+
+
+def test_the_records_of_a_handoff_give_the_metrics_and_messages_of_their_analysis(tmp_path, monkeypatch):
+    monkeypatch.setattr(streaming, "BATCH_RECORDS", 20)
+    path = simulated.handoff(tmp_path, payload=30)
+    result = analyse_run(path)
+    collector = MetricsCollector(topologies.load(path / "scenario.toml"))
+    for file in result.run.logs:
+        for record in map(json.loads, file.read_text().splitlines()):
+            collector.record(record.pop("t"), record.pop("node"), record.pop("kind"), record)
+    assert collector.sent() == dict(zip(result.sent["type"], result.sent["messages"], strict=True))
+    numbers = {key: value for key, value in collector.metrics().items() if not math.isnan(value)}
+    numbers = {key: numbers[key] for key in numbers.keys() & result.numbers.keys()}
+    assert numbers == pytest.approx({key: result.numbers[key] for key in numbers}, rel=1e-9)
+    assert numbers.keys() >= {"ratio", "latency_median", "misrouted_share", "energy", "availability"}

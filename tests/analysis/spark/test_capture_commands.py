@@ -5,7 +5,9 @@ from __future__ import annotations
 import json
 import os
 import shutil
+from contextlib import nullcontext
 from pathlib import Path
+from unittest import mock
 
 import pandas as pd
 import pyarrow as pa
@@ -13,9 +15,13 @@ import pytest
 
 from roamcast import topologies
 from roamcast.analysis.captures import checks, store
+from roamcast.analysis.captures.files import CaptureSet
 from roamcast.analysis.captures.pcap import FILE_HEADER
+from roamcast.analysis.captures.summary import CaptureSummary
+from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io.warehouse import Warehouse
-from roamcast.analysis.spark import capture_commands, capture_tables, pcap_source
+from roamcast.analysis.spark import capture_commands, capture_jobs, capture_tables, pcap_source
+from roamcast.analysis.spark.scheduling import RunStatus
 from roamcast.emulation import runner
 from roamcast.emulation.addresses import ipv4
 from tests.analysis.support import captures as build
@@ -207,3 +213,69 @@ def test_bad_arguments_give_a_one_line_error_before_any_work(tmp_path, command, 
     assert error in result.stderr
     assert result.stderr.count("\n") == 1
     assert not (tmp_path / "run" / "tables").exists()
+
+
+def test_ingest_reports_each_run_and_decodes_again_only_with_keys(tmp_path, monkeypatch):
+    run = build.field_run(tmp_path, {"0.pcap": SNIFFED, "1.pcap": SNIFFED, "2.pcap.xz": b""})
+    bare, damaged = (Log(2, 30.0).write(tmp_path / name) for name in ("bare", "damaged"))
+    statuses = [
+        RunStatus(damaged, "failed", "no events"),
+        RunStatus(run.path, "unchanged"),
+        RunStatus(bare, "analysed"),
+    ]
+    keys = []
+
+    def check_stored(spark, sets):
+        [captures] = sets
+        keys.append(captures.secrets)
+        counts = {"run_id": captures.run_id, "frames": 1200, "malformed": 3, "files": ["1.pcap"]}
+        difference = {"node": 1, "what": "datagrams sent", "records": 10, "frames": 9}
+        return pa.Table.from_pylist([counts]), {captures.run_id: pa.Table.from_pylist([difference])}
+
+    def ingest(secrets=()):
+        lines = []
+        with pytest.raises(AnalysisError, match="^no events$"):
+            lines += capture_commands.ingest([damaged, run.path, bare], lambda size: None, secrets)
+        return lines
+
+    monkeypatch.setattr(capture_commands, "analyse_runs", lambda session, runs: statuses)
+    monkeypatch.setattr(capture_commands, "running_jobs", nullcontext)
+    monkeypatch.setattr(capture_jobs, "store_frames", lambda spark, sets: None)
+    monkeypatch.setattr(capture_jobs, "check_stored", check_stored)
+    first, *warnings, last = lines = ingest()
+    assert first == f"{run.path}: records, and 1,200 frames of 2 captures"
+    assert last == f"{bare}: records, and no captures"
+    texts = "2.pcap.xz", "3 of 1,200 frames are malformed, in 1.pcap", "10 recorded, 9 captured"
+    assert all(text in warning for text, warning in zip(texts, warnings, strict=True))
+    assert ingest() == [f"{run.path}: nothing has changed since it was ingested", *warnings, last]
+    assert ingest((b"key",)) == lines
+    assert keys == [(), (b"key",)]
+
+
+@pytest.mark.parametrize("names", [["a"], ["a", "b"]])
+def test_the_written_tables_are_sorted_and_only_several_sets_get_subfolders(tmp_path, names):
+    reports = []
+    for name in names:
+        summary = mock.Mock(CaptureSummary, captures=CaptureSet(name, []))
+        summary.tables = {"events": pa.table({"event": ["late", name], "first": [9.0, 1.0]})}
+        reports.append((summary, [name, "a note"]))
+    capture_commands._write_tables(reports, tmp_path / "out")
+    assert os.listdir(tmp_path) == ["out"]
+    for name in names:
+        folder = tmp_path / "out" / (name if len(names) > 1 else "")
+        assert (folder / "notes.txt").read_text() == f"{name}\na note\n"
+        assert pd.read_parquet(folder / "events.parquet")["event"].tolist() == [name, "late"]
+
+
+def test_a_numbered_file_is_a_sniffers_capture_and_follows_the_runs(tmp_path):
+    run = build.field_run(tmp_path, {"1.pcap": SNIFFED})
+    sets = capture_commands.find_capture_sets([run.path / "captures/1.pcap", run.path])
+    assert [[(capture.name, capture.host) for capture in one.captures] for one in sets] == [
+        [("1", 1)],
+        [("capture 1", None)],
+    ]
+
+
+def test_a_view_of_frames_needs_a_run_with_captures(tmp_path):
+    with pytest.raises(AnalysisError, match="the view airtime needs captures"):
+        capture_tables.view(None, "airtime", {"a": build.field_run(tmp_path, {}).path, "b": tmp_path / "discarded"})

@@ -99,3 +99,19 @@ print(spark.sparkContext.pythonExec)
     variables = {"PYSPARK_PYTHON": "their-python", "SPARK_LOCAL_IP": "127.0.0.1"}
     done = python(tmp_path, variables, "-c", program)
     assert done.stdout == "their-python\n", done.stderr
+
+
+def test_further_variables_are_set_or_removed_and_all_return_after_an_error(monkeypatch):
+    monkeypatch.setenv("SPARK_MASTER", "mine")
+    monkeypatch.setenv("SPARK_REMOTE", "sc://mine")
+    before = dict(os.environ)
+    with pytest.raises(ValueError), embedded_environment.applied({"SPARK_MASTER": None, "ROAMCAST_OTHER": "1"}):
+        names = "SPARK_MASTER", "SPARK_REMOTE", "ROAMCAST_OTHER", "SPARK_LOCAL_IP"
+        assert list(map(os.environ.get, names)) == [None, None, "1", "127.0.0.1"]
+        raise ValueError
+    assert dict(os.environ) == before
+
+
+def test_under_spark_submit_even_a_local_master_is_the_users(monkeypatch):
+    monkeypatch.setenv("PYSPARK_GATEWAY_PORT", "1")
+    assert not embedded_environment.is_embedded("local[2]")

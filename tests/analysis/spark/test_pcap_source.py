@@ -79,3 +79,14 @@ def test_input_is_never_ignored_silently(tmp_path):
     (tmp_path / "walk.pcap.xz").touch()
     with pytest.raises(ValueError, match="walk.pcap.xz"):
         reader(path=tmp_path)
+
+
+def test_a_partition_has_the_decoded_frames_of_all_its_files(tmp_path):
+    for name, sender in (("3.pcap", 1), ("roof.cap", 2)):
+        (tmp_path / name).write_bytes(build.pcap([build.ethernet(sender, build.hello(sender, 7))]))
+    for path, expected in ((tmp_path, [("3", 1, 7), ("roof", 2, 7)]), (tmp_path / "roof.cap", [("roof", 2, 7)])):
+        source = reader(path=path)
+        rows = [
+            row for partition in source.partitions() for batch in source.read(partition) for row in batch.to_pylist()
+        ]
+        assert [(row["capture"], row["sender"], row["counter"]) for row in rows] == expected

@@ -5,6 +5,7 @@ import socket
 import pytest
 
 from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.spark import requirements
 from roamcast.analysis.spark.requirements import check
 
 
@@ -36,3 +37,13 @@ def test_at_least_one_address_must_be_listening():
             check(f"spark://{down}")
         with pytest.raises(AnalysisError, match=f"no Spark Connect server answers at {down}: .*refused"):
             check(remote=f"sc://{down}")
+
+
+def test_a_remote_has_sparks_default_port_needs_the_client_and_excludes_a_master(monkeypatch):
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        monkeypatch.setattr(requirements, "CONNECT_PORT", server.getsockname()[1])
+        monkeypatch.setattr(requirements, "has_connect_client", lambda: False)
+        with pytest.raises(AnalysisError, match="client is not installed"):
+            check(remote="sc://127.0.0.1")
+        with pytest.raises(AnalysisError, match="not both"):
+            check("local", "sc://127.0.0.1")

@@ -124,3 +124,9 @@ def test_a_malformed_idle_time_is_refused(text, monkeypatch):
     monkeypatch.setenv(server_lease.IDLE_VARIABLE, text)
     with pytest.raises(AnalysisError, match="ROAMCAST_SPARK_IDLE: found"):
         server_lease.idle_seconds()
+
+
+@pytest.mark.parametrize(("text", "seconds"), [("", 600), ("0", 0), ("1.5", 90)])
+def test_the_idle_time_is_given_in_minutes(text, seconds, monkeypatch):
+    monkeypatch.setenv(server_lease.IDLE_VARIABLE, text)
+    assert server_lease.idle_seconds() == seconds

@@ -8,6 +8,7 @@ import subprocess
 import sys
 import time
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
@@ -249,3 +250,64 @@ def test_the_owner_of_a_port_is_known():
 def test_commands_of_other_tests_start_no_server():
     assert ENVIRONMENT[server_lease.IDLE_VARIABLE] == "0"
     assert shared_server.obstacle() == "ROAMCAST_SPARK_IDLE is 0"
+
+
+@pytest.fixture
+def unhindered(tmp_path, monkeypatch):
+    """Circumstances in which a command may have the server. Return the lease, which is a stand-in like the server."""
+    monkeypatch.setenv(server_lease.IDLE_VARIABLE, "2")
+    lease = mock.Mock(files=tmp_path / "server")
+    for name, value in {
+        "server_lease.is_wanted": True,
+        "server_lease.is_reusable": True,
+        "sudo.invoking_user": lambda: None,
+        "host_setup.is_nameless": lambda: False,
+        "versions.supports": lambda feature: True,
+        "embedded_environment.bundled_spark_home": lambda: tmp_path,
+        "requirements.has_connect_client": lambda: True,
+        "shutil.which": str,
+        "atexit": mock.Mock(),
+        "current": None,
+        "Lease": lambda folder: lease,
+        "processors": lambda: 4,
+        "_circumstances": lambda settings: settings["spark.authenticate"],
+        "_reuse_or_start": lambda lease, settings: (1234, "token"),
+        "connect": mock.Mock(),
+    }.items():
+        monkeypatch.setattr(f"{shared_server.__name__}.{name}", value)
+    return lease
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "reason"),
+    [
+        ("sudo.invoking_user", lambda: "ann", "it would stay behind as root"),
+        ("host_setup.is_nameless", lambda: True, "this user has no name"),
+        ("versions.supports", lambda feature: False, "it needs PySpark 4.3 from pip"),
+        ("embedded_environment.bundled_spark_home", lambda: None, "it needs PySpark 4.3 from pip"),
+        ("requirements.has_connect_client", lambda: False, "it needs the extra connect"),
+        ("shutil.which", lambda name: None, "it needs the program ps, from the package procps"),
+        ("server_lease.is_wanted", False, None),
+        ("processors", lambda: 8, None),
+        ("Lease", mock.Mock(side_effect=BlockingIOError), None),
+    ],
+)
+def test_each_obstacle_leaves_the_server_alone(unhindered, monkeypatch, name, value, reason):
+    monkeypatch.setattr(f"{shared_server.__name__}.{name}", value)
+    assert (shared_server.obstacle(), shared_server.borrow(4), unhindered.mock_calls) == (reason, None, [])
+
+
+@pytest.mark.parametrize("is_reusable", [True, False])
+def test_a_borrowed_server_is_handed_back_at_the_exit_unless_the_command_has_left_a_trace(unhindered, is_reusable):
+    assert shared_server.borrow(None) is shared_server.current is shared_server.connect.return_value
+    shared_server.connect.assert_called_once_with(1234, "token")
+    server_lease.is_reusable = is_reusable
+    function, *arguments = shared_server.atexit.register.call_args.args
+    function(*arguments)
+    assert unhindered.mock_calls == [mock.call.take_over("true", 120), *[mock.call.hand_back("true")] * is_reusable]
+
+
+def test_a_server_that_does_not_answer_is_stopped_and_released(unhindered):
+    shared_server.connect.side_effect = OSError
+    assert shared_server.borrow(4) is None
+    assert unhindered.mock_calls[1:] == [mock.call.stop_server(), mock.call.release()]

@@ -110,3 +110,12 @@ def test_spark_home_must_have_the_release_of_pyspark(monkeypatch):
     monkeypatch.setattr("pyspark.__version__", "9.0.0")
     with pytest.raises(AnalysisError, match=r"has Spark [\d.]+, but PySpark 9.0.0 is installed; unset SPARK_HOME"):
         versions.check_spark_home()
+
+
+def test_a_feature_needs_its_own_release_and_a_servers_release_counts_instead_of_pysparks(monkeypatch):
+    for release, count in (("3.5.0", 1), ("4.0.0", 3), ("4.2.9", 3), ("4.3.0", 4), ("4.10.0", 4)):
+        monkeypatch.setattr("pyspark.__version__", release)
+        assert (sum(map(versions.supports, versions.MINIMUM)), versions.is_spark_4()) == (count, count > 1)
+    versions.require("Spark Connect", server="4.0.0")
+    with pytest.raises(AnalysisError, match="the server runs 3.5.1; leave out `remote=`"):
+        versions.require("Spark Connect", server="3.5.1")
