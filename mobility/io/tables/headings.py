@@ -78,7 +78,7 @@ def _split(heading: str) -> tuple[list[str], str]:
     """Return the words of a heading's name, and the text of its unit."""
     label, *brackets = re.split(r"[(\[\])]", heading)
     label = re.sub(rf"\s(?:{HEMISPHERE})", "", label)
-    label = re.sub(r"(?<=[a-z])(?<!\bd)(?=[A-Z])", " ", label)  # camelCase, but not dB
+    label = re.sub(r"(?<=[a-z])(?<!\bd)(?<!_d)(?=[A-Z])", " ", label)  # camelCase, but not dB
     words = re.findall(r"[^\W_]+|[%°]", label.lower())
     if len(words) > 1 and words[-1] in _UNITS:
         *words, unit = words

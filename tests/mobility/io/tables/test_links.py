@@ -89,7 +89,10 @@ def test_headings_units_and_dates_are_understood(tmp_path, text, options):
     assert rows(read(tmp_path, text, **options)) == [(0, "a", "b", 1), (3, "a", "b", 0.8)]
 
 
-@pytest.mark.parametrize("column", ["path_loss\n1,2,90", "Loss (dB)\n1,2,90", "rssi_dbm\n1,2,-74"])
+@pytest.mark.parametrize(
+    "column",
+    ["path_loss\n1,2,90", "path_loss_dB\n1,2,90", "rssi_dBm\n1,2,-74", "Loss (dB)\n1,2,90", "rssi_dbm\n1,2,-74"],
+)
 def test_path_loss_and_signal_need_no_times(tmp_path, column):
     assert rows(read(tmp_path, f"from,to,{column}"), "path_loss") == [(0, "1", "2", 90)]
 
@@ -205,3 +208,19 @@ def test_a_written_table_reads_back_exactly(tmp_path):
     table = mobility.LinkTable([(0, 0, 1, 1 / 3, math.nan), (0.1 + 0.2, 1, 0, math.nan, 77.7)])
     links.write(table, ["a", "b"], tmp_path / "links.csv")
     assert mobility.read(tmp_path / "links.csv").link_table.rows.tobytes() == table.rows.tobytes()
+
+
+def test_the_first_quality_of_a_row_counts_and_the_unused_ones_are_not_checked(tmp_path):
+    text = "src,dst,rssi,path_loss,loss,pdr\na,b,99,70,7,0.9\nb,a,99,71,0.25,\nb,c,99,72,,\nc,b,-60,,,\nc,a,,,,"
+    movement = read(tmp_path, text)
+    assert rows(movement)[:2] == [(0, "a", "b", 0.9), (0, "b", "a", 0.75)]
+    assert rows(movement, "path_loss")[2:] == [(0, "b", "c", 72), (0, "c", "b", 76)]
+    assert movement.assumptions == ("signals taken as sent with 16 dBm", "rows without a link or a value skipped (1)")
+    assert ':2: found "70" in the column "rssi"' in refusal(tmp_path, "src,dst,rssi\na,b,70")
+
+
+def test_addresses_become_names_and_a_row_from_a_host_to_itself_only_adds_the_host(tmp_path):
+    movement = read(tmp_path, "t,src,dst,pdr\n0,0a:01,my pi,1\n7,my pi,0a:01,1\n7,z,z,1")
+    assert (movement.names, movement.duration) == (["0a-01", "my-pi", "z"], 7)
+    assert movement.link_table.lines == {"0a-01": 2, "my-pi": 2, "z": 4}
+    assert movement.assumptions == ("self-loops skipped (1)",)
