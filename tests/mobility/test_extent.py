@@ -10,8 +10,9 @@ import pytest
 
 from roamcast import mobility, topologies
 from roamcast.emulation import runner
+from roamcast.mobility import Movement, extent
 from tests.support.command import here
-from tests.support.inputs.traces import TRACES, read, x_at
+from tests.support.inputs.traces import TRACES, read, waypoints, x_at
 
 
 def setdest(seed, hosts, duration, speed, pause, header=True):
@@ -157,3 +158,37 @@ def test_a_run_outlasts_a_log_only_if_the_hosts_stay(tmp_path):
     with pytest.raises(topologies.ScenarioError, match='lasts 30 s.*absent = "stay"'):
         load(tmp_path / "t.csv", 60)
     assert x_at(load(tmp_path / "t.csv", 60, absent="stay").movement(), 59) == [30]
+
+
+@pytest.mark.parametrize(
+    ("last", "due", "end"),
+    [(140, 230, 200), (140, 190, 150), (141, 148, 145), (141.2, 142.5, 142), (141.2, 141.7, 141.2)],
+)
+def test_a_generator_stopped_at_the_roundest_possible_time(last, due, end):
+    movement = extent.stopped_between(Movement([], [], 500), last, due)
+    assert (movement.end, movement.end + movement.end_margin, movement.duration) == pytest.approx((end, due, 500))
+
+
+@pytest.mark.parametrize(
+    ("times", "is_handwritten"),
+    [
+        (range(0, 42, 2), True),
+        (range(0, 44, 2), False),
+        ([0, 1, 2], False),
+        ([0, 2.25, 9], True),
+        ([0, 2.125, 9], False),
+        ([2e8, 2e8 + 9], False),
+    ],
+)
+def test_handwritten_paths_have_few_long_legs_that_begin_at_round_times(times, is_handwritten):
+    paths = [waypoints(*((time, time, 0) for time in times)), waypoints((0, 5, 5))]
+    assert extent.is_handwritten(paths) == is_handwritten
+
+
+@pytest.mark.parametrize(("arrivals", "end"), [((25, 30), 100), ((25, 30, 15), 20), ((25, 14, 15), 100)])
+def test_a_tail_needs_three_quarters_of_the_hosts_still_under_way(arrivals, end):
+    paths = [waypoints((0, 0, 0), (7.125, 5, 0), (arrival, 9, 0)) for arrival in arrivals]
+    paths.append(waypoints((0, 0, 0), (18.125, 5, 0), (100, 9, 0)))
+    if len(paths) == 3:
+        paths[0] = waypoints((0, 5, 5))  # two moving hosts show no generator
+    assert extent.infer(Movement(list(map(str, range(len(paths)))), paths, 100)).end == end

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 from pyproj import Geod
 
-from roamcast.mobility.geo import Origin, crs_problem, origin_of
+from roamcast.mobility.geo import Origin, crs_problem, origin_from, origin_of
 
 
 @pytest.mark.parametrize("origin", [Origin(50.7, 7.1), Origin(0.0, 0.0), Origin(-17.0, 179.99), Origin(89.9, -40.0)])
@@ -45,3 +45,8 @@ def test_the_origin_of_a_walk_across_the_180th_meridian_is_on_the_walk():
 )
 def test_only_wgs_84_is_accepted(properties, accepted):
     assert (crs_problem({"type": "name", "properties": properties}) is None) == accepted
+
+
+def test_an_origin_can_be_derived_from_one_known_point():
+    origin = origin_from(50.7, 7.1, 300, -120)
+    assert origin.to_meters(np.array([50.7]), np.array([7.1]))[0] == pytest.approx([300, -120], abs=0.05)

@@ -9,11 +9,13 @@ import pytest
 
 from roamcast import topologies
 from roamcast.emulation import runner
+from roamcast.mobility import Movement, lint
 from tests.support.command import here
 from tests.support.inputs.traces import (
     TRACES,
     codes,
     read,
+    waypoints,
 )
 
 SETDEST = TRACES / "ns2/setdest_sd1_20.txt"  # setdest -t 200
@@ -47,3 +49,23 @@ def test_hosts_that_never_coexist_get_a_warning(tmp_path, start, expected):
 def test_repeated_visits_to_a_remote_point_get_a_warning(tmp_path, position, visits, warns):
     line = " ".join(f"{100 * k}" + 2 * f" {position if k in visits else 500 + 5 * k}" for k in range(20))
     assert codes(read(tmp_path, f"#2D\n{line}\n")) == ["placeholder-position"] * warns
+
+
+def test_a_twentieth_of_the_used_time_may_lie_beyond_the_latest_end():
+    movement = Movement([], [], 900, tail=700, end_margin=10)
+    assert not list(lint.check_tail(movement, "key", 20, 220))
+    [warning] = lint.check_tail(movement, "key", 30, 220)
+    assert warning.message == "no leg begins after 200 s, and hosts stop one by one until 900 s"
+
+
+@pytest.mark.parametrize(("second", "warnings"), [((0, 5), 1), ((0, 5.1), 0)])
+def test_a_host_that_leaves_as_another_arrives_never_meets_it(second, warnings):
+    paths = [waypoints((0, 0, 0), presence=[span]) for span in ((5, 9), second)]
+    assert len(list(lint.check_overlap(Movement("ab", paths, 9), "key"))) == warnings
+
+
+@pytest.mark.parametrize("remote", [(9999, 7), (5, -9999), (5, 9999)])
+def test_a_placeholder_is_found_in_any_direction(remote):
+    path = waypoints(*((time, *(remote if time in (3, 8, 11) else (time, time + 1))) for time in range(16)))
+    [warning] = lint.check_placeholders(Movement("a", [path], 16), "key")
+    assert warning.message.startswith(f"hosts move to {remote[0]}, {remote[1]} 3 times")

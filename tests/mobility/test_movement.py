@@ -7,8 +7,9 @@ from math import inf
 import numpy as np
 import pytest
 
-from roamcast.mobility import Movement, Trajectory
+from roamcast.mobility import LinkTable, Movement, Trajectory
 from roamcast.mobility.contacts import CONTACT
+from roamcast.mobility.geo import Origin
 
 
 def path(*waypoints, presence=None):
@@ -53,3 +54,27 @@ def test_the_summary_gives_the_mean_speed_on_request_and_the_time_that_it_covers
     assert movement(WALK).summary(with_speed=False) == "1 host, 10 s, 30 x 40 m"
     assert movement(WALK).summary() == "1 host, 10 s, 30 x 40 m, mean speed 5 m/s"
     assert movement(WALK, tail=4).summary() == "1 host, 6 s, 30 x 40 m, mean speed 5 m/s"
+
+
+def test_a_window_and_the_first_hosts_keep_the_origin_and_their_part_of_the_link_table():
+    table = LinkTable([(6, 1, 0, 0.5, np.nan), (1, 0, 2, 0.25, np.nan)])
+    whole = movement(WALK, WALK, WALK).replace(origin=Origin(50, 7), link_table=table)
+    part = whole.first(2).window(4, 5)
+    assert (part.names, part.origin, part.duration) == (["0", "1"], (50, 7), 5)
+    assert part.link_table.rows[["time", "sender", "receiver", "ratio"]].tolist() == [(2, 1, 0, 0.5)]
+
+
+def test_a_part_of_a_contact_trace_has_the_contacts_of_its_hosts_and_its_time():
+    contacts = np.array([(1, 0, 1, 6), (0, 1, 8, 30), (1, 2, 5, 7), (0, 1, 40, 50)], dtype=CONTACT)
+    whole = Movement.of_contacts("abc", contacts, 60)
+    assert whole.first(2).window(4, 9).links.tolist() == [(0, 1, 0, 2), (0, 1, 4, 9)]
+    assert whole.summary() == "3 hosts, 60 s, 4 contacts"
+
+
+def test_a_link_table_is_a_graph_only_if_it_never_changes():
+    def of(*rows):
+        return Movement.of_link_table("ab", LinkTable([(time, 0, 1, ratio, np.nan) for time, ratio in rows]), 9)
+
+    assert of((0, 0.5)).is_graph
+    assert not of((0, 0.5), (4, 0.9)).is_graph
+    assert of((0, 0.5)).summary() == "2 hosts, 1 directed link with delivery ratio 0.5"

@@ -300,3 +300,12 @@ def test_host_names_ordered_differently_from_the_model_are_refused(parts, monkey
     topologies.load(parts / "x.toml")
     with pytest.raises(topologies.ScenarioError, match='"b" for the model\'s host "a", but the model has another'):
         topologies.load(parts / "x.toml", {"hosts.names": ["b", "a"]})
+
+
+def test_a_model_that_two_files_define_is_refused(parts, monkeypatch):
+    (parts / "other.py").write_text("MODELS = {'circle': print}")
+    monkeypatch.setenv(
+        "ROAMCAST_MOBILITY_PLUGINS", os.pathsep.join(str(parts / name) for name in ("circle.py", "other.py"))
+    )
+    with pytest.raises(plugins.PluginError, match="other.py: circle: found in .*circle.py, too"):
+        plugins.models()

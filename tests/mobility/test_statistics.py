@@ -141,3 +141,20 @@ def test_absent_hosts_do_not_count(zero):
     legs = statistics.legs(movement, zero, zero + 100)
     assert legs.area().tolist() == [[-60, 0], [40, 0]]
     assert (legs.speeds(), legs.paused()) == ((80 / 120, 0, 0, 0, 2, 2), 80 / 120)
+
+
+def test_quantiles_follow_the_weights_and_a_value_without_weight_does_not_count():
+    found = statistics.spread(np.array([9.0, 1, 99, 4, 2, 7]), np.array([1.0, 1, 0, 8, 4, 6]))
+    assert found == (4.6, 1, 2, 4, 7, 9)
+
+
+@pytest.mark.parametrize(
+    ("duration", "start", "expected"), [(60.9, 10, 50), (60.9, 60.5, 0.4), (60, 60, None), (0, 0, None)]
+)
+def test_a_run_replays_the_whole_seconds_that_remain(duration, start, expected):
+    assert statistics.run_duration(Movement("a", [Trajectory.fixed((0, 0))], duration), start) == expected
+
+
+def test_a_contact_trace_reaches_back_to_its_first_contact():
+    contacts = np.array([(0, 1, -3, 5), (1, 2, -8, -6)], dtype=CONTACT)
+    assert statistics.before_zero(Movement.of_contacts("abc", contacts, 9)) == 8

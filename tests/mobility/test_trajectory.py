@@ -170,3 +170,9 @@ def test_many_absences_take_little_memory():
         assert tracemalloc.get_traced_memory()[1] < 10e6
     finally:
         tracemalloc.stop()
+
+
+def test_a_host_that_only_jumps_has_no_speed():
+    assert np.isnan(_track((0, 0, 0), (5, 0, 0), (5, 9, 0)).speed(2))
+    assert _track((0, 0, 0), (5, 0, 0)).speed(2) == 0
+    assert _track(*JUMPS).speed(12) == 3

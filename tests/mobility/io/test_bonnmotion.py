@@ -226,3 +226,11 @@ def test_unix_times_count_from_the_first_waypoint(tmp_path):
     movement = read(tmp_path, "1353301460 10 10 1353301480 30 10\n", "x.movements")
     assert x_at(movement, 5) == [15]
     assert "time counted from 2012-11-19T05:04:20Z" in movement.assumptions
+
+
+def test_a_host_that_leaves_after_its_last_waypoint_keeps_that_time_when_absent_hosts_are_down(tmp_path):
+    late = mobility.Trajectory([3, 5], [[0, 0, 1], [4, 0, 1]], [(2, 8)])
+    other = mobility.Trajectory([0, 10], [[0, 0, 1], [4, 0, 1]])
+    mobility.write(mobility.Movement(["0", "1"], [late, other], 10), tmp_path / "x.movements")
+    assert mobility.read(tmp_path / "x.movements", absent="down").trajectories[0].presence.tolist() == [[2, 8]]
+    assert (tmp_path / "x.params").read_text().split() == ["nn=2", "duration=10.0", "J=3D"]

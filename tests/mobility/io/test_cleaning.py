@@ -185,3 +185,71 @@ def test_a_shifted_trace_equals_one_that_begins_at_zero(tmp_path, first, by):
         assert (one.times.tolist(), one.presence.tolist()) == (other.times.tolist(), other.presence.tolist())
     one, other = (window("t.contacts", "", "0 {0} {1:.1f} {2:.1f}\n", zero).links.tolist() for zero in (0, first))
     assert one == other
+
+
+def test_a_teleport_is_described_by_its_first_case_and_each_choice_is_counted(tmp_path):
+    text = table("0,a,0,0 2,a,9,0 0,b,0,0 3,b,3,0 5,b,803,0 6,b,2803,0 0,c,0,0 1,c,900,0")
+    [warning] = read(tmp_path, text).warnings
+    assert warning.message == "host b moves 800 m in 2 s at 3 s"
+    assert "moves over 350 m/s interpolated (3)" in read(tmp_path, text).assumptions
+    text = "#2D\n0 0 0 3 3 0 5 803 0 6 2803 0\n"
+    limited = read(tmp_path, text, max_speed=400)
+    assert (limited.assumptions, limited.warnings) == (("moves over 400 m/s spent down (1)",), ())
+    assert x_at(limited, 4, 5, 5.5, 6) == [403, 803, None, 2803]
+
+
+def test_a_quick_move_of_less_than_a_meter_is_no_teleport(tmp_path):
+    assert not read(tmp_path, "#2D\n0 0 0 0.001 0.9 0 9 5 0\n").warnings
+
+
+@pytest.mark.parametrize(("step", "silence", "gaps"), [(1, 60, 0), (1, 61, 1), (20, 200, 0), (20, 201, 1)])
+def test_a_gap_lasts_over_ten_steps_and_over_a_minute(tmp_path, step, silence, gaps):
+    times = [0, step, 2 * step, 3 * step, 3 * step + silence]
+    movement = read(tmp_path, table(" ".join(f"{time},a,{time},0" for time in times)))
+    assert movement.assumptions == ("gaps interpolated (1)",) * gaps
+
+
+def test_a_long_gap_is_interpolated_in_meters_and_in_a_track_without_times(tmp_path):
+    assert read(tmp_path, table(STEADY + "9000,a,9,0")).present(100)[0]
+    points = "".join(f'<trkpt lat="{lat}" lon="7"/>' for lat in (50, 50.00001, 50.00002, 50.00003, 50.1))
+    assert read(tmp_path, f"<gpx><trk>{points}</trk></gpx>").present(100)[0]
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "zero"),
+    [
+        ("t.csv", table("3600,a,0,0 3610,a,9,0"), 0),
+        ("t.csv", table("3601,a,0,0 3610,a,9,0"), 3601),
+        ("t.csv", table("5,a,0,0 6,a,1,0 7,a,2,0"), 5),
+        ("t.contacts", "0 1 3600 3700\n", 0),
+        ("t.contacts", "0 1 5000 10000\n", 0),
+        ("t.contacts", "0 1 5001 10000\n", 5001),
+    ],
+)
+def test_only_an_ordinary_wait_for_the_first_record_is_kept(tmp_path, name, text, zero):
+    assert read(tmp_path, text, name).time_offset == zero
+
+
+def test_a_warm_up_before_zero_is_kept_unless_time_counts_from_the_first_record(tmp_path):
+    text = "#2D\n-4 0 0 6 20 0\n"
+    kept, shifted = (read(tmp_path, text, time_zero=choice) for choice in (None, "first"))
+    assert (x_at(kept, 0), kept.duration, kept.assumptions) == ([8], 6, ("4 s before time 0 not replayed",))
+    assert (x_at(shifted, 0), shifted.duration, shifted.assumptions) == ([0], 10, ("time counted from -4 s",))
+
+
+def test_a_declared_duration_that_ends_before_the_first_record_counts_from_it(tmp_path):
+    for declared, duration in ((30, 30), (1050, 50)):
+        (tmp_path / "x.params").write_text(f"duration={declared}")
+        assert read(tmp_path, "1000 0 0 1020 9 0\n", "x.movements").duration == duration
+
+
+def test_dropping_heights_keeps_the_absences(tmp_path):
+    movement = read(tmp_path, "#3D\n#roamcast-present 2 5\n0 0 1 7 10 10 1 7\n", "t.movements", dimensions=2)
+    assert (movement.dimensions, x_at(movement, 1, 3, 6)) == (2, [None, 3, None])
+
+
+def test_the_warning_about_unplaced_hosts_names_the_first_and_what_becomes_of_it(tmp_path):
+    text = '$n(2) set X_ 4\n$ns_ at 1 "$n(5) setdest 4 3 1"\nset n(1) [$ns_ node]\n'
+    [warning] = read(tmp_path, text).warnings
+    assert warning.message == "host 5 has no starting position and starts at 0, 0 (2 in all)"
+    assert [read(tmp_path, text, unplaced=choice).names for choice in ("drop", "origin")] == [["2"], ["1", "2", "5"]]

@@ -14,6 +14,7 @@ from roamcast.mobility import FORMATS, Movement, TraceError, Trajectory
 from roamcast.mobility.geo import Origin
 from roamcast.mobility.io.base import Capabilities, Target
 from roamcast.mobility.io.conversion import fit
+from tests.mobility.io.rows import rows_by_host
 from tests.support.examples import examples
 from tests.support.inputs.traces import (
     sample,
@@ -285,3 +286,69 @@ def test_unrelated_files_are_not_overwritten_or_used_as_side_files(tmp_path, nam
     with pytest.raises(TraceError, match=problem):
         mobility.write(_pair(), tmp_path / name, format)
     assert {file.name: file.read_text() for file in tmp_path.iterdir()} == {other: "mine"}
+
+
+def test_a_jump_becomes_a_move_of_a_millisecond_that_ends_at_its_time(tmp_path):
+    jumping = waypoints((0, 0, 0), (4, 4000, 0), (4, 50, 7), (4.0005, 60, 7), (4.0005, 90, 9), (8, 90, 9))
+    fitted, [loss] = fit(Movement(["a"], [jumping], 8), FORMATS["csv"], Target(tmp_path, 1.0), None)
+    expected = [[0, 0, 0], [3.999, 3999, 0], [4, 50, 7], [4.0005, 90, 9], [8, 90, 9]]
+    assert rows_by_host(fitted)["a"] == pytest.approx(np.array(expected))
+    assert str(loss) == "jumps (2) become moves of at most 0.001 s"
+
+
+def test_a_track_keeps_the_first_arrival_and_the_last_departure_of_a_host(tmp_path):
+    movement = _pair([(1, 3), (6, 8)]).replace(origin=Origin(50, 7))
+    fitted, losses = fit(movement, FORMATS["gpx"], Target(tmp_path, 1.0), None)
+    assert fitted.trajectories[0].presence.tolist() == [[1, 8]]
+    assert list(map(str, losses)) == [
+        "absences of 1 of 2 hosts are lost: hosts exist from their first appearance to their last",
+        "positions are rounded by up to 0.001 m",
+        "the origin is not stored; read the file with origin = [50, 7] to get the same x and y",
+    ]
+
+
+def test_a_static_format_takes_the_positions_at_time_zero(tmp_path):
+    paths = [waypoints((0, 1, 1), (9, 1, 2)), waypoints((-5, 0, 0), (5, 6, 8), (9, 15, 9))]
+    fitted, losses = fit(Movement(["1", "2"], paths, 9), FORMATS["imn"], Target(tmp_path, 1.0), None)
+    assert rows_by_host(fitted) == {"1": [[0, 1, 1]], "2": [[0, 3, 4]]}
+    assert [(loss.kind, loss.meters) for loss in losses] == [("duration", 0), ("sampling", 13)]
+
+
+def test_a_link_table_becomes_contacts_that_end_with_the_trace(tmp_path):
+    (tmp_path / "t.csv").write_text("t,src,dst,pdr\n0,a,b,0.5\n3,b,c,1\n4,a,b,0\n9,b,c,0.9\n")
+    losses = mobility.write(mobility.read(tmp_path / "t.csv"), tmp_path / "t.contacts")
+    assert [loss.kind for loss in losses] == ["links"]
+    assert mobility.read(tmp_path / "t.contacts").links.tolist() == [(0, 1, 0, 4), (1, 2, 3, 9)]
+
+
+def test_the_step_spaces_the_samples_and_hosts_that_miss_them_all_are_counted(tmp_path):
+    losses = mobility.write(_pair([(5, 7)]), tmp_path / "x.fcd.csv", step=4)
+    assert rows_by_host(mobility.read(tmp_path / "x.fcd.csv")) == {"a": [[0, 500, 0], [4, 504, 0], [8, 508, 0]]}
+    assert list(map(str, losses)) == [
+        "positions are sampled every 4 s, and are off by up to 0 m in between",
+        "hosts come and go only at the times of samples, and hosts that are present at none (1) are lost",
+        "the last sample is at 8 s of 10 s",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("name", "options", "problem"),
+    [
+        ("x.csv", {"step": 2}, "csv is not sampled"),
+        ("x.csv", {"radius": 5}, "only serves to turn positions into contacts"),
+        ("x.gpx", {}, "gpx needs degrees"),
+        ("x.one", {"step": 1e-6}, "use a longer step"),
+        ("x.unknown", {}, "the name does not indicate the format"),
+    ],
+)
+def test_an_option_that_does_not_fit_the_format_is_refused(tmp_path, name, options, problem):
+    with pytest.raises(TraceError, match=problem):
+        mobility.write(_pair(), tmp_path / name, **options)
+
+
+@pytest.mark.parametrize(("kept", "name"), [("x.movements", "x.movements"), ("hosts", "hosts/new.csv")])
+def test_the_input_of_a_conversion_is_never_changed(tmp_path, kept, name):
+    (tmp_path / "hosts").mkdir()
+    (tmp_path / "x.movements").write_text("0 1 2\n")
+    with pytest.raises(TraceError, match="would change the input"):
+        mobility.write(_pair(), tmp_path / name, keep=tmp_path / kept)

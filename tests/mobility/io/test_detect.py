@@ -239,3 +239,20 @@ def test_an_unsupported_format_is_named_with_a_way_to_convert_it(tmp_path, text,
     assert name in message
     assert hint in message
     assert "format =" not in message
+
+
+def test_the_columns_say_what_kind_of_table_a_file_is(tmp_path):
+    (tmp_path / "x").write_text("1 2 10 20\n1 3 15 30\n")
+    kinds = {"node,time,x,y": "csv", "a, b, start, end": "contacts", "src,dst,time,path_loss": "links"}
+    assert {columns: mobility.format_of(tmp_path / "x", columns) for columns in kinds} == kinds
+
+
+def test_the_files_of_a_trace_include_those_beside_the_target_of_a_link(tmp_path):
+    (tmp_path / "store").mkdir()
+    (tmp_path / "store/a.movements").write_text("0 1 2\n")
+    (tmp_path / "store/a.params").write_text("duration=77\n")
+    (link := tmp_path / "x.movements").symlink_to("store/a.movements")
+    assert mobility.files_of(link) == [link, tmp_path / "store/a.params"]
+    assert mobility.read(link).duration == 77
+    (tmp_path / "x.params").write_text("duration=33\n")
+    assert mobility.read(link).duration == 33

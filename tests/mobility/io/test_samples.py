@@ -5,6 +5,7 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
+from roamcast import mobility
 from roamcast.mobility import Options
 from roamcast.mobility.io.base import Source
 from roamcast.mobility.io.samples import Samples
@@ -86,3 +87,37 @@ def test_hold_disables_interpolation_and_stay_keeps_hosts_present(tmp_path):
     samples.add(2, "a", 4, 5, 0)
     movement = samples.movement(span=(0, 9), hold=True, stay=True)
     assert [movement.positions(t)[0, 0] for t in (0, 3.9, 4, 8)] == [1, 1, 5, 5]
+
+
+def test_zero_degrees_is_a_fix_on_a_walk_near_that_point(tmp_path):
+    assert times_by_host(read(tmp_path, "t,lat,lon\n0,0.0001,0.0002\n9,0,0\n")) == {"trace": [0, 9]}
+
+
+@pytest.mark.parametrize(("count", "dropped"), [(5, 5), (6, 0)])
+def test_a_spike_has_at_most_five_fixes(tmp_path, count, dropped):
+    movement = read_log(tmp_path, walk(dict.fromkeys(range(9, 9 + count), (50, 7.002))))
+    assert len(times_by_host(movement)["pi"]) == 30 - dropped
+
+
+def test_a_speed_limit_drops_small_spikes_in_meters_too(tmp_path):
+    text = "t,x,y\n0,0,0\n1,1,0\n2,2,20\n3,3,0\n4,4,0\n"
+    assert times_by_host(read(tmp_path, text)) == {"trace": [0, 1, 2, 3, 4]}
+    assert times_by_host(read(tmp_path, text, max_speed=5)) == {"trace": [0, 1, 3, 4]}
+
+
+def test_a_host_without_heights_gets_the_median_of_the_others(tmp_path):
+    movement = read(tmp_path, "node,t,x,y,z\na,0,0,0,10\na,5,0,0,20\na,9,0,0,90\nb,0,4,5,\n")
+    assert movement.positions(0).tolist() == [[0, 0, 10], [4, 5, 20]]
+
+
+def test_a_single_record_at_the_start_of_a_log_places_a_host_unless_absent_hosts_are_down(tmp_path):
+    text = "node,t,x,y\nmast,0,5,5\nlate,1,6,6\n" + "".join(f"a,{t},{t},0\n" for t in range(5))
+    assert read(tmp_path, text).present(3).tolist() == [True, False, True]
+    assert read(tmp_path, text, absent="down").present(3).tolist() == [False, False, True]
+
+
+def test_an_invalid_position_is_traced_to_its_file_line_and_host(tmp_path):
+    for name, longitude in (("a", 7), ("b", 181), ("c", 7)):
+        (tmp_path / f"{name}.csv").write_text(f"t,lat,lon\n0,50,{longitude}\n9,50,7\n")
+    with pytest.raises(mobility.TraceError, match='b.csv:2: found longitude 181 for host "b"'):
+        mobility.read(tmp_path)

@@ -175,3 +175,18 @@ def test_all_files_are_written_or_none(tmp_path):
         with pytest.raises(TraceError):
             write_files(path, dict.fromkeys(names, "2"))
     assert sorted(tmp_path.rglob("*")) == [folder, folder / "a"]
+
+
+def test_a_trace_is_packed_as_its_name_says_and_gzip_has_no_date(tmp_path):
+    for name in ("x.GZ", "x.xz"):
+        write_files(tmp_path / name, {tmp_path / name: "ü"})
+    packed = (tmp_path / "x.GZ").read_bytes()
+    assert gzip.decompress(packed) == lzma.decompress((tmp_path / "x.xz").read_bytes()) == "ü".encode()
+    assert packed[4:8] == bytes(4)
+
+
+def test_a_line_that_is_too_long_is_named_also_in_a_later_block(tmp_path, monkeypatch):
+    monkeypatch.setattr(textfile, "MAX_LINE", 20)
+    (tmp_path / "x").write_text("short\n" * 5 + "x" * 20 + "\n" + "y" * 50)
+    with pytest.raises(TraceError, match="x:7: found a line of more than"):
+        list(textfile.read_blocks(tmp_path / "x", 8))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from roamcast.mobility import TraceError
-from roamcast.mobility.io.values import iso, timestamp
+from roamcast.mobility.io.values import infer_time_unit, iso, number, timestamp
 
 
 @pytest.mark.parametrize(
@@ -53,3 +53,13 @@ def test_fractions(tmp_path, clock, seconds):
 def test_ambiguous_timestamps_are_refused(tmp_path, word):
     with pytest.raises(TraceError, match="expected a time such as"):
         timestamp(tmp_path, 1, word)
+
+
+def test_the_unit_of_a_unix_time_follows_from_its_size():
+    assert [infer_time_unit(1.7e9 * 1000**power) for power in range(4)] == ["s", "ms", "us", "ns"]
+
+
+@pytest.mark.parametrize(("word", "hint"), [("1,5", "no comma"), ("1_000", "within"), ("-2e12", "within")])
+def test_a_number_is_plain_and_bounded(tmp_path, word, hint):
+    with pytest.raises(TraceError, match=f':7: found "{word}"; .*{hint}'):
+        number(tmp_path, 7, word)

@@ -29,3 +29,11 @@ def test_a_long_fragment_with_lines_and_prefixes(tmp_path):
     (tmp_path / "x").write_text(("<a n='1'>\n<gx:b> 2.5 </gx:b></a>" + " " * 999) * 999, encoding="utf-8-sig")
     *_, b, a, _ = (element for opening, element in elements(tmp_path / "x", fragment=True) if not opening)
     assert (b.tag, b.line, b.number(), b.parent, a.line, a.number("n")) == ("gx:b", 1000, 2.5, a, 999, 1)
+
+
+def test_only_an_element_without_children_has_text_and_a_fragment_has_none_outside(tmp_path):
+    (tmp_path / "x").write_text("<a>one<b> t&amp;o </b>three</a>")
+    assert [(one.tag, one.text) for opens, one in elements(tmp_path / "x") if not opens] == [("b", "t&o"), ("a", "")]
+    (tmp_path / "x").write_text("<a/>stray<a/>")
+    with pytest.raises(TraceError, match="text outside any element"):
+        list(elements(tmp_path / "x", fragment=True))

@@ -316,3 +316,56 @@ def test_one_number_is_a_constant(kind):
 )
 def test_warnings(model, expected):
     assert [(warning.code, warning.key) for warning in model.warnings()] == expected
+
+
+def test_a_host_changes_to_a_group_that_it_runs_into_and_follows_it():
+    loyal, fickle = (
+        pairs(area=(120, 80), maxdist=10, ignore=0, pGroupChange=chance).movement(6, 400, seed=1) for chance in (0, 0.5)
+    )
+    assert to_partner(loyal, 400).max() <= 20 < to_partner(fickle, 400).max()
+
+
+def test_random_direction_goes_from_border_to_border_and_pauses_there():
+    [path] = RandomDirection(area=(60, 40), speed=SPEED, pause=(3, 4), ignore=100).movement(1, 300, 1).trajectories
+    points, times = path.points[1:-1], path.times[1:-1]
+    pauses = np.diff(times)[~np.diff(points, axis=0).any(axis=1)]
+    assert not to_border(points, (60, 40)).any()
+    assert len(pauses) > 5
+    assert 3 <= pauses.min() < pauses.max() <= 4
+
+
+def test_a_timed_walk_turns_at_its_interval():
+    [path] = RandomWalk(area=(1e9, 1e9), modeDelta=7).movement(1, 40, seed=1).trajectories
+    assert np.diff(path.times[1:-1]) == pytest.approx(7)
+
+
+def test_each_density_level_uses_its_own_part_of_the_width():
+    points = StaticRandom(area=AREA, densityLevels=3).movement(150, 9, seed=1).positions(0)
+    corners = [points[level::3].max(axis=0) for level in range(3)]
+    assert corners == pytest.approx(np.array([(600, 400), (400, 400), (200, 400)]), rel=0.1)
+
+
+def test_a_warning_names_the_table_and_the_warm_up_that_would_suffice():
+    [direction] = RandomDirection(area=AREA, speed=2, pause=(10, 30), ignore=625).warnings("cars")
+    [markov] = GaussMarkov(area=AREA, updateFrequency=4, ignore=79).warnings("cars")
+    assert (direction.key, direction.hint) == ("cars.ignore", "use 626 or more")  # 3 chords of 377 m, with their pauses
+    assert (markov.key, markov.hint) == ("cars.ignore", "use 80 or more")
+    assert not list(GaussMarkov(area=AREA, updateFrequency=4, ignore=80).warnings())
+
+
+def test_a_model_states_its_typical_speeds():
+    assert ManhattanGrid(area=AREA, meanSpeed=10, speedStdDev=3).speeds() == ("meanSpeed", (10, 16))
+    assert RandomWalk(area=AREA, speed=SPEED).speeds() == ("speed", SPEED)
+    assert StaticGrid(area=AREA).speeds() is None
+
+
+def test_a_group_stands_still_while_its_reference_point_pauses():
+    movement = pairs(area=(120, 80), maxdist=10, pause=30, ignore=0).movement(2, 300, seed=1)
+    is_still = np.array([speeds(movement, t) == 0 for t in range(0, 300, 5)])
+    assert (is_still[:, 0] == is_still[:, 1]).all()
+    assert 0.3 < is_still.mean() < 0.9
+
+
+def test_a_manhattan_host_without_changes_of_speed_keeps_the_mean_speed():
+    model = ManhattanGrid(area=AREA, speedChangeProb=0, meanSpeed=3, speedStdDev=2)
+    assert speeds(model.movement(4, 60, seed=1), 30).tolist() == [3] * 4

@@ -201,3 +201,12 @@ def test_a_minimum_speed_of_zero_starts_with_a_pause_by_default():
 def test_hosts_with_a_speed_of_zero_stand_still():
     movement = RandomWaypoint(area=AREA, speed=0).movement(5, 60, seed=1)
     assert (movement.positions(60) == movement.positions(0)).all()
+
+
+def test_the_model_passes_its_start_on_and_a_classic_start_moves_at_once():
+    def is_moving(start):
+        return _state(RandomWaypoint(area=AREA, pause=30, start=start).movement(20, 60, seed=1), 0)[1] > 0
+
+    assert is_moving("classic").all()
+    assert not is_moving("setdest").any()
+    assert not _state(mobility.random_waypoint(20, AREA, (0, 2), (30, 30), 60, seed=1), 0)[1].any()

@@ -74,3 +74,11 @@ def test_a_path_through_the_corner_of_four_yards_crosses_two_walls_there():
         9,
         0,
     ]
+
+
+def test_lines_keep_their_order_across_batches_and_the_stronger_of_two_walls_counts(monkeypatch):
+    monkeypatch.setattr("roamcast.mobility.obstacles.attenuation.MAX_BATCH", 6)
+    walls = [(10, 3.0), (10, 7.0), (20, 2.0)]
+    index = WallIndex([Footprint(shapely.LineString([(x, -9), (x, 9)]), loss, 1, False, True) for x, loss in walls])
+    ends = np.array([[25.0, 1], [5, 1], [15, 2], [30, -4], [30, 40]])
+    assert index.losses(np.zeros(2), ends).tolist() == [9, 0, 7, 9, 0]

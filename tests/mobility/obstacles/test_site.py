@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gzip
+import json
 import re
 from contextlib import suppress
 from xml.etree import ElementTree
@@ -310,3 +311,41 @@ def test_tags_decide_whether_a_closed_way_has_an_interior(tmp_path, pairs, solid
 )
 def test_variants_of_exporters(tmp_path, text, expected):
     assert across(read(tmp_path, text)) == pytest.approx(expected)
+
+
+def test_a_site_tells_terrain_from_walls_and_knows_the_kinds_that_it_used(tmp_path):
+    features = [
+        yard(0, 1, building="yes"),
+        yard(2, 3, barrier="city_wall"),
+        yard(4, 5, natural="wood"),
+        yard(6, 7, barrier="wall", location="underground"),
+        yard(8, 9, building="carport"),
+    ]
+    obstacles = read(tmp_path, collection(*features), [("natural=wood", (1, 0.2)), ("natural", (5, 5))])
+    assert [footprint[1:] for footprint in obstacles.footprints] == [
+        (9, 0.4, False, False),
+        (9, 0.4, False, True),
+        (1, 0.2, True, False),
+    ]
+    assert (obstacles.skipped, set(obstacles.used_kinds) - {""}, obstacles.from_osm) == (2, {"natural=wood"}, True)
+    assert not read(tmp_path, collection(feature())).from_osm
+
+
+def test_distances_are_those_to_the_box_around_the_hosts(tmp_path):
+    obstacles = read(tmp_path, collection(yard(0, 1), yard(4, 5)))
+    hosts = np.array([[-30.0, 4], [-10, -3]])
+    assert obstacles.distances(hosts) == pytest.approx([10, 10 + 4 * UNIT])
+    assert obstacles.overshoot(hosts) == pytest.approx(30)
+
+
+def test_a_map_may_be_one_feature_or_a_collection_of_geometries(tmp_path):
+    parts = [feature(*geometry)["geometry"] for geometry in ((), ("LineString", square(2)), ("Point", [0, 0]))]
+    assert across(read(tmp_path, json.dumps(feature(wall_loss=1)))) == pytest.approx(ONE - 16)
+    assert across(read(tmp_path, json.dumps({"type": "GeometryCollection", "geometries": parts}))) == pytest.approx(
+        ONE + 18
+    )
+
+
+def test_a_fence_on_the_outline_of_an_untagged_area_stays_a_line_and_an_invisible_way_is_gone(tmp_path):
+    fence = way(1, OUTER, tags("barrier=wall")), way(2, INNER), relation(1, 1, 2).replace(HOUSE, "")
+    assert across(read(tmp_path, osm(*fence, way(3, INNER, HOUSE, 'visible="false"')))) == pytest.approx(18)

@@ -90,3 +90,10 @@ def test_a_building_cuts_a_link_without_an_origin_and_the_run_can_be_repeated(re
     assert measure_scenario(topologies.load(saved))["numbers"]["ratio"] == 0
     beside = topologies.load(saved, {"mobility.positions": [[-40, 20], [40, 20]]})
     assert measure_scenario(beside)["numbers"]["ratio"] == 1
+
+
+def test_each_polygon_has_its_own_parameters_and_a_filled_outline_is_closed(read):
+    corner = "0,0 30,0 30,10"
+    own = poly("forest", corner, 'fill="1"', '<param key="wall_loss" value="2"/>')
+    obstacles = read(own, poly("forest", corner, 'fill="0"'), kinds=[("type=forest", (5.0, 0.2))])
+    assert [(one.shape.area, one.wall_loss) for one in obstacles.footprints] == [(150, 2), (0, 5)]

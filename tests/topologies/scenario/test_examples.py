@@ -65,3 +65,14 @@ def test_an_edited_copy_takes_precedence_and_is_never_overwritten(tmp_path):
 def test_the_command_lists_and_suggests_examples(tmp_path):
     assert " How does churn affect delivery?\n" in here("example", cwd=tmp_path).stdout
     assert 'did you mean "park-30"?' in here("example", "park30", cwd=tmp_path).stderr
+
+
+def test_copying_again_keeps_an_edited_base_and_says_which_files_it_wrote(tmp_path):
+    examples.copy("park-beacons", tmp_path)
+    (tmp_path / "park-12.toml").write_text("# Mine, version 1.5\n# of the park. More\nrun.duration = 5\n# Not this.")
+    written = examples.copy("park-beacons", tmp_path)
+    assert {path.name: is_written for path, is_written in written.items()} == {
+        "park-beacons.toml": True,
+        "park-12.toml": False,
+    }
+    assert examples.describe(tmp_path / "park-12.toml") == "Mine, version 1.5 of the park."

@@ -180,3 +180,14 @@ def test_a_shared_key_that_one_protocol_uses_is_no_mistake(folder):
     for rival, is_warned in (("aodv", False), ("mpl", True)):
         (folder / "mine.toml").write_text(FAMILY + "node.aodv_ttl_start = 5\n" + GRID.replace("adaptive", rival))
         assert ("unused-key" in here("check", "mine.toml", cwd=folder).stderr) == is_warned
+
+
+def test_a_file_with_braces_in_its_name_is_no_family(folder):
+    (folder / "traces/scen-1-1.movements").rename(folder / "{x}.movements")
+    (folder / "one.toml").write_text(RUN + 'mobility.trace = "{x}.movements"')
+    assert topologies.load(folder / "one.toml").file_names.filled == {"mobility.trace": "{x}.movements"}
+
+
+def test_an_error_lists_four_missing_files_and_counts_the_rest(folder):
+    with pytest.raises(ScenarioError, match="scen-1-5.movements, traces/scen-1-6.movements and 6 more;"):
+        load(folder, FAMILY.replace("1-2", "1-7") + GRID)

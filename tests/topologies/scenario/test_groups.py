@@ -143,3 +143,32 @@ def test_common_mistakes_get_a_hint(load, text, hint):
     with pytest.raises(topologies.ScenarioError) as error:
         load(MODEL + text)
     assert hint in str(error.value)
+
+
+def test_a_groups_movement_follows_the_seed_and_each_member_has_its_own_position(load):
+    text = MODEL + CARS + "groups.masts = { hosts = [3, 1], mobility.positions = [[7, 8], [5, 6]] }"
+    first, second = (positions(load(text, {"run.seed": seed})) for seed in (1, 2))
+    assert (first[1], first[3]) == ([5, 6], [7, 8])
+    assert first[4] != second[4]
+
+
+def test_the_links_of_a_trace_follow_their_hosts_past_a_fixed_one(load, tmp_path):
+    events = "0 nem:1 location gps 50,7,3\n0 nem:2 location gps 50,7,3\n0 nem:1 pathloss nem:2,80,90\n"
+    (tmp_path / "x.eel").write_text(events)
+    scenario = load('mobility.trace = "x.eel"\nhosts.names = ["mast", "a", "b"]\nhosts.mast.position = [7, 8]')
+    assert scenario.link_table().rows[["sender", "receiver", "path_loss"]].tolist() == [(1, 2, 80), (2, 1, 90)]
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        (MODEL + "groups.a.hosts = [4]", "groups.a.hosts: found host 4"),
+        (MODEL + "groups.a = { count = 1, mobility = { speed = 1, maxspeed = 2 } }", "groups.a.mobility.maxspeed: "),
+        ('mobility.trace = "gps.csv"\nhosts.m = { location = [48, 11], position = [1, 2] }', "a position as well"),
+        (TRACE + "hosts.mast.location = [48, 11]", "the movement has no origin"),
+        ('mobility.trace = "pair.contacts"\nradio.model = "log_distance"', "radio.model: .* with a contact trace"),
+    ],
+)
+def test_a_place_that_does_not_fit_the_movement_is_refused(load, text, message):
+    with pytest.raises(topologies.ScenarioError, match=message):
+        load(text)

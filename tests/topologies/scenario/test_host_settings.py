@@ -50,3 +50,10 @@ def test_an_invalid_setting_gives_one_error(keys, message):
 
 def test_a_setting_without_effect_gives_a_warning():
     assert codes(chain({"hosts.1.node.flood_probability": 0})) == ["unused-key"]
+
+
+def test_a_hosts_settings_are_checked_together_with_those_of_its_group():
+    group = {"groups.g": {"hosts": [1, 2], "node": {"hello_window": 16}}}
+    assert chain(group | {"hosts.1.node.hello_up": 15}).node_settings([1])[1]["hello_up"] == 15
+    with pytest.raises(ScenarioError, match="hosts.ann.node.hello_up: found 15"):
+        chain(group | {"hosts.names": ["ann", "ben", "cy"], "hosts.ann.node.hello_up": 15})

@@ -230,3 +230,12 @@ def test_a_number_that_is_another_hosts_name_is_refused(tmp_path, place):
     [problem] = caught.value.problems
     assert f"cars.toml: {place}: found 1, which could be an id or a name: " in problem
     assert '"1" in quotes for the host with that name or "2" for the one with that id or hosts.numbers = ' in problem
+
+
+def test_a_long_list_of_hosts_is_cut_after_eight():
+    naming = Naming(list("0bcdefghijk"))
+    assert naming.describe_all([1]) == 'host 1 ("b")'
+    assert naming.describe_all(range(11)).startswith('hosts 0, 1 ("b"), ')
+    assert naming.describe_all(range(11)).endswith('7 ("h") and 3 more')
+    with pytest.raises(HostError, match="known: 0, b, c, d, e, f, g, h and 3 more$"):
+        naming.host("zzz")

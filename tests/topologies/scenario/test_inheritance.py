@@ -228,3 +228,32 @@ def test_another_model_keeps_the_speeds_of_the_base(tmp_path, model):
 def test_names_replace_count_only_in_the_top_level_hosts_table():
     found = merge({"own": {"hosts": {"count": 1}}}, {"own": {"hosts": {"names": 2}}})
     assert found == {"own": {"hosts": {"count": 1, "names": 2}}}
+
+
+def test_a_range_replaces_the_power_of_the_base_and_another_model_keeps_the_ranges_that_it_has():
+    base = {"radio": {"model": "log_distance", "range": 90, "carrier_sense_range": 200, "exponent": 3, "queue": 5}}
+    assert merge({"radio": {"tx_power": 3}}, {"radio": {"range": 9}}) == {"radio": {"range": 9}}
+    assert merge(base, {"radio": {"model": "unit_disk"}})["radio"] == {"model": "unit_disk", "range": 90, "queue": 5}
+    assert merge(base, {"radio": {"model": "two_ray_ground"}})["radio"].keys() == base["radio"].keys() - {"exponent"}
+    assert merge({"radio": {"tx_power": 3}}, {"radio": {"model": "unit_disk"}})["radio"]["tx_power"] == 3
+
+
+def test_only_the_same_middleware_inherits_its_settings():
+    base = {"middleware": {"system": "mqtt", "topic": "t", "settings": {"qos": 1}}}
+    assert merge(base, {"middleware": {"system": "mqtt"}}) == base
+    assert merge(base, {"middleware": {"system": "zenoh"}}) == {"middleware": {"system": "zenoh", "topic": "t"}}
+
+
+def test_a_dotted_override_precedes_its_table_in_any_order_and_needs_a_table(folder):
+    radio = load(folder, PARK, {"radio.loss": 0.3, "radio": {"loss": 0.1, "queue": 5}}).radio
+    assert (radio.loss, radio.queue) == (0.3, 5)
+    [problem] = refused(folder, PARK, {"mobility.area.x": 1})
+    assert problem.endswith("not a table; leave it out, or give a whole value for mobility.area")
+
+
+def test_the_nearer_of_two_bases_wins_and_is_blamed_for_an_item_of_its_list(folder):
+    (folder / "near.toml").write_text('base = "park.toml"\nradio.range = 70\nworkload.roam = [1]')
+    assert load(folder, 'base = "near.toml"').radio.range == 70
+    (folder / "near.toml").write_text('base = "park.toml"\nfaults = [{ at = 99, host = 1, action = "stop" }]')
+    [problem] = refused(folder, 'base = "near.toml"')
+    assert problem.startswith("near.toml: faults[0].at: found 99")

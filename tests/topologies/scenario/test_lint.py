@@ -10,6 +10,7 @@ import pytest
 from roamcast import topologies
 from roamcast.analysis.io import run as analysis_run
 from roamcast.analysis.quality.run_files import check_files
+from roamcast.diagnostics import Diagnostic
 from roamcast.emulation import runner
 from roamcast.emulation.observe import observe
 from roamcast.topologies.scenario import lint, summary
@@ -178,3 +179,96 @@ def test_unusual_values_get_no_warning(overrides):
 
 def test_a_run_that_can_measure_nothing_gets_one_warning():
     assert codes(topologies.load(SCENARIOS / "late-subscriber.toml")) == ["unmeasured-subscription"]
+
+
+def messages(overrides, code):
+    return {warning.key: warning.message for warning in lint.check(chain(overrides)) if warning.code == code}
+
+
+@pytest.mark.parametrize(
+    ("overrides", "unused"),
+    [
+        (
+            flow() | {"workload": {"publish_interval": 5.0, "start": 1, "hosts": [0], "until": 9, "max_hops": 2}},
+            "publish_interval start hosts until max_hops",
+        ),
+        (
+            {"workload": {"publish_interval": 0, "start": 1, "publish_jitter": 0.2, "radius": 900, "event": {"a": 1}}},
+            "publish_jitter radius event",
+        ),
+        (flow() | {"workload.payload": 9}, ""),
+        (LOG | {"radio.nakagami_m": 1, "radio.fading": 3}, "fading"),
+        (LOG | {"radio.carrier_sense": False, "radio.carrier_sense_range": 900}, "carrier_sense_range"),
+        (MININET | {"radio.queue": 9, "radio.carrier_sense": False}, "queue carrier_sense"),
+        (
+            {"churn": {"uptime": 9, "downtime": 1, "start": 5, "time_scale": 2, "assign": "order"}},
+            "start time_scale assign",
+        ),
+        ({"node": {"roam_margin": 0.1, "max_devices": 3, "handoff_wait": 3}}, "roam_margin max_devices handoff_wait"),
+    ],
+)
+def test_each_key_without_an_effect_is_named(overrides, unused):
+    assert [key.partition(".")[2] for key in messages(overrides, "unused-key")] == unused.split()
+
+
+def test_the_load_counts_all_publishers_at_the_rate_of_unicasts():
+    def overloaded(hosts, payload):
+        generator = {"hosts": hosts, "publish_interval": 0.1, "payload": payload}
+        return messages({"workload": generator, "radio": {"base_rate": 1e6, "data_rate": 8e6}}, "overload")
+
+    assert overloaded([0, 1], 40_000) == {}
+    assert overloaded([0, 1, 2], 40_000)["workload"].startswith("30 events per second need 1.2")
+
+
+def test_a_cut_counts_for_a_listed_link_and_for_one_that_shadowing_opens():
+    listed = {"radio.links": [{"from": 2, "to": 0, "loss": 0.5}]}
+    other = {"radio.links": [{"from": 2, "to": 1, "loss": 0.5}]}
+    assert [list(messages(CUT | keys, "ineffective-fault")) for keys in (listed, other)] == [[], ["faults[0]"]]
+    assert not messages(CUT | LOG | {"radio.range": 100}, "ineffective-fault")
+    assert messages(CUT | LOG | {"radio.range": 100, "radio.shadowing": 0}, "ineffective-fault")
+
+
+def test_healing_begins_when_the_last_corruption_of_messages_ends():
+    def healing(duration):
+        faults = [{"at": 9, "action": "corrupt", "what": ["messages"], "duration": duration}]
+        keys = {"run.duration": 900, "faults": [*faults, {"at": 20, "action": "corrupt"}]}
+        return list(messages(LEASED | keys, "unmeasured-healing"))
+
+    assert (healing(1), healing(890)) == ([], ["faults"])
+
+
+def test_a_listed_link_ends_a_hosts_isolation_and_the_others_are_named():
+    assert messages(FAR, "isolated-hosts") == {"mobility.positions": "no other host is in range of host 2"}
+    assert not messages(FAR | {"radio.links": [{"from": 2, "to": 0, "loss": 0.5}]}, "isolated-hosts")
+
+
+def test_an_unsupported_rate_falls_to_the_next_lower_one():
+    assert messages(MININET | {"radio.data_rate": 35e6}, "unsupported-rate") == {
+        "radio.data_rate": "3.5e+07 bit/s is not an 802.11g rate, so frames are sent at 2.4e+07 bit/s"
+    }
+
+
+def test_events_with_their_own_lifetime_or_retained_ones_get_no_warning():
+    carried = {"node.carry": "epidemic", "node.carry_lifetime": 2}
+    assert "node.carry_lifetime" in messages(carried | flow(), "node-setting")
+    assert "node.carry_lifetime" not in messages(carried | flow(lifetime=30), "node-setting")
+    assert not messages(flow(radius=20, retain=True), "unlimited-hops")
+
+
+def test_the_warning_about_a_groups_model_names_the_group():
+    group = {"hosts": [1], "mobility": {"model": "gauss_markov", "area": [90, 50], "ignore": 0}}
+    assert list(messages({"groups.cars": group}, "mobility-model")) == ["groups.cars.mobility.ignore"]
+
+
+def test_an_absence_is_a_share_of_the_time_from_the_warm_up_to_the_last_deadline(tmp_path):
+    def absences(leaves):
+        (trace := tmp_path / f"{leaves}.contacts").write_text(f"# roamcast host 1 present 15 {leaves}\n0 1 0 60\n")
+        return messages({"mobility": {"trace": str(trace)}, "run.warm_up": 20}, "absent-hosts")
+
+    assert not absences(59.3)
+    assert "no position of host 1 for up to 5 % of" in absences(58)["mobility.trace"]
+
+
+def test_a_repeated_warning_is_shown_once_and_on_one_line():
+    warning = Diagnostic("unused-key", "a\nb", "c\td", "e\x1b")
+    assert lint.select([warning] * 9, ()) == [Diagnostic("unused-key", r"a\nb", r"c\td", r"e\u001b")]

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import tomllib
+
 import numpy as np
 import pytest
 from hypothesis import given, settings
@@ -12,6 +14,7 @@ from roamcast.topologies.scenario.schema.faults import HostFault, LinkFault
 from roamcast.topologies.scenario.schema.mobility import Trace
 from roamcast.topologies.scenario.schema.radio import LogDistanceRadio, UnitDiskRadio
 from tests.support.examples import examples
+from tests.support.inputs.scenarios import chain
 
 BASE = """
 [run]
@@ -315,3 +318,74 @@ def test_per_host_commands_survive_a_round_trip(tmp_path):
     written = first.to_toml()
     assert "[hosts.1]" in written
     assert load(tmp_path, written) == first
+
+
+def test_a_host_with_its_own_range_gets_the_power_for_it():
+    radio = {"model": "log_distance", "range": 100, "exponent": 3}
+    scenario = chain({"radio": radio, "groups.g": {"hosts": [0, 2], "tx_power": 0}, "hosts.2.range": 1000})
+    assert scenario.radio_overrides == {0: 0, 2: pytest.approx(scenario.radio.tx_power + 30)}
+    assert topologies.build(tomllib.loads(scenario.to_toml())) == scenario
+
+
+@pytest.mark.parametrize(
+    ("keys", "expected"),
+    [
+        ({"hosts.1.command": ["a"]}, True),
+        ({"hosts.1.interface": "eth1"}, True),
+        ({"hosts.1": {"interface": "eth1", "ssh": "pi"}}, False),
+        ({"run.world": "mininet", "mininet.cli": True}, True),
+    ],
+)
+def test_only_programs_that_the_run_does_not_drive_are_external(keys, expected):
+    assert chain({"run.world": "netns"} | keys).has_external_programs == expected
+
+
+def test_roaming_clients_are_no_brokers_and_a_late_starter_is_down_until_its_start():
+    scenario = chain({"workload.roam": [1], "faults": [{"at": 7, "host": 2, "action": "start"}]})
+    assert (scenario.brokers, scenario.downtime()) == ([0, 2], {2: [(0, 7)]})
+
+
+def test_the_saved_scenario_names_the_copies_of_its_files_and_keeps_the_origin(tmp_path):
+    files = {
+        "walk.csv": "node,t,lat,lon\na,0,50,7\nb,0,50,7\n",
+        "links.txt": "a b 0.5\n",
+        "log.csv": "time,host,v\n20,a,1\n",
+        "up.csv": "host,up,down\na,0,30\n",
+        "map.json": '{"type": "LineString", "coordinates": [[7, 50], [7.001, 50]]}',
+    }
+    for name, text in files.items():
+        (tmp_path / name).write_text(text)
+    radio = {"model": "log_distance", "obstacles": {"file": "map.json"}, "links": "links.txt"}
+    keys = {"radio": radio | {"links_options": {"columns": "src,dst,pdr"}}, "mobility.trace": "walk.csv"}
+    scenario = load(tmp_path, "run.duration = 60", keys | {"workload.log": "log.csv", "churn.trace": "up.csv"})
+    saved = tomllib.loads(scenario.to_toml(trace="T", log="L", footprints="F", sessions="S"))
+    assert saved["mobility"] == {
+        "trace": "T",
+        "start": 0,
+        "format": "bonnmotion",
+        "teleports": "line",
+        "origin": [50, 7],
+    }
+    assert (saved["radio"]["links"], saved["workload"]["log"], saved["churn"]["trace"]) == ("links.csv", "L", "S")
+    assert (saved["radio"]["obstacles"]["file"], saved["radio"]["obstacles"]["origin"]) == ("F", [50, 7])
+    assert "links_options" not in saved["radio"]
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "expected"),
+    [
+        ("x.contacts", "a b 0 90\n", {"trace": "T", "start": 0, "format": "contacts", "time_zero": "file"}),
+        ("x.csv", "src,dst,pdr\na,b,1\n", {"model": "none"}),
+    ],
+)
+def test_the_saved_scenario_of_a_trace_without_positions_replays_its_copy(tmp_path, name, text, expected):
+    (tmp_path / name).write_text(text)
+    scenario = load(tmp_path, f'run.duration = 60\nmobility = {{ trace = "{name}", start = 5 }}')
+    assert tomllib.loads(scenario.to_toml("T"))["mobility"] == expected
+
+
+def test_a_trace_is_read_again_when_only_its_side_file_changes(tmp_path):
+    (tmp_path / "x.movements").write_text("0 1 2 20 3 4\n")
+    for duration in (30, 400):
+        (tmp_path / "x.params").write_text(f"duration={duration}")
+        assert load(tmp_path, 'mobility.trace = "x.movements"').run.duration == duration

@@ -10,7 +10,7 @@ import pytest
 
 from roamcast import topologies
 from roamcast.topologies import ScenarioError
-from roamcast.topologies.scenario import study
+from roamcast.topologies.scenario import loader, study
 from roamcast.topologies.scenario.study import MAX_RUNS
 
 FOLDER = Path(__file__).resolve().parents[3] / "topologies"
@@ -231,3 +231,67 @@ def test_the_pause_time_study_grows_to_a_papers_size_as_its_comment_says():
     assert {(len(setting.scenario.names), setting.scenario.workload.flows[0].count) for setting in settings} == {
         (50, 20)
     }
+
+
+def test_a_label_adds_only_the_keys_that_vary_and_keeps_the_table_of_an_ambiguous_one(park):
+    grid = "[grid]\nradio.loss = [0.1]\nradio.range = [90]\nhosts.1.range = [50, 60]\nhosts.2.range = [70, 80]\n"
+    found = load_study(park, f'seeds = "1"\n{grid}[[settings]]\nlabel = "slow"\nmobility.speed = 1')
+    assert [setting.label for setting in found.settings][1:3] == [
+        "slow: hosts.1.range=50, hosts.2.range=80",
+        "slow: hosts.1.range=60, hosts.2.range=70",
+    ]
+    assert found.settings[2].scenario.radio_overrides == {1: 60, 2: 70}
+
+
+def test_a_setting_precedes_an_override_which_precedes_the_study_and_its_base(park):
+    path = park.with_name("study.toml")
+    shared = 'base = "park.toml"\nseeds = "1"\nrun.duration = 70\nradio = { range = 80, loss = 0.1, queue = 9 }\n'
+    path.write_text(shared + "[grid]\nradio.loss = [0.3]")
+    [setting] = study.load(path, {"radio.range": 90, "radio.loss": 0.2}).settings
+    radio = setting.scenario.radio
+    assert (setting.scenario.run.duration, radio.queue, radio.range, radio.loss) == (70, 9, 90, 0.3)
+
+
+def test_a_given_base_replaces_the_file_that_the_study_names(park):
+    tables = {"base": "gone.toml", "seeds": "1", "grid": {"radio.loss": [0]}}
+    [setting] = study.build(park.with_name("study.toml"), tables, loader.read_layers(park)).settings
+    assert setting.scenario.mobility.area == (300, 200)
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ("run.capture = [true, false]", "run.capture: found a value for each setting"),
+        ('node.secret = ["a private passphrase"]', "node.secret: found a secret"),
+        ('radio.loss = [0]\n"radio.loss" = [1]', "radio.loss: found its value twice"),
+        ("radio = [{ loss = 0.1 }]\n[[settings]]\nradio.loss = 0", "radio.loss: found its value twice"),
+        ("hello_interval = [1]", "with its table, as node.hello_interval"),
+    ],
+)
+def test_a_key_that_cannot_vary_like_this_is_refused(park, text, message):
+    with pytest.raises(ScenarioError, match=message):
+        load_study(park, f'seeds = "1"\n[grid]\n{text}')
+
+
+def test_a_repeated_scenario_is_a_study_that_is_loaded_once_unless_its_files_depend_on_the_seed(park):
+    def repeated():
+        return study.of_scenario(lambda seed: topologies.load(park, {"run.seed": seed}), "5,3")
+
+    same = repeated()
+    assert (same.name, same.seeds, same.runs) == ("park", (5, 3), 2)
+    assert [scenario.run.seed for scenario in same.settings[0].scenarios] == [5]
+    park.write_text('run.duration = 60\nmobility.trace = "{seed}.movements"')
+    for seed in (3, 5):
+        park.with_name(f"{seed}.movements").write_text(f"0 {seed} 0\n")
+    [setting] = repeated().settings
+    assert [setting.scenario_of(seed).movement().positions(0)[0, 0] for seed in (3, 5)] == [3, 5]
+
+
+def test_a_parameter_has_the_unit_of_the_key_of_its_name():
+    assert [study.describe(key)[0] for key in ("speed", "range", "uptime", "map", "run.grace")] == [
+        "m/s",
+        "m",
+        "s",
+        "",
+        "s",
+    ]

@@ -3,6 +3,7 @@
 import pytest
 
 from roamcast.topologies import ScenarioError
+from roamcast.topologies.scenario.validation.stabilization import corruptible_state
 from tests.support.inputs.scenarios import chain, flow
 
 NETNS = {"run.world": "netns"}
@@ -83,3 +84,107 @@ def test_a_contradiction_is_refused_under_its_key(key):
         chain(refused)
     assert [problem.split(": ")[1] for problem in caught.value.problems] in ([key], [key.replace("[0]", "")])
     assert len(chain(accepted).names) == 3
+
+
+def refused_keys(overrides):
+    with pytest.raises(ScenarioError) as caught:
+        chain(overrides)
+    return [problem.split(": ")[1] for problem in caught.value.problems]
+
+
+PROMPT = {"run.world": "mininet", "mininet.cli": True}
+LINK = {"radio.links": [{"from": 0, "to": 1, "loss": 0.5}]}
+ATTACHED = {"run.world": "mininet", "mininet.attached": "x.py"}
+
+
+@pytest.mark.parametrize(
+    ("overrides", "keys"),
+    [
+        (flow(at=60), "workload.publish[0].at"),
+        (flow(at=5, until=5), "workload.publish[0].until"),
+        (flow(area=[1, 2, 3]), "workload.publish[0].area"),
+        (flow({"area": [9, 0, 1, 5]}), "workload.subscribe[0].area"),
+        (flow(noon=5, payload=262_145), "workload.publish[0].noon workload.publish[0].payload"),
+        (flow(every=None, jitter=0.1, day=9), "workload.publish[0].jitter workload.publish[0].day"),
+        (flow(on=5, off=0), "workload.publish[0].off"),
+        (flow() | {"workload.subscriptions": 1}, "workload.subscriptions"),
+        (choice(), "workload.subscribe[0].filter"),
+        (choice(filter="a = 1", filters=["a = 2"]), "workload.subscribe[0].filters"),
+        ({"workload.hosts": [3]}, "workload.hosts"),
+        ({"workload.flows": {"pairs": [[0, 1], [2, 2]], "to": [1]}}, "workload.flows.pairs[1] workload.flows.to"),
+        ({"workload.flows": {"hosts": [1], "to": [1]}}, "workload.flows"),
+        ({"workload.flows": {"to": [3]}}, "workload.flows.to"),
+        ({"workload.flows": [{"at": 70}, {"at": 60}]}, "workload.flows[1].at"),
+        (flow(every=0.001, burst=2000), "workload"),
+        (flow({"on": 0.001, "off": 0.001}) | {"run.duration": 4000}, "workload.subscribe"),
+        (ROAM | {"node.tree": "fixed"}, "workload.roam"),
+        (ROAM | COLORED, "workload.roam"),
+        ({"radio": {"model": "log_distance", "range": 90, "tx_power": 3}}, "radio.tx_power"),
+        ({"radio.links": [{"from": 3, "to": 0, "loss": 1}]}, "radio.links[0].from"),
+        ({"node.data_rate": 1e6}, "node.data_rate"),
+        ({"mobility.positions": [[0, 0]] * 4, "hosts.count": 3}, "mobility.positions"),
+        ({"parts": {"flood": "0", "gone": "0"}}, "parts.flood parts.gone"),
+        ({"hosts.1.node.retransmission": False}, "hosts.1.node.retransmission"),
+        (NETNS | {"hosts.1": DEVICE | {"node": False}}, "hosts.1.node"),
+        (NETNS | {"faults": [{"at": 5, "host": 1, "action": "thaw"}]}, "faults[0].action"),
+        (NETNS | {"hosts.1": DEVICE, "faults": [{"at": 5, "root": True, "action": "stop"}]}, "faults[0].root"),
+        (corrupt(hosts=[3]), "faults[0].hosts"),
+        (corrupt(hosts=[2]) | ROAM, "faults[0]"),
+        (corrupt(what=["flags", "flags"]), "faults[0].what"),
+        (corrupt(what=["clocks"]) | {"node.strategy": "subscription"}, "faults[0].what"),
+        (restart(20), "faults[1].state_from"),
+        (restart(35), "faults[1].state_from"),
+        (LEASED | {"faults": [{"at": 20, "action": "stop", "host": 1, "state_from": 5}]}, "faults[0].state_from"),
+        (MQTT | ROAM | {"workload.catch_up": True}, "workload.roam workload.catch_up"),
+        (MQTT | {"workload.max_hops": 2, "run.journal": True}, "workload.max_hops run.journal"),
+        (MQTT | {"hosts.1.node.selfish": True} | corrupt(), "hosts.1.node faults[0]"),
+        (MQTT | flow(lifetime=5, radius=9), "workload.publish[0].lifetime workload"),
+        (
+            PROMPT | {"radio": {"model": "log_distance", "loss": 0.1, "base_rate": 9e6}},
+            "radio.model radio.loss radio.base_rate",
+        ),
+        (PROMPT | LINK, "radio.links"),
+        (LINK | {"run.world": "mininet", "radio.model": "log_distance"}, "radio.links"),
+        (PROMPT | {"mininet.topology": "no-such-script.py"}, "mininet.topology"),
+        (
+            ATTACHED | PROMPT | {"radio.delay": 0.01, "netns.neighbors": "permanent"},
+            "radio.delay mininet netns.neighbors",
+        ),
+        (ATTACHED | {"hosts.1.interface": "eth1"}, "hosts.1.interface"),
+        (ATTACHED | {"hosts.1.position": [1, 2]}, "hosts.1.position"),
+    ],
+)
+def test_each_key_that_does_not_fit_is_named(overrides, keys):
+    assert refused_keys(overrides) == keys.split()
+
+
+def test_a_frozen_host_may_crash_and_a_restored_link_may_be_cut_again():
+    host = [
+        {"host": 1, "action": action} for action in ("freeze", "crash", "start", "freeze", "thaw", "freeze", "stop")
+    ]
+    link = [{"link": [0, 1], "action": action} for action in ("cut", "restore", "cut")]
+    faults = [fault | {"at": at} for at, fault in enumerate(host + link)]
+    both_ways = [{"from": a, "to": b, "loss": 0.5} for a, b in ((0, 1), (1, 0))]
+    assert len(chain(NETNS | {"faults": faults, "radio.links": both_ways}).faults) == 10
+
+
+@pytest.mark.parametrize(
+    ("node", "kinds"),
+    [
+        ({"strategy": "subscription"}, "clients tables messages"),
+        ({"strategy": "wrapped"}, "clients tables messages flags clocks"),
+        ({"strategy": "leased", "forwarding": "flooding"}, "clients flags clocks"),
+        ({"strategy": "event"}, "clients"),
+        ({"strategy": "structureless", "tree": "none"}, "clients"),
+    ],
+)
+def test_only_state_that_the_routing_has_can_be_corrupted(node, kinds):
+    assert corruptible_state({"tree": "maodv"} | node) == kinds.split()
+
+
+def test_the_diameter_is_checked_between_the_outermost_brokers_of_the_longest_partition():
+    positions = [[900, 900], *([x, 0] for x in (200, 0, 100, 300, 400))]
+    keys = LEASED | {"mobility.positions": positions, "node.diameter": 3}
+    with pytest.raises(ScenarioError, match="found 3, but two brokers are 4 radio hops apart"):
+        chain(keys)
+    assert chain(keys | {"hosts.2.range": 400}).node.diameter == 3

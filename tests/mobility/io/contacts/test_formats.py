@@ -143,3 +143,28 @@ def test_hosts_that_wait_for_their_first_waypoint_are_in_contact(tmp_path):
     movement = read(tmp_path, "100 10 10 150 10 10\n100 20 10 150 20 10\n", "bonnmotion", time_zero="file")
     mobility.write(movement, tmp_path / "late.contacts", radius=50)
     assert named_contacts(mobility.read(tmp_path / "late.contacts")) == [("0", "1", 0, 150)]
+
+
+def test_written_events_are_in_order_of_time(tmp_path):
+    contacts = np.array([(0, 2, 1, 9), (1, 2, 3, 5)], dtype=CONTACT)
+    mobility.write(Movement.of_contacts(["a", "b", "c"], contacts, 10), tmp_path / "x.dtnsim2")
+    assert (tmp_path / "x.dtnsim2").read_text().splitlines() == [
+        "@1.0 a <-> c up",
+        "@3.0 b <-> c up",
+        "@5.0 b <-> c down",
+        "@9.0 a <-> c down",
+    ]
+
+
+@pytest.mark.parametrize("line", ["{} CONN {} {} {}\n", "@{} {} <-> {} {}\n"])
+def test_events_take_the_unit_and_an_open_contact_lasts_to_the_last_event(tmp_path, line):
+    events = [(1, "n10", "n2", "up"), (2, "n2", "n3", "up"), (2, "n3", "n3", "up"), (4, "n3", "n2", "down")]
+    trace = read(tmp_path, "".join(line.format(*event) for event in events), time_unit="min")
+    assert named_contacts(trace) == [("n2", "n10", 60, 240), ("n2", "n3", 120, 240)]
+    assert trace.duration == 240
+    assert "self-contacts skipped (1)" in trace.assumptions
+
+
+def test_the_step_is_the_length_of_a_sociopatterns_slot(tmp_path):
+    trace = read(tmp_path, "10 1 2\n15 2 1\n30 1 3\n", "sociopatterns", step=5)
+    assert (named_contacts(trace), trace.assumptions) == ([("1", "2", 5, 15), ("1", "3", 25, 30)], ())

@@ -136,3 +136,25 @@ def test_links_that_are_down_and_self_loops_are_counted(tmp_path):
 def test_a_graph_is_not_converted(tmp_path):
     with pytest.raises(mobility.TraceError, match="no times to write"):
         mobility.write(read(tmp_path, NETJSON), tmp_path / "net.contacts")
+
+
+def test_the_summary_says_how_the_nodes_and_costs_of_a_graph_were_read(tmp_path):
+    graph = {"nodes": nodes("id", *"abbb"), "links": links("ab", "bc")}
+    changes = ("repeated node ids merged (2)", "unlisted nodes added (1)")
+    assert read(tmp_path, graph).assumptions == (*changes, "costs other than ETX and TQ ignored")
+    assert read(tmp_path, graph | {"metric": "ETX"}).assumptions == (
+        *changes,
+        "ETX split equally between both directions",
+    )
+
+
+def test_the_best_of_parallel_links_counts_in_each_direction(tmp_path):
+    parallel = [link("a", "b", nlq=0.2, lq=0.7), link("a", "b", nlq=0.6, lq=0.3), link("b", "c", delivery_ratio=0.4)]
+    rows = read(tmp_path, {"links": parallel}).link_table.rows
+    assert rows[["sender", "receiver", "ratio"]].tolist() == [(0, 1, 0.6), (1, 0, 0.7), (1, 2, 0.4), (2, 1, 0.4)]
+
+
+def test_links_may_be_pairs_and_an_id_precedes_a_name(tmp_path):
+    named = [{"id": key, "name": name} for key, name in zip("abc", "xyz")]
+    movement = read(tmp_path, {"nodes": named, "links": [["a", "c"], {"from": "b", "to": "c"}]})
+    assert (movement.names, movement.links[["i", "j"]].tolist()) == (["a", "b", "c"], [(0, 2), (1, 2)])

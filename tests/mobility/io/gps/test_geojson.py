@@ -63,3 +63,20 @@ def test_a_geometry_in_another_crs_than_wgs_84_is_refused(tmp_path):
 )
 def test_malformed_files_are_refused(tmp_path, text, problem):
     assert problem in refusal(tmp_path, text)
+
+
+def test_a_line_is_named_by_its_id_unless_it_has_a_name_and_keeps_its_heights(tmp_path):
+    geometry = {"type": "LineString", "coordinates": [[7, 50, 120], [7, 50, 126]]}
+    lines = [
+        {"id": "f1", "geometry": geometry, "properties": {"timestamps": [0, 3]} | own} for own in ({}, {"user": "u"})
+    ]
+    movement = read(tmp_path, json.dumps({"features": lines}), dimensions=3)
+    assert (movement.names, movement.origin) == (["f1", "u"], (50, 7))
+    assert movement.positions(1)[:, 2].tolist() == [122, 122]
+
+
+def test_points_of_one_moment_are_hosts_and_untimed_ones_are_counted(tmp_path):
+    points = [("Point", [7, 50], {"name": name, "time": 0}) for name in "abc"]
+    movement = read(tmp_path, features(*points, ("Point", [7, 50], {})))
+    assert movement.names == ["a", "b", "c"]
+    assert "features other than lines and timed points skipped (1)" in movement.assumptions

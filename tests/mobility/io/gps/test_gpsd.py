@@ -36,3 +36,11 @@ def test_torn_repeated_and_empty_reports(tmp_path):
 
 def test_a_second_device_is_refused(tmp_path):
     assert ":2: found a second device" in refusal(tmp_path, tpv(1, device="a") + tpv(2, device="b"))
+
+
+def test_a_report_without_a_fix_is_used_on_request_and_null_is_no_value(tmp_path):
+    text = tpv(1, mode=1, device="a") + tpv(2, lat=None) + tpv(3, altMSL=None, alt=90, altHAE=140)
+    movement = read_log(tmp_path, text, no_fix="use", dimensions=3)
+    assert (times_by_host(movement), movement.origin) == ({"pi": [1, 3]}, (50, 7))
+    assert movement.positions(3)[0, 2] == 90
+    assert {"records without a fix used (1)", "reports without a position skipped (1)"} <= set(movement.assumptions)

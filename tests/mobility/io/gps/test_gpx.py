@@ -143,3 +143,21 @@ def test_sumo_exports_agree():
     assert table.positions(0)[0].tolist() == [5.06, 1.89]
     assert table.present(0).sum() == 1
     assert all((a.points == b.points).all() for a, b in zip(gpx.trajectories, kml.trajectories, strict=True))
+
+
+def test_untimed_tracks_follow_each_other_only_if_they_are_one_host(tmp_path):
+    tracks = [[0, 0.001], [0.003, 0.004, 0.006]]
+    parts = ["".join(f'<trkpt lat="0" lon="{lon}"/>' for lon in track) for track in tracks]
+    text = f"<gpx><trk>{parts[0]}</trk><trk>{parts[1]}</trk></gpx>"
+    assert times_by_host(read(tmp_path, text, "a.gpx", step=10)) == {"a-1": [0, 10], "a-2": [0, 10, 20]}
+    assert times_by_host(mobility.read(tmp_path, step=10)) == {"a": [0, 10, 20, 30, 40]}
+    assert times_by_host(mobility.read(tmp_path))["a"] == pytest.approx(np.array([0, 1, 3, 4, 6]) * 111.3195 / 1.4)
+
+
+def test_a_track_precedes_a_route_unless_only_the_route_has_times(tmp_path):
+    route = '<rte><name>plan</name><rtept lat="50" lon="7"><time>0</time></rtept></rte>'
+    timed = read(tmp_path, f"<gpx>{route}{trk([(0, 7)], name='walk')}</gpx>")
+    untimed = read(tmp_path, f'<gpx>{route}<trk><trkpt lat="50" lon="7"/></trk></gpx>')
+    assert (timed.names, untimed.names) == (["walk"], ["plan"])
+    assert "routes skipped (1)" in timed.assumptions
+    assert "untimed tracks skipped (1)" in untimed.assumptions

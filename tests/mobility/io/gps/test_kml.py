@@ -41,3 +41,13 @@ def test_times_and_positions_must_pair_up(tmp_path):
     assert "1 <when> and 0 <gx:coord>" in refusal(
         tmp_path, "<kml><Placemark><gx:Track><when>1</when></gx:Track></Placemark></kml>"
     )
+
+
+def test_a_track_precedes_timed_points_and_these_precede_a_line(tmp_path):
+    line = "<Placemark><name>l</name><LineString><coordinates>7,50 7.001, 50</coordinates></LineString></Placemark>"
+    camera = "<Camera><TimeStamp><when>9</when></TimeStamp></Camera>"
+    point = f"<Placemark><TimeStamp><when>2</when></TimeStamp>{camera}<Point><coordinates>7,50</coordinates></Point>"
+    points = f"<Folder><name>p</name>{point}</Placemark></Folder>"
+    assert times_by_host(read_log(tmp_path, f"<kml>{line}</kml>", step=4)) == {"l": [0, 4]}
+    assert times_by_host(read_log(tmp_path, f"<kml>{line}{points}</kml>")) == {"p": [2]}
+    assert times_by_host(read_log(tmp_path, f"<kml>{line}{points}{TRACK.format('gx')}</kml>")) == {"pi": [0]}

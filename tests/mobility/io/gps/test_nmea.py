@@ -94,3 +94,19 @@ def test_sentences_are_written_in_the_order_that_gpsbabel_needs(tmp_path):
     """With RMC first, GPSBabel 1.8 reads every position one sample late."""
     mobility.write(raw_sample("gpx/drive.gpx"), tmp_path / "x.nmea")
     assert [line[3:6] for line in (tmp_path / "x.nmea").read_text().splitlines()] == ["GGA", "RMC"] * 56
+
+
+def test_a_proprietary_sentence_and_a_height_in_feet_are_not_used(tmp_path):
+    feet = sentence("GPGGA,000002,3330.0,S,07045.0,W,1,8,1.0,1700.0,F,,M,,")
+    garmin = sentence("PGRMC,000003,A,3330.0,S,07045.0,W,,,010170,,")
+    movement = read_log(tmp_path, gga("000001") + feet + garmin, dimensions=3)
+    assert times_by_host(movement) == {"pi": [1, 2]}
+    assert movement.trajectories[0].points[:, 2].tolist() == [520, 520]
+    assert movement.assumptions == ("logs without a date (1)",)
+
+
+def test_a_written_sentence_has_the_date_the_time_and_the_hemispheres(tmp_path):
+    mobility.write(read_log(tmp_path, rmc("081437.5", "230809")), tmp_path / "x.nmea")
+    place = "3330.000000,S,07045.000000,W"
+    expected = sentence(f"GPGGA,081437.500,{place},1,,,,M,,M,,") + sentence(f"GPRMC,081437.500,A,{place},,,230809,,")
+    assert (tmp_path / "x.nmea").read_bytes() == expected.encode()

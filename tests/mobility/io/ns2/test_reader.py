@@ -10,6 +10,7 @@ import pytest
 from roamcast import mobility, topologies
 from roamcast.emulation import runner
 from roamcast.mobility.io.textfile import write_files
+from tests.mobility.io.rows import rows_by_host
 from tests.support.command import here
 from tests.support.inputs.traces import (
     ACTIVITY,
@@ -280,3 +281,55 @@ def test_a_car_that_has_left_does_not_meet_a_later_one(tmp_path):
     movement = read(tmp_path, CARS, "x.ns2mobility.tcl")
     assert not len(movement.contacts(1000))
     assert not movement.warnings
+
+
+def test_a_scheduled_position_is_one_jump_and_a_flat_leg_keeps_the_height(tmp_path):
+    commands = [(2, "set X_ 8"), (2, "set Y_ 10"), (5, "set Z_ 4"), (7, "setdest 11 14 2.5")]
+    text = PLACED + "".join(f'$ns_ at {time} "$node_(0) {command}"\n' for time, command in commands)
+    assert rows_by_host(read(tmp_path, text)) == {
+        "0": [[0, 5, 6, 0], [2, 5, 6, 0], [2, 8, 10, 0], [5, 8, 10, 0], [5, 8, 10, 4], [7, 8, 10, 4], [9, 11, 14, 4]]
+    }
+
+
+def test_a_node_that_starts_on_the_ground_may_climb(tmp_path):
+    text = PLACED + '$node_(0) set Z_ 0\n$ns_ at 1 "$node_(0) setdest 5 9 4 2.5"\n'
+    assert read(tmp_path, text).positions(2).tolist() == [[5, 7.5, 2]]
+
+
+def test_activity_in_any_order_gives_each_trip_of_a_car(tmp_path):
+    switches = [(40, "01", "start"), (9, 0, "start"), (0, 0, "start"), (14, 0, "stop"), (4, 0, "stop")]
+    text = CARS + "".join(f'$ns_ at {time} "$g({car}) {action}"\n' for time, car, action in switches)
+    first, second = read(tmp_path, text).trajectories
+    assert (first.presence.tolist(), second.presence.tolist()) == ([[-np.inf, 4], [9, 14]], [[40, np.inf]])
+
+
+@pytest.mark.parametrize(
+    ("pause", "god", "end", "margin"),
+    [("pause: 30.00", 12, 30, 1), ("pause: 30.00", 30.5, 31, 0), ("pause type: 2, pause: 30.00", 12, 50, 11)],
+)
+def test_setdest_stopped_between_its_last_command_and_the_end_of_the_next_pause(tmp_path, pause, god, end, margin):
+    lines = [
+        f"# nodes: 2, {pause}, max speed: 20.00, max x: 900.00, max y: 900.00",
+        *(f"$node_({node}) set {axis}_ 0" for node in (0, 1) for axis in "XY"),
+        '$ns_ at 1.0 "$node_(0) setdest 0 0 0"',
+        '$ns_ at 25.0 "$node_(1) setdest 0 300 2"',
+        f'$ns_ at {god:.1f} "$god_ set-dist 0 1 2"',
+    ]
+    movement = read(tmp_path, "\n".join(lines))
+    assert (movement.duration, movement.end, movement.end_margin) == (175, end, margin)
+
+
+def test_the_warnings_about_legs_count_them(tmp_path):
+    def message(*legs):
+        text = "".join(f'$ns_ at {time} "$node_(0) setdest {x} 6 {speed}"\n' for time, x, speed in legs)
+        return [warning.message for warning in read(tmp_path, PLACED + text).warnings]
+
+    assert message((0, 9, 4), (5, 50, 0)) == ["1 of 2 setdest have speed 0, so the node stops, as in ns-2"]
+    assert message((0, 9, 4), (5, 50, 0), (6, 1, 4)) == []
+    assert message(*((10 * k, 105, 1) for k in range(4))) == [
+        "3 of 4 setdest are replaced, on average 80 m before the node arrives"
+    ]
+
+
+def test_an_agent_that_disaster_area_switches_gets_a_warning(tmp_path):
+    assert codes(read(tmp_path, PLACED + '$ns_ at 4 "$RoutingAgent deactivate"\n')) == ["missing-activity"]

@@ -203,3 +203,9 @@ def test_movement_inside_a_god_object_command_is_refused(tmp_path, line):
 
 def test_an_unprintable_name_is_refused(tmp_path):
     assert "printable" in refusal(tmp_path, PLACED.replace("(0)", "(\x1bc)"))
+
+
+def test_each_continued_command_is_joined_alone_and_keeps_its_first_line(tmp_path):
+    text = "# ends in a backslash \\\\\n$node_(0) set \\\nX_ \\\n1\n$node_(0) set Y_ \\\n2 \\"
+    assert read(tmp_path, text, "x.tcl").positions(0).tolist() == [[1, 2]]
+    assert refusal(tmp_path, text + "\n\n$node_(1) \\\nset \\\nX_ here", "x.tcl").startswith("x.tcl:8: ")

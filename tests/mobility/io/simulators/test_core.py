@@ -6,6 +6,7 @@ import pytest
 
 from roamcast import mobility
 from tests.support.inputs.traces import (
+    read,
     refusal,
     sample,
 )
@@ -30,3 +31,10 @@ def test_the_mobility_script_of_an_imn_is_named_in_both_forms(tmp_path, script):
 def test_a_repeated_or_unclosed_node_is_refused(tmp_path):
     assert ':4: found host "1" a second time' in refusal(tmp_path, "node n1 {\n iconcoords {1 2}\n}\n" * 2)
     assert ":1: found a block without its closing brace" in refusal(tmp_path, "node n1 {\n iconcoords {1 2}\n")
+
+
+def test_a_device_keeps_its_height_and_networks_are_counted(tmp_path):
+    devices = '<devices><device id="3"><position x="1" y="2" z="5"/></device></devices>'
+    movement = read(tmp_path, f'<scenario><networks><network id="1"/></networks>{devices}</scenario>')
+    assert (movement.names, movement.positions(0).tolist()) == (["3"], [[1, 2, 5]])
+    assert movement.assumptions == ("network nodes skipped (1)", "1 pixel read as 1 m")

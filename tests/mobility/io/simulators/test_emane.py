@@ -48,3 +48,10 @@ def test_a_log_without_locations_and_path_loss_is_refused(tmp_path):
 def test_malformed_locations_are_refused(tmp_path):
     assert ":1: found latitude 140" in refusal(tmp_path, "0 nem:1 location gps 140,7,0\n")
     assert ":1: found a location within" in refusal(tmp_path, "5 nem:1 velocity 1,2,3 6 nem:1 location gps 50,7,3\n")
+
+
+def test_locations_beside_partial_path_loss_are_used_on_request_and_the_other_links_dropped(tmp_path):
+    text = "0 nem:2 location gps 50,7,3\n0 nem:3 location gps 50,7,3\n0 nem:3 pathloss nem:1,80 nem:02,90,95\n"
+    movement = read(tmp_path, text, unplaced="drop")
+    assert (movement.names, movement.links) == (["2", "3"], None)
+    assert movement.link_table.rows[["sender", "receiver", "path_loss"]].tolist() == [(0, 1, 95), (1, 0, 90)]

@@ -6,7 +6,9 @@ import numpy as np
 import pytest
 
 from roamcast.mobility import TraceError
+from tests.mobility.io.rows import rows_by_host
 from tests.support.inputs.traces import (
+    codes,
     read,
     refusal,
     sample,
@@ -78,3 +80,28 @@ def test_a_wiseml_setup_after_a_timestamp_is_refused(tmp_path):
 )
 def test_malformed_files_are_refused(tmp_path, text, problem):
     assert problem in refusal(tmp_path, text)
+
+
+def test_glomosim_starts_hosts_where_the_file_of_nodes_places_them(tmp_path):
+    (tmp_path / "x.glomo_nodes").write_text("1 0 (3, 4, 5)\n")
+    movement = read(tmp_path, "1 2H (6, 7, 8)\n", "x.glomo_mobility")
+    assert rows_by_host(movement) == {"1": [[0, 3, 4, 5], [7200, 6, 7, 8]]}
+
+
+def test_a_wiseml_trace_has_heights_and_lasts_until_its_last_timestamp(tmp_path):
+    node = '<node id="a"><position><x>1</x><y>2</y><z>3</z></position></node>'
+    text = f"<timestamp>0</timestamp>{node}<timestamp>30</timestamp>"
+    movement = read(tmp_path, text)
+    assert (movement.positions(30).tolist(), movement.duration) == ([[1, 2, 3]], 30)
+    assert "found time 20 after 30" in refusal(tmp_path, text + "<timestamp>20</timestamp>")
+
+
+def test_an_ansim_move_without_duration_is_a_jump(tmp_path):
+    assert x_at(read(tmp_path, ansim((0, 5, 2), (8, 8, 40))), 7.9, 8) == [2, 40]
+
+
+@pytest.mark.parametrize(("declared", "warnings"), [(20, []), (21, ["incomplete-trace"])])
+def test_the_interval_format_lasts_as_long_as_its_header_says(tmp_path, declared, warnings):
+    movement = read(tmp_path, f"#X 9\n#Y 9\n#Nodes 1\n#Duration {declared}\n0 0 1 2 3\n0 10 4 5 6\n")
+    assert rows_by_host(movement) == {"0": [[0, 1, 2, 3], [10, 4, 5, 6]]}
+    assert (movement.duration, codes(movement)) == (declared, warnings)

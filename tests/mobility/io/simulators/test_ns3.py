@@ -30,3 +30,8 @@ def test_decreasing_times_are_refused(tmp_path):
     assert ":2: found time" in refusal(
         tmp_path, "now=+9ns node=0 pos=0:0:0 vel=0:0:0\nnow=+1ns node=0 pos=0:0:0 vel=0:0:0\n"
     )
+
+
+def test_a_node_keeps_its_last_course_until_the_last_line_of_any_node(tmp_path):
+    lines = ["now=+0ns node=0 pos=1:2:0 vel=3:-1:0", "now=+4e+09ns node=1 pos=9:9:0 vel=0:0:0"]
+    assert read(tmp_path, "\n".join(lines)).positions(2).tolist() == [[7, 0], [9, 9]]

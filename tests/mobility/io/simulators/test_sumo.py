@@ -5,13 +5,16 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
+from roamcast import mobility
 from roamcast.mobility import TraceError
+from tests.mobility.io.rows import rows_by_host
 from tests.support.inputs.traces import (
     FACTS,
     codes,
     read,
     refusal,
     sample,
+    waypoints,
     x_at,
 )
 
@@ -102,3 +105,29 @@ def test_an_omnet_host_exists_until_it_is_destroyed(tmp_path):
 )
 def test_malformed_files_are_refused(tmp_path, text, problem):
     assert problem in refusal(tmp_path, text)
+
+
+@pytest.mark.parametrize("name", ["x.fcd.xml", "x.fcd.csv"])
+def test_timesteps_without_a_vehicle_are_written_too(tmp_path, name):
+    path = waypoints((0, 200, 300, 4), (4, 204, 300, 4), presence=[(1, 2.5)])
+    mobility.write(mobility.Movement(["a"], [path], 4), tmp_path / name)
+    back = mobility.read(tmp_path / name, time_zero="file")
+    assert (rows_by_host(back), back.duration) == ({"a": [[1, 201, 300, 4], [2, 202, 300, 4]]}, 4)
+
+
+def test_a_csv_with_commas_knows_a_vehicle_by_its_lane(tmp_path):
+    rows = [
+        "timestep_time,person_id,person_x,person_y,person_type,person_lane",
+        "0,7,200,50,ped,",
+        "0,7,300,60,bus,ab_1",
+    ]
+    assert rows_by_host(read(tmp_path, "\n".join(rows))) == {"7": [[0, 200, 50]], "vehicle:7": [[0, 300, 60]]}
+
+
+def test_an_omnet_host_that_is_never_destroyed_stays_at_its_latest_place(tmp_path):
+    def row(tag, host, time, x):
+        return f"<{tag}><nodeid>{host}</nodeid><time>{time}</time><xpos>{x}</xpos><ypos>300</ypos></{tag}>"
+
+    rows = row("waypoint", 0, 4, 240) + row("create", 0, 0, 200) + row("create", 1, 9, 500)
+    movement = read(tmp_path, f"<mobility_trace>{rows}</mobility_trace>")
+    assert rows_by_host(movement)["0"] == [[0, 200, 300], [4, 240, 300], [9, 240, 300]]

@@ -169,3 +169,18 @@ def test_parquet_and_gzip_are_recognized_by_content(read):
 def test_a_malformed_table_is_refused_with_its_line(read, text, message):
     with pytest.raises(TraceError, match=message):
         read(text)
+
+
+def test_a_trace_knows_its_span_and_the_first_line_of_each_host(tmp_path):
+    (tmp_path / "log").write_text("node,down,up\nbob,40,95\nann,20,70\nann,30,50\nbob,99,\nAnn,25,26")
+    trace = availability.read(tmp_path / "log", Options())
+    assert (trace.first, trace.last, trace.is_dated) == (20, 99, False)
+    assert list(trace.lines.items()) == [("bob", 2), ("ann", 3), ("Ann", 6)]
+    assert [session[:2] for session in trace.sessions["ann"]] == [(-inf, 20), (70, inf)]
+    assert [session[:2] for session in trace.sessions["bob"]] == [(-inf, 40), (95, 99)]
+    assert trace.notes == ["'ann' and 'Ann' count as two hosts"]
+
+
+@pytest.mark.parametrize("text", ["end,start,node,state\n20,10,7,up\n30,20,7,down", "time,node,up\n10,7,1\n20,7,0"])
+def test_a_session_may_be_given_with_its_end_first_or_by_a_flag(read, text):
+    assert read(text) == {"7": [(10, 20)]}

@@ -8,12 +8,14 @@ from roamcast import mobility
 from roamcast.experiments.studies import study
 from roamcast.mobility import TraceError
 from roamcast.mobility.io.values import iso
+from tests.mobility.io.rows import rows_by_host
 from tests.support.inputs.traces import (
     codes,
     degrees,
     read,
     refusal,
     times_by_host,
+    x_at,
 )
 
 HEAD = "time_s,node,x_m,y_m "
@@ -232,3 +234,48 @@ def test_degrees_under_x_and_y_are_not_taken_for_meters(tmp_path):
 def test_the_row_ids_of_a_database_are_no_hosts_and_its_invalid_fixes_are_skipped(tmp_path):
     rows = ["id,time,sensor_id,x,y,valid", "1,0,a,0,0,t", "2,0,b,5,0,t", "3,9,a,1,0,t", "4,9,b,99,0,f"]
     assert times_by_host(read(tmp_path, "\n".join(rows))) == {"a": [0, 9], "b": [0]}
+
+
+def test_the_option_prefers_meters_where_a_table_has_both(tmp_path):
+    movement = read(tmp_path, "t,x,y,lat,lon\n0,1,2,50,7\n", coordinates="meters")
+    assert (movement.origin, movement.positions(0).tolist()) == (None, [[1, 2]])
+
+
+def test_the_unit_of_lengths_applies_to_heights_and_to_points(tmp_path):
+    for text in ("t,x,y,z\n0,300,200,50\n", "t,wkt\n0,POINT Z (300 200 50)\n"):
+        assert read(tmp_path, text, length_unit="ft").positions(0)[0] == pytest.approx([91.44, 60.96, 15.24])
+    assert read(tmp_path, "t,lat,lon\n0,50,7\n").origin == (50, 7)
+    assert read(tmp_path, f"t,lat (semicircles),lon (semicircles)\n0,{2**29},{-(2**27)}\n").origin == (45, -11.25)
+
+
+def test_a_host_without_times_stands_throughout_at_its_first_position(tmp_path):
+    movement = read(tmp_path, "node,t,x,y\nmast,,7,8\na,,0,0\na,2,1,3\na,9,4,6\nmast,,70,80\n")
+    assert rows_by_host(movement) == {"mast": [[2, 7, 8], [9, 7, 8]], "a": [[2, 1, 3], [9, 4, 6]]}
+    assert set(movement.assumptions) == {"untimed points skipped (2)", "hosts without times stand still (1)"}
+
+
+def test_an_empty_position_in_meters_is_an_absence_but_a_missing_one_is_not(tmp_path):
+    movement = read(tmp_path, "t,x,y\n0,0,0\n2,NA,NA\n4,8,0\n5,,\n8,20,0\n10,30,0\n")
+    assert x_at(movement, 3, 4.5, 5, 7.9, 9) == [6, 8, None, None, 25]
+    assert movement.assumptions == ("empty positions read as absences (1)", "records without a fix skipped (1)")
+
+
+def test_unique_names_label_the_points_of_a_track_only_at_more_than_two_times(tmp_path):
+    text = "name,t,x,y\np,0,1,2\nq,4,3,4\n"
+    assert read(tmp_path, text).names == ["p", "q"]
+    assert times_by_host(read(tmp_path, text + "r,9,5,6\n")) == {"trace": [0, 4, 9]}
+    assert read(tmp_path, text + "r,9,5,6\n", columns="name,t,x,y").names == ["p", "q", "r"]
+
+
+def test_a_folder_with_degrees_and_meters_is_refused(tmp_path):
+    _file(tmp_path, "t,x,y 0,1,2", "a.csv")
+    _file(tmp_path, "t,lat,lon 0,50,7", "b.csv")
+    with pytest.raises(TraceError, match="b.csv:1: found degrees and meters in one folder"):
+        mobility.read(tmp_path)
+
+
+@pytest.mark.parametrize(
+    "rows", ["0,11.57,48.13 9,11.59,48.14", "0,0.123,0.456 9,0.2,0.5", "0,11.575,48.1 9,12.1,48.1"]
+)
+def test_small_x_and_y_that_do_not_look_like_degrees_are_meters(tmp_path, rows):
+    assert mobility.read(_file(tmp_path, f"t,x,y {rows}")).origin is None

@@ -87,3 +87,9 @@ def test_a_damaged_footer_does_not_crash_the_reader(tmp_path):
         except TraceError:
             refused += 1
     assert refused > 100
+
+
+def test_durations_are_seconds_and_a_column_of_lists_does_no_harm(tmp_path):
+    times = pa.array([0, 1500], pa.duration("ms"))
+    pq.write_table(pa.table({"time": times, "x": [0, 1], "y": [1, 2], "more": [[1], [2, 3]]}), tmp_path / "x")
+    assert times_by_host(mobility.read(tmp_path / "x")) == {"x": [0, 1.5]}

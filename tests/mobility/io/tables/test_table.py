@@ -11,7 +11,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from roamcast.mobility import Options, TraceError
-from roamcast.mobility.io.base import Source
+from roamcast.mobility.io.base import HEAD_BYTES, Source
 from roamcast.mobility.io.tables import positions
 from roamcast.mobility.io.tables.table import read_table
 from roamcast.mobility.io.tables.times import TimeReader
@@ -165,3 +165,49 @@ def test_numpys_commented_header_is_a_header(tmp_path):
 
 def test_a_title_may_stand_above_headings_that_the_option_replaces(tmp_path):
     assert read(tmp_path, "A walk\nwhen,east,north\n0,1,2\n9,3,4\n", columns="time,x,y").duration == 9
+
+
+def test_the_summary_lists_four_unused_columns_but_none_that_is_empty_or_skipped(tmp_path):
+    text = "t,x,y,p,q,r,s,u,v\n0,1,2,,,7,7,7,7\n9,3,4,,7,7,7,7,7"
+    assert read(tmp_path, text).assumptions == ('unused columns "q", "r", "s", "u", ...',)
+    assert read(tmp_path, text, columns="t,x,y,-,-,-,-,-,-").assumptions == ()
+
+
+def test_the_option_names_each_column_and_its_unit_precedes_that_of_the_header(tmp_path):
+    text = "A walk\nby Ann\nwhen (s),east,north\n0,1,2\n3,3,4\n"
+    movement = read(tmp_path, text, columns="time_min, x, y")
+    assert (movement.duration, movement.assumptions) == (180, ("lines above the header skipped (2)", "times in min"))
+    assert ":3: found 3 columns, but expected 4" in refusal(tmp_path, text, columns="time,x,y,-")
+    assert 'found an unknown column "sped"' in refusal(tmp_path, "0,1,2,3\n", columns="time,x,y,sped")
+
+
+def test_a_unit_that_is_unknown_yields_to_the_option(tmp_path):
+    assert read(tmp_path, "time (ticks),x,y\n0,1,0\n500,2,0", time_unit="ms").duration == 0.5
+
+
+def test_a_date_and_a_time_between_blanks_stay_apart_if_each_has_a_heading(tmp_path):
+    rows = "2026-05-01 23:59:50 1 2\n2026-05-02 00:00:15 3 4\n"
+    for header in ("date time x y\n", "time x y\n"):
+        movement = read(tmp_path, header + rows)
+        assert (movement.duration, movement.positions(25).tolist()) == (25, [[3, 4]])
+
+
+def test_a_row_may_end_in_empty_cells_but_not_in_further_values(tmp_path):
+    assert read(tmp_path, "t,x,y\n0,1,2,,\n9,3,4,\n").positions(9).tolist() == [[3, 4]]
+    assert ":3: found 4 columns; expected 3, so put quotes" in refusal(tmp_path, "t,x,y\n0,1,2\n9,3,4,5\n")
+
+
+def test_a_number_beyond_the_limit_is_refused_in_its_own_unit(tmp_path):
+    message = refusal(tmp_path, "t,x_km,y_km\n0,1,2\n9,3,2e9\n")
+    assert message.endswith(':3: found "2e9" in the column "y_km"; expected a number within +-1e+09')
+
+
+def test_blanks_around_cells_and_the_end_mark_of_old_programs_are_ignored(tmp_path):
+    for text in ('node,t,x,y\n"a b" , 0,1,2\n"a b"  ,9,3,4 \n\x1a', 'node t x y\n"a b"\t0  1 2\n"a b" 9\t\t3 4\n'):
+        assert times_by_host(read(tmp_path, text)) == {"a b": [0, 9]}
+
+
+def test_a_character_or_a_row_that_the_head_of_a_file_cuts_does_not_hide_its_format(tmp_path):
+    start = "node,time (µs),x,y\nZoë,0,1,2\n#"
+    text = start + "x" * (HEAD_BYTES - len(start.encode()) - 4) + "\nZoë,9,3,4\n"
+    assert read(tmp_path, text).names == ["Zoë"]

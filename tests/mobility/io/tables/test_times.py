@@ -109,3 +109,33 @@ def test_the_clocks_of_loggers_are_read(tmp_path, times, duration):
 @pytest.mark.parametrize("time", ["2026-05-01 12:00:00", "2026-05-01 10:00:00Z"])
 def test_the_zone_in_a_heading_counts_for_dates_without_one(tmp_path, time):
     assert iso(tmp_path, read(tmp_path, track([time], "time (UTC+2)")).time_offset) == "2026-05-01T10:00:00Z"
+
+
+def test_a_clock_past_24_hours_or_60_minutes_is_a_duration(tmp_path):
+    assert read(tmp_path, track(["00:00", "25:30"], "time (h)")).duration == 25.5 * 3600
+    assert read(tmp_path, track(["00:00", "75:30"], "time (mm:ss)")).duration == 75.5 * 60
+
+
+def test_each_assumption_about_times_is_in_the_summary(tmp_path):
+    def first_phrase(*times):
+        return read(tmp_path, track(times), time_zero="file").assumptions[0]
+
+    assert first_phrase("13/05/2026 10:00", "13/05/2026 10:01") == "dates read as day/month/year"
+    assert first_phrase("05/13/2026 10:00", "05/13/2026 10:01") == "dates read as month/day/year"
+    assert first_phrase("23:59:50", "00:00:10", "00:00:20") == "times of day taken to be after midnight (2)"
+    assert first_phrase("105958", "105959", "110000") == "times read as hhmmss"
+    assert first_phrase("20260503105950", "20260503105959") == "times read as dates that begin with the year"
+
+
+def test_a_column_of_dates_loses_the_midnight_that_a_spreadsheet_adds(tmp_path):
+    movement = read(tmp_path, "date;time;x;y\n2026-05-01 00:00:00;10:20:30;1;2\n")
+    assert iso(tmp_path, movement.time_offset) == "2026-05-01T10:20:30Z"
+
+
+def test_a_heading_may_state_that_the_day_comes_first_and_a_zone_west_of_utc(tmp_path):
+    movement = read(tmp_path, track(["01/02/2026 10:00"], "time (dd/mm/yyyy) (UTC-3:30)"))
+    assert iso(tmp_path, movement.time_offset) == "2026-02-01T13:30:00Z"
+
+
+def test_a_stated_unit_keeps_numbers_from_being_read_as_a_clock(tmp_path):
+    assert read(tmp_path, track(["105958", "105959", "110000"]), time_unit="s", time_zero="first").duration == 4042

@@ -9,8 +9,8 @@ import pytest
 from roamcast import topologies
 from roamcast.experiments.studies.backends import measure_scenario
 from roamcast.mobility import Movement, Trajectory
-from roamcast.topologies.scenario.inputs.churn import churn
-from roamcast.topologies.scenario.schema.faults import HostFault
+from roamcast.topologies.scenario.inputs.churn import absence_records, churn, is_down
+from roamcast.topologies.scenario.schema.faults import HostFault, LinkFault
 
 NEXT = {
     "up": {"stop": "down", "crash": "down", "freeze": "frozen"},
@@ -74,3 +74,33 @@ def test_nothing_is_expected_at_a_host_that_goes_down_as_it_starts(tmp_path, fir
 def test_a_restart_at_the_instant_of_a_start_leaves_the_host_up():
     faults = [HostFault(at=2, host=0, action=action) for action in ("start", "crash", "start")]
     assert churn(faults, Movement(["a"], [Trajectory([0], [[0, 0]])], 10)) == ({0}, [], faults[2:])
+
+
+def test_each_absence_is_recorded_with_its_length_and_only_the_last_departure_as_final():
+    presences = [None, [2, 4, 4, 5, 8, 9], [-1, 3, 7, 20], []]
+    movement = Movement("abcd", [Trajectory([0], [[0, 0]], presence) for presence in presences], 10)
+    assert [(time, kind, *fields.items()) for time, kind, fields in absence_records(movement)] == [
+        (0, "host_absent", ("host", 1), ("seconds", 2)),
+        (5, "host_absent", ("host", 1), ("seconds", 3)),
+        (9, "host_absent", ("host", 1), ("seconds", 1)),
+        (9, "host_left", ("host", 1)),
+        (3, "host_absent", ("host", 2), ("seconds", 4)),
+        (0, "host_absent", ("host", 3), ("seconds", 10)),
+    ]
+
+
+def test_a_host_is_down_from_the_start_of_a_period_until_just_before_its_end():
+    downtime = {1: [(2, 4), (7, 9)]}
+    assert [is_down(downtime, 1, time) for time in (1.9, 2, 4, 8)] == [False, True, False, True]
+    assert [is_down(downtime, 1, *span) for span in ((4, 6.9), (4, 7), (0, 20))] == [False, True, True]
+    assert not is_down(downtime, 0, 3)
+
+
+def test_arrivals_and_faults_are_kept_apart_and_a_crash_during_a_freeze_continues_its_downtime():
+    actions = [(2, "crash"), (3, "start"), (4, "freeze"), (6, "crash")]
+    faults = [HostFault(at=at, host=0, action=action) for at, action in actions]
+    faults.append(LinkFault(at=7, link=(0, 1), action="cut"))
+    schedule = churn(faults, Movement("ab", [Trajectory([0], [[0, 0]], spans) for spans in (None, [1, 5])], 10))
+    assert schedule.faults == faults
+    assert schedule.presence == [HostFault(at=1, host=1, action="start"), HostFault(at=5, host=1, action="stop")]
+    assert schedule.down() == {0: [(2, 3), (4, float("inf"))], 1: [(0, 1), (5, float("inf"))]}

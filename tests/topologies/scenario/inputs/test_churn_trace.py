@@ -95,3 +95,13 @@ def test_dates_that_overlap_those_of_the_movement_are_aligned_with_them(tmp_path
     scenario = topologies.load(tmp_path / "x.toml")
     again = topologies.load(runner.run(scenario, tmp_path / "run") / "scenario.toml")
     assert scenario.downtime() == again.downtime() == {1: [down]}
+
+
+def test_the_crash_share_the_unit_and_the_hosts_apply_to_a_trace(load):
+    scenario = load("0,0,5000 1,0,7000 2,0,9000", crash_share=0, time_unit="ms", hosts=[2, 0])
+    assert [(fault.at, fault.host, fault.action) for fault in scenario.all_faults()] == [(5, 0, "stop"), (9, 2, "stop")]
+
+
+def test_a_trace_without_a_session_of_the_chosen_hosts_is_refused(load):
+    with pytest.raises(ScenarioError, match=r"no session of a host under \[churn\]"):
+        load("1,0,50", hosts=[2])

@@ -117,3 +117,16 @@ def test_a_sweep_knows_a_table_by_its_content(tmp_path_factory):
     scenarios = [load(tmp_path_factory.mktemp("sweep"), LINKS, HEADER + f"0,a,b,{ratio}") for ratio in (1, 1, 0.5)]
     first, same, other = (study._key(study._tables(scenario)) for scenario in scenarios)
     assert first == same != other
+
+
+def test_a_listed_loss_is_the_share_that_one_direction_does_not_deliver(tmp_path):
+    scenario = load(tmp_path, LINE + "radio.links = [{ from = 2, to = 0, loss = 0.25 }]", "")
+    assert scenario.link_table().rows[["time", "sender", "receiver", "ratio"]].tolist() == [(0, 2, 0, 0.75)]
+
+
+@pytest.mark.parametrize(
+    "table", ['{"directed": true, "links": [{"source": "b", "target": "a", "pdr": 0.5}]}', HEADER + "0,b,a,0.5"]
+)
+def test_the_hosts_of_a_file_are_matched_by_name(tmp_path, table):
+    scenario = load(tmp_path, LINKS + LINE + 'hosts.names = ["a", "c", "b"]', table)
+    assert scenario.link_table().rows[["sender", "receiver", "ratio"]].tolist() == [(2, 0, 0.5)]

@@ -8,6 +8,8 @@ import pytest
 from roamcast import topologies
 from roamcast.emulation.workload import plan
 from roamcast.topologies.scenario.errors import ScenarioError
+from roamcast.topologies.scenario.hosts import Naming
+from roamcast.topologies.scenario.inputs import ns2_traffic
 from roamcast.topologies.scenario.summary import traffic_file_summary
 from tests.support.inputs.scenario_files import cbr
 from tests.support.inputs.scenarios import chain, codes
@@ -125,3 +127,29 @@ def test_an_invalid_file_gives_one_error(load, text, message):
 def test_a_traffic_file_given_as_a_log_names_the_right_key(load):
     with pytest.raises(ScenarioError, match="an ns-2 traffic file; give it as workload.flows"):
         load(cbr(), "workload.log")
+
+
+def test_switches_apply_in_order_of_time_and_a_connection_works_in_both_directions(tmp_path):
+    text = cbr(at=30, settings=["packetSize_ 100", "rate_ 2kB", "random_ true"])
+    text = text.replace("connect $udp_(0) $null_(0)", "connect $null_(0) $udp_(0)")
+    text += "".join(f'$ns_ at {at} "$cbr_(0) {action}"\n' for at, action in ((9, "stop"), (4, "start"), (6, "start")))
+    (tmp_path / "cbr").write_text(text)
+    table = {"pairs": [[0, 2]], "every": 0.05, "payload": 100, "jitter": 0}
+    assert ns2_traffic.read(tmp_path / "cbr", Naming(None, 3)).flows == [
+        table | {"at": 4, "until": 9},
+        table | {"at": 30},
+    ]
+
+
+@pytest.mark.parametrize(
+    "text, message",
+    [
+        (cbr(destination=0), "does not connect two nodes"),
+        (cbr(settings=["packetSize_ 0"]), "packets of 0 bytes in line 9"),
+        (cbr() + "Application/Traffic/CBR set rate_ 1Mb", "a default for all sources in line 15"),
+        (cbr() + '$ns_ at 30 "$other start"', "an agent or a source that an earlier line creates"),
+    ],
+)
+def test_a_source_that_cannot_be_replayed_is_refused(load, text, message):
+    with pytest.raises(ScenarioError, match=message):
+        load(text)

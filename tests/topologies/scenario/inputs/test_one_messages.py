@@ -35,3 +35,11 @@ def test_a_shifted_trace_is_reported(tmp_path):
     (tmp_path / "a.conn").write_text("0 CONN 0 1 up\n99 CONN 0 1 down\n")
     mobility = {"trace": str(tmp_path / "a.conn"), "start": 10}
     assert "shifted-trace" in codes(load(tmp_path, "20 C M1 0 1 10\n", {"mobility": mobility}))
+
+
+def test_a_message_has_its_destination_counts_from_the_start_and_may_be_too_large(tmp_path):
+    text = "10 C M1 0 1 5\n20 C M2 1 2 1M\n30 C M3 2 0 1MiB\n"
+    scenario = load(tmp_path, text, {"workload.log_options.start": 12})
+    rows = [(row.time, row.host, row.destination, row.payload) for row in scenario.logged_publications()]
+    assert rows == [(8, 1, 2, 10**6), (18, 2, 0, 2**20)]
+    assert "oversized-event" in codes(scenario)

@@ -98,3 +98,14 @@ def test_a_stored_scenario_makes_the_same_choice(tmp_path):
 def test_mistakes_are_refused(fault, tables, message):
     with pytest.raises(ScenarioError, match=message):
         build(fault, **tables)
+
+
+def test_an_outage_may_hit_hosts_that_return_at_that_moment_and_keeps_them_down():
+    later, earlier = crash(45, share=1, duration=5, action="stop"), crash(30, share=1, duration=15)
+    scenario = build(later, earlier)
+    assert [(fault.at, fault.action) for fault in scenario.all_faults() if fault.host == 4] == [
+        (30, "crash"),
+        (50, "start"),
+    ]
+    assert {fault.action for fault in build(later).all_faults()} == {"stop", "start"}
+    assert build(later | {"at": 44}, earlier).outage_hosts()[0] == []

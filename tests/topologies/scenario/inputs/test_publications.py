@@ -16,6 +16,7 @@ from roamcast.topologies import ScenarioError
 from roamcast.topologies.scenario.errors import InputError
 from roamcast.topologies.scenario.hosts import Naming
 from roamcast.topologies.scenario.inputs import publications
+from roamcast.topologies.scenario.schema.workload import LogOptions
 from roamcast.topologies.scenario.summary import log_summary
 
 HOSTS = "[hosts]\ncount = 4\n[mobility]\narea = [100, 100]\n"
@@ -218,3 +219,34 @@ def test_a_json_column_of_strings_and_numbers_is_refused(tmp_path):
     assert stored(tmp_path / "gap.json", [row | {"x": 1} for row in rows[:2]]) == [{"door": 5, "x": 1}, {"x": 1}]
     with pytest.raises(InputError, match="door:text"):
         stored(tmp_path / "mixed.json", rows)
+
+
+def test_a_json_line_keeps_all_its_fields(tmp_path):
+    fields = {"event": {"a": True}, "payload": 70, "lifetime": 9.5, "retain": "door", "clear": True}
+    (path := tmp_path / "log.JSONL").write_text("\n" + json.dumps({"time": 3, "host": "b"} | fields))
+    assert publications.read(path, Naming(["a", "b"])).rows == (publications.Publication(3, 1, **fields),)
+
+
+@pytest.mark.parametrize(
+    ("first", "start", "times"),
+    [(10, 12, [0, 3]), (1_777_629_600, 2, [0, 3]), (1_777_629_600, "2026-05-01 09:59:59", [1, 3, 6])],
+)
+def test_the_start_is_a_time_of_the_log_or_counts_from_its_first_date(tmp_path, first, start, times):
+    (path := tmp_path / "log.csv").write_text("time,host,a\n" + "".join(f"{first + k},0,1\n" for k in (5, 0, 2)))
+    assert [row.time for row in publications.read(path, Naming(None, 1), LogOptions(start=start)).rows] == times
+
+
+def test_a_date_is_an_attribute_unless_the_times_need_it_and_na_is_missing_except_in_text(tmp_path):
+    (path := tmp_path / "log.csv").write_text("date,time,host,n,word\nMonday,1,0,NA,NA\nTuesday,2,0,7,x\n")
+    log = publications.read(path, Naming(None, 1))
+    assert [row.event for row in log.rows] == [
+        {"date": "Monday", "word": "NA"},
+        {"date": "Tuesday", "n": 7, "word": "x"},
+    ]
+    assert type(log.rows[1].event["n"]) is int
+    assert "cells such as NA read as empty (1)" in log.notes
+
+
+def test_a_quoted_value_in_a_filter_does_not_rename_a_column(tmp_path):
+    scenario = logged(tmp_path, "time,host,Kind,Door\n12,a,door,1", "subscribe = [{ filter = 'kind = \"door\"' }]")
+    assert scenario.logged_publications()[0].event == {"kind": "door", "Door": 1}

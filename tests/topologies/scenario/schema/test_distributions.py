@@ -46,3 +46,22 @@ def test_an_impossible_distribution_is_refused(table, hint):
 
 def test_a_source_that_is_on_for_a_quarter_of_the_time_has_a_quarter_of_the_events():
     assert chain(flow(at=0, every=0.5, on=1, off={"exponential": 3}, hosts=[0, 1])).expected_events == 60
+
+
+@pytest.mark.parametrize(
+    ("table", "hint"),
+    [
+        ({"uniform": [5, 2]}, "the lower value first"),
+        ({"walk": [3, -1]}, "a step of 0 or more"),
+        ({"walk": [3, 1], "within": [3, 3]}, "the lower one first"),
+        ({"zipf": 0}, "from 1 to 100,000 values"),
+        ({"choice": []}, "from 1 to 100,000 values"),
+        ({"zipf": [True, 2]}, "a distribution of numbers"),
+        ({"zipf": 3, "weights": [1]}, '"weights" is not a key of zipf; known: zipf, exponent'),
+        ({"zipf": 3, "exponent": -1}, "exponent: rank k is drawn"),
+        (True, "expected a number, or a distribution"),
+    ],
+)
+def test_a_malformed_amount_is_refused_with_what_its_key_expects(table, hint):
+    with pytest.raises(ScenarioError, match=hint):
+        chain(flow(burst=table))

@@ -2,9 +2,10 @@
 
 import pytest
 
+from roamcast.mobility.geo import Origin
 from roamcast.topologies import ScenarioError
-from roamcast.topologies.scenario.schema.obstacles import MARGIN, MAX_GAP
-from tests.support.inputs.maps import path_loss
+from roamcast.topologies.scenario.schema.obstacles import MARGIN, MAX_GAP, Obstacles
+from tests.support.inputs.maps import HUT, UNIT, collection, feature, path_loss
 from tests.support.inputs.scenarios import chain
 
 
@@ -52,3 +53,19 @@ def test_a_map_is_read_again_after_an_edit(tmp_path):
     for width in (30, 300):
         site = with_building(tmp_path, 20, -5, 20 + width).obstacles.site(None)
         assert path_loss(site.wall_index, (0, 0), (500, 0)) == pytest.approx(18 + 0.4 * width)
+
+
+def test_the_origin_places_a_map_in_degrees_and_must_be_that_of_the_movement(tmp_path):
+    (tmp_path / "map").write_text(collection(HUT, feature(highway="path"), feature(landuse="grass")))
+    obstacles = Obstacles(file=str(tmp_path / "map"), origin=(0, -0.001))
+    movement = chain({}).movement()
+    assert obstacles.site(None).footprints[0].shape.bounds[::2] == pytest.approx((9 * UNIT, 11 * UNIT))
+    assert obstacles.summary(movement) == "footprints read: 1; features skipped: 2; heights ignored"
+    assert obstacles.problem(movement.replace(origin=Origin(0, -0.001))) is None
+    assert "but the movement has [0, 0]" in obstacles.problem(movement.replace(origin=Origin(0, 0)))
+    assert "a contact trace" in obstacles.problem(movement.replace(links=movement.contacts(100)))
+
+
+def test_a_kind_with_an_equals_sign_needs_a_value(tmp_path):
+    with pytest.raises(ScenarioError, match='found the kind "building=" without a value'):
+        with_building(tmp_path, 0, -5, 500, kinds=[{"tag": "building=", "wall_loss": 1, "depth_loss": 0}])
