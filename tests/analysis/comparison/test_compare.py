@@ -231,3 +231,21 @@ def test_latex_is_escaped():
         r"\bottomrule",
         r"\end{tabular}",
     ]
+
+
+def test_unpaired_sides_keep_all_their_seeds_and_count_as_the_smaller_one():
+    runs = samples([0.1, 0.2, 0.6]) + samples([0.5, 0.7], PATH)
+    ratio = rows(Results(runs).compare(metrics="ratio")).loc["ratio"]
+    assert (ratio.left, ratio.right, ratio.runs, ratio.left_runs) == pytest.approx((0.3, 0.6, 2, 3))
+
+
+@pytest.mark.parametrize(("right", "verdict"), [([104, 104.1, 103.9], "differs"), ([99, 96, 101], "inconclusive")])
+def test_a_small_but_sure_difference_differs_and_either_end_of_the_interval_can_forbid_similarity(right, verdict):
+    report = Results(samples([100] * 3, {}, "bytes") + samples(right, PATH, "bytes")).compare(metrics="bytes")
+    assert rows(report).verdict["bytes"] == verdict
+
+
+def test_a_comparison_adds_the_metrics_of_its_keys_and_a_strategys_counters():
+    numbers = [{"reconciliation_bytes": size, "counter_tries": size} for size in (1.0, 2.0)]
+    report = Results(samples(numbers) + samples(numbers, PATH)).compare()
+    assert list(rows(report).index[-2:]) == ["reconciliation_bytes", "counter_tries"]

@@ -4,6 +4,7 @@ import numpy as np
 import pytest
 
 from roamcast.analysis import AnalysisError, Results, load
+from roamcast.analysis.comparison.groups import check_runs
 from roamcast.analysis.io.catalog import flatten
 from roamcast.diagnostics import Diagnostic
 from tests.analysis.support.summaries import samples, write_grid
@@ -104,3 +105,31 @@ def test_results_compare_with_other_results():
 def test_a_fixed_speed_is_a_number_in_the_table_of_delivery(key, values, shown):
     results = Results([run for value in values for run in samples([1], {key: value})])
     assert list(results.delivery(by=key).iloc[:, 0]) == shown
+
+
+def test_the_runs_that_left_the_tree_share_one_note():
+    runs = samples([1])
+    for seed in (2, 3):
+        runs += samples(
+            [1], first_seed=seed, diagnostics=[Diagnostic("left-tree", "", f"it left at {seed}0 s", "keep it")]
+        )
+    [note] = check_runs(runs)
+    assert note.text == "2 of 3 runs gave up the tree. With seed 2, for example, it left at 20 s; keep it"
+
+
+@pytest.mark.parametrize(("lease", "keys"), [(30, []), (5, ["park, seed 1 and 1 more: node.lease"])])
+def test_a_key_that_other_runs_use_with_the_same_value_is_not_unused(lease, keys):
+    unused = samples([1, 1], {"node.lease": 30}, diagnostics=[Diagnostic("unused-key", "node.lease", "unused")])
+    assert [warning.key for warning in check_runs(unused + samples([1], {"node.lease": lease}))] == keys
+
+
+def test_an_ambiguous_name_means_the_key_that_varies():
+    runs = [run for count in (5, 9) for run in samples([1], {"hosts.count": 20, "workload.flows.count": count})]
+    assert Results(runs).where(count=9).runs == runs[1:]
+    with pytest.raises(AnalysisError, match="count: matches several keys; did you mean hosts.count or workload"):
+        Results(runs[:1]).where(count=5)
+
+
+def test_keys_that_cannot_affect_a_metric_make_no_setting():
+    keys = ["run.journal", "run.fidelity.lag", "run.ignore_warnings"]
+    assert len(Results(samples([1], dict.fromkeys(keys, 1)) + samples([1], dict.fromkeys(keys, 2))).settings()) == 1

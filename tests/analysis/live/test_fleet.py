@@ -1,5 +1,7 @@
 """The places and states of a fleet's devices."""
 
+import pytest
+
 from roamcast.analysis.live.fleet import DeviceReport, FleetView
 from roamcast.mobility import Movement, Trajectory
 from tests.analysis.support.devices import device
@@ -24,3 +26,14 @@ def test_in_a_desk_replay_each_device_is_where_the_movement_has_it_now():
     reports = [device(2, [], north=800)._replace(time=30.0), device(1, [])._replace(time=40.0)]
     hosts = FleetView(lambda: reports, Movement(list("abc"), walks, 100)).snapshot().hosts
     assert {node: host.position for node, host in hosts.items()} == {2: (40, 9), 1: (40, 5)}
+
+
+def test_the_first_fix_keeps_the_coordinates_that_its_device_has_and_an_error_is_shown():
+    reports = [device(3, [7], north=0)._replace(error="disk full"), device(7, [], north=80)._replace(stale=True)]
+    reports[0].status["position"] |= {"x": 200.0, "y": -50.0}
+    first, second = FleetView(lambda: reports).snapshot().hosts.values()
+    assert (*first.position, *second.position) == pytest.approx((200, -50, 200, 30), abs=0.5)
+    assert [(host.up, host.state, host.leader) for host in (first, second)] == [
+        (True, "disk full", 0),
+        (True, "heard by its neighbors; stopped", None),
+    ]

@@ -3,6 +3,7 @@
 import pytest
 
 from roamcast.analysis.live.run import follow_run
+from roamcast.mobility import Movement, Trajectory
 from tests.analysis.support.rundirs import Log
 
 
@@ -41,3 +42,14 @@ def test_the_status_has_the_outcome_and_a_time_within_the_duration(tmp_path, out
     assert data["status"].startswith("30 of 30 s")
     assert data["status"].endswith(text)
     assert data["ended"] == (outcome != "running")
+
+
+def test_hosts_are_where_the_movement_has_them_at_the_latest_record_of_any_kind(tmp_path):
+    log = Log(2, 30.0)
+    log.manifest |= {"outcome": "running", "ended": 0.0}
+    log.movement = Movement("ab", [Trajectory([0, 30], [(0, y), (60, y)]) for y in (5, 8)], 30)
+    log.add(0, 12.0, "slow_sync", seconds=1.0)
+    log.add(1, 3.0, "tree_state", leader=1, parent=0, repairing=False)
+    data = follow_run(log.write(tmp_path / "run")).data()
+    assert data["waypoints"] == [[0, 240, 50], [0, 240, 80]]
+    assert (data["box"], data["range"], data["hosts"][1]["parent"]) == ([0, 0, 6000, 6000], 150, 0)

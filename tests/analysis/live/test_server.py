@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import http.client
+import json
+import os
 import re
 import signal
 import socket
@@ -12,10 +14,13 @@ from pathlib import Path
 
 import pytest
 
+from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.io.run import read
 from roamcast.analysis.live import server
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.cli.main import main
 from tests.analysis.support.rundirs import Log, network
+from tests.analysis.support.summaries import marker, write_grid
 from tests.support.command import start
 
 
@@ -175,3 +180,47 @@ def test_the_command_serves_on_loopback_and_ends_with_ctrl_c(folder, number):
     process.send_signal(number)
     out, err = process.communicate(timeout=600)
     assert (process.returncode, out, err) == (0, "", "")
+
+
+def test_a_run_in_progress_links_to_its_live_map(get, folder):
+    make_run(folder / "a b", outcome="running")
+    [entry] = [entry for entry in server.list_runs(folder) if entry.is_live]
+    assert (entry.state, entry.link, entry.is_valid) == ("running", "/a%20b/live", True)
+    assert get(entry.link)[0] == 200
+    assert json.loads(get(f"{entry.link}.json")[1])["names"] == ["h0"]
+    assert get("/away/live.json")[0] == 404
+    with server.ReportServer(folder / "a b", 0) as alone:
+        assert alone.content.title == "made"
+
+
+def test_finished_studies_are_listed_with_their_kept_runs_and_a_missing_report_is_rendered(tmp_path):
+    for name in ("grid", "old/grid", "unfinished"):
+        make_run(tmp_path / name / "runs/r1")
+        (tmp_path / name / "study").write_text("grid")
+    write_grid(tmp_path / "grid")
+    (tmp_path / "old/grid/report.html").write_text("own")
+    os.utime(tmp_path / "old/grid/report.html", (0, 86400 + 3660))
+    assert server.find_studies(tmp_path) == ["grid", "old/grid"]
+    assert server.describe_content(tmp_path) == "2 studies and 3 recorded runs in"
+    assert server.describe_content(tmp_path / "grid") == "the report of"
+    assert server.StudyEntry.read(tmp_path, "old/grid") == ("old/grid", "/old/grid/report.html", "1970-01-02 01:01")
+    with server.ReportServer(tmp_path, 0, render=lambda path: path.name.encode()) as httpd:
+        assert [httpd.report_of(tmp_path / name, tmp_path) for name in ("grid", "old/grid")] == [b"grid", b"own"]
+        with pytest.raises(AnalysisError, match="no such report"):
+            httpd.report_of(tmp_path / "unfinished", tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("manifest", "correct", "state"),
+    [
+        ({"outcome": "interrupted", "fidelity": {"invalid_because": ["a", "b"]}}, False, "not valid: a; b"),
+        ({"outcome": "interrupted"}, False, "safety is violated"),
+        ({"outcome": "interrupted"}, True, "ended early: interrupted"),
+        ({}, True, "warnings: congestion, slow-disk"),
+    ],
+)
+def test_the_state_is_the_gravest_problem(tmp_path, manifest, correct, state):
+    codes = {"slow-disk": "warning", "healing": "info", "congestion": "warning"}
+    diagnostics = [{"code": code, "level": level} for code, level in codes.items()]
+    summary = marker()["summary"] | {"correct": correct, "diagnostics": diagnostics}
+    assert server._state(read(make_run(tmp_path / "run", **manifest)), summary) == state

@@ -6,6 +6,8 @@ import numpy as np
 import pyarrow as pa
 import pytest
 
+from roamcast.analysis.definitions.facts import Delivered
+from roamcast.analysis.definitions.reasons import MAYBE_DELIVERED
 from roamcast.analysis.io.schema import arrow_schema
 from roamcast.analysis.metrics import aggregate, bins, energy, flows, returns
 from tests.analysis.support.memory_tables import frame
@@ -124,3 +126,30 @@ def test_a_hosts_energy_is_that_of_the_window_and_its_battery_that_of_the_run():
     }
     hosts = energy.by_host({"tx_consumption": 4, "rx_consumption": 2, "idle_consumption": 1}, records, WINDOW)
     assert hosts.fillna(-1).to_numpy().tolist() == [[0, 1, 3, 6, 16, 6, 100, 55, -1], [1, 1, 0, 0, 4, 3, 5, 0, 4]]
+
+
+def test_each_count_becomes_its_own_fact_and_the_bound_needs_the_radios_links():
+    row = {"expected": 9, "delivered": 8, "reachable": 7, "impossible": 6, "percentiles": None, "hops_sum": 5}
+    row |= {"recovered": 4, "withheld": 3, "late": 2}
+    known = Delivered(
+        expected=9, delivered=8, reachable=7, beyond=6, latency=None, hops=5, recovered=4, withheld=3, late=2
+    )
+    assert aggregate.delivery_facts(row, radio_known=True) == known
+    unknown = aggregate.delivery_facts(row, radio_known=False)
+    assert (math.isnan(unknown.reachable), unknown.beyond) == (True, 0)
+    assert [aggregate.bin_width((100, end)) for end in (175, 176)] == [1, 2]
+
+
+def test_a_host_that_went_down_adds_to_the_goodput_but_not_to_the_delay_and_jitter_follows_the_publications():
+    pairs = [delivered(16, 0.25), delivered(12, 0.5), delivered(18, 1.5), delivered(14, 9.0, node_down=True)]
+    pairs.append(lost(19, node_down=True, detail=MAYBE_DELIVERED[1]))
+    facts = aggregate.merge_counts([aggregate.partial_counts(table(*pairs), WINDOW)], WINDOW, grace=12.0).flows
+    assert (facts.delay, facts.jitter, facts.payload, facts.seconds) == (0.75, 0.75, 400, 8)
+    [flow] = flows.by_flow(table(*pairs), WINDOW, grace=12.0).itertuples()
+    assert (flow.delivered, flow.latency_mean, flow.goodput, flow.ratio_all) == (3, 0.75, 400, 1)
+
+
+def test_the_network_lives_until_its_first_battery_is_empty():
+    hosts = frame("energy battery empty_at", (2.0, 5.0, 30.0), (7.0, 5.0, 20.0), (3.0, 9.0, math.nan))
+    assert energy.host_facts(hosts) == (7, 2, 20)
+    assert math.isnan(energy.host_facts(hosts.assign(battery=math.nan, empty_at=math.nan)).empty_batteries)

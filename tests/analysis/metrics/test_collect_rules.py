@@ -2,17 +2,18 @@
 
 import math
 from collections import Counter
+from types import SimpleNamespace
 
 import pytest
 
 from roamcast.analysis.definitions import facts
 from roamcast.analysis.delivery.outcomes import evaluate_events
 from roamcast.analysis.delivery.safety import SafetyLog
-from roamcast.analysis.metrics import aggregate
+from roamcast.analysis.metrics import aggregate, collect
 from roamcast.analysis.metrics.collect import Measurements, collect_facts
 from roamcast.analysis.metrics.window import WindowSums
 from tests.analysis.support.chain import chain
-from tests.analysis.support.in_memory import run_of, summary_of
+from tests.analysis.support.in_memory import record_table, result_of, run_of, summary_of
 from tests.analysis.support.memory_tables import frame
 from tests.analysis.support.rundirs import Log
 
@@ -71,3 +72,54 @@ def test_what_needs_a_tree_or_the_radios_links_is_unknown_without_them(measured)
     assert groups.keys().isdisjoint([facts.Modes, facts.Repairs, facts.Tree])
     unknown = groups[facts.Cost].normalized, groups[facts.Cost].duplicates, groups[facts.Churn].link_breaks
     assert all(map(math.isnan, unknown))
+
+
+def test_reconciliation_counts_as_subscriptions_and_traffic_without_records_is_unknown(measured):
+    sums = WindowSums(WINDOW, 1.0)
+    sums.sent |= {
+        "SUB": {"messages": 1, "bytes": 10},
+        "FLUSH": {"messages": 2, "bytes": 20},
+        "X": {"messages": 4, "bytes": 40},
+    }
+    assert math.isnan(groups_of(measured._replace(sums=sums))[facts.Sent].bytes)
+    sums.totals["datagrams_sent"] = 7.0
+    records = record_table(
+        "slow_sync", *[{"t": t, "node": node} for t, node in ((30.0, 0), (9.0, 0), (20.0, 1), (51.0, 1))]
+    )
+    groups = groups_of(measured._replace(sums=sums, node={"tree": "colored"}, metric_records={"slow_sync": records}))
+    assert {family: sent.bytes for family, sent in groups[facts.Families].sent.items() if sent.bytes} == {
+        "subscriptions": 30,
+        "other": 40,
+    }
+    assert list(groups[facts.Records].by_kind["slow_sync"]["t"]) == [20, 30]
+    assert groups.keys().isdisjoint([facts.Modes, facts.Repairs, facts.Tree])
+
+
+def test_only_hosts_with_records_have_uptime_and_one_without_a_start_has_the_whole_window():
+    uptime = frame("node up down", (0, 0.0, 15.0), (0, 48.0, 60.0), (2, 0.0, 60.0))
+    result = result_of(run_of(Log(3, 60.0, warm_up=WINDOW[0])), SimpleNamespace(nodes=[0, 1]), uptime=uptime)
+    assert collect._host_seconds(result) == 5 + 2 + 40
+
+
+def test_undecided_pairs_are_not_counted_as_down_and_losses_are_summed_by_reason():
+    classes = frame(
+        "class expected delivered undecided", ("counted", 50, 40, 0), ("local", 8, 6, 0), ("node_down", 9, 1, 2)
+    )
+    reasons = frame("reason expected", ("radio", 3), ("late", 2), ("radio", 5))
+    breakdown = SimpleNamespace(classes=classes, reasons=reasons)
+    excluded, lost = collect._losses(
+        result_of(None, None, breakdown=breakdown, unrecorded=frame("missing", (1,), (3,)))
+    )
+    assert excluded == facts.Excluded(local_expected=8, local_delivered=6, node_down=7, unrecorded=4)
+    assert lost.reasons == {"radio": 8, "late": 2}
+
+
+def test_the_shape_covers_the_window_and_is_unknown_if_a_broker_left_no_records():
+    rows = frame("kind in_window outage_seconds", ("startup", True, 1.0), ("link", False, 2.0), ("link", True, 3.0))
+    rows = rows.assign(reunited=True, noticed=0.0, broke=0.0, outcome="repair", no_path_seconds=0.0)
+    parts = {"disruptions": rows, "shape": frame("t radio_pairs tree_pairs", (5.0, 9, 9), (20.0, 3, 1))}
+    run = run_of(Log(3, 60.0, warm_up=WINDOW[0]))
+    complete, partial = (result_of(run, None, outsiders=SimpleNamespace(brokers=ids), **parts) for ids in ([], [2]))
+    _, outages, shape = collect._connectivity(complete)
+    assert (outages.counted, outages.worst, list(shape.radio_pairs), list(shape.tree_pairs)) == (1, 3, [3], [1])
+    assert list(map(type, collect._connectivity(partial))) == [facts.Disruptions]

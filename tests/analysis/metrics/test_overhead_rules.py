@@ -48,3 +48,11 @@ def test_fragments_of_all_kinds_count():
     sums = sums_of(CHANNEL_FRAGMENT=(1, 9), CHANNEL_EVENT_FRAGMENT=(2, 9), BROADCAST_FRAGMENT=(4, 9), EVENT=(8, 9))
     counts = {"link_abandoned": 10, "table_resynced": 20, "ordering_abandoned": 30}
     assert overhead.protocol_facts(counts, overhead.by_type(sums, 0)) == (10, 20, 30, 7)
+
+
+def test_a_filter_costs_one_and_a_message_without_filters_a_tenth():
+    with_filters = "UNSUB INFORMED_ACTIVATE REC SNAPSHOT ADV UNADV ADV_SNAPSHOT".split()
+    bare = "REC_ACK RESERVE RESERVED BROKEN PATH_REFUSED LOC".split()
+    sent = overhead.by_type(sums_of(**dict.fromkeys([*with_filters, *bare, "CHANNEL_EVENT_FRAGMENT"], (20, 9, 7))), 5)
+    expected = dict.fromkeys(with_filters, 7) | dict.fromkeys(bare, 2) | {"CHANNEL_EVENT_FRAGMENT": 5}
+    assert dict(values(sent, "type cost")) == expected

@@ -110,3 +110,11 @@ def test_recovered_events_count_as_timely_or_late_deliveries(tmp_path):
     assert re.search(r"Events recovered by gossip\D*2<", render(result))
     assert "<tr><td>h" in render(result).partition("events given")[2].partition("</table>")[0]
     assert "recovered or backfilled" in Summary.of_run(result).table()
+
+
+def test_the_recoveries_of_the_window_are_in_order_of_time_with_their_publishers():
+    records = pd.DataFrame({"t": [30.0, 9.0, 20.0], "node": [1, 2, 3], "event": ["12.3.4", "5.1.1", "7.2.1"]})
+    found = recovery.recoveries(
+        {"event_recovered": records.assign(received_from=0, rounds=1, seconds=1.0)}, (10.0, 50.0)
+    )
+    assert found[["t", "source"]].to_numpy().tolist() == [[20, 7], [30, 12]]

@@ -1,6 +1,7 @@
 """Each check of an analysed run, on a hand-written result."""
 
-from collections import Counter
+from collections import Counter, defaultdict
+from types import SimpleNamespace
 
 import pytest
 
@@ -8,7 +9,7 @@ from roamcast.analysis.captures.signal import SignalResult
 from roamcast.analysis.delivery import ordering
 from roamcast.analysis.metrics.aggregate import Breakdown
 from roamcast.analysis.network.outsiders import Outsiders
-from roamcast.analysis.quality.checks import check_corruptions, check_order, check_run
+from roamcast.analysis.quality.checks import check_corruptions, check_measurement, check_order, check_run
 from roamcast.analysis.stabilization.recovery_time import HEALED, Episode
 from tests.analysis.support.in_memory import result_of, run_of, summary_of
 from tests.analysis.support.memory_tables import MemoryTables, frame
@@ -133,3 +134,38 @@ def test_each_corruption_has_a_verdict_and_its_limits_are_named(scenario, episod
     found = list(check_corruptions(scenario, {0}, episodes))
     assert (len(found), found[-1].code) == (count, code)
     assert text in found[-1].message
+
+
+def test_a_measurement_says_what_is_wrong_and_what_it_does_not_check():
+    def check(order="none", ignored=None, republished=0, corrupted=False, **numbers):
+        scenario = SimpleNamespace(node=SimpleNamespace(order=order), run=SimpleNamespace(ignore_warnings=ignored))
+        scenario.names = ["ann", "ben"]
+        metrics = defaultdict(int, {"expected_all": 9, "ratio_to_bound": 1.0} | numbers)
+        found = check_measurement(scenario, metrics, incidents, outcomes, republished, corrupted)
+        return [(diagnostic.code, diagnostic.text) for diagnostic in found]
+
+    outcomes = MemoryTables(outcomes=[{"node": 1, "published": 5.0, "in_time": False, "bound": 5.0}]).read("outcomes")
+    incidents = defaultdict(lambda: frame("mode"))
+    incidents["channel_saturated"] = frame("node seconds fresh recovery", (1, 5.0, 0.9, 0.1))
+    assert check() == []
+
+    incidents["slow_sync"] = frame("node seconds", (0, 2.0))
+    incidents["mode_changed"] = frame("t node mode cause neighbor", (7.0, 1, "broadcast", "load", None))
+    incidents["unheard"] = frame("t node neighbor seconds", (9.0, 1, 0, 9.0))
+    expected = [
+        ("safety-violation", "VIOLATED: 2 twice, 1 unsubscribed"),
+        ("not-measured", "node.order: fifo is not checked"),
+        ("not-measured", "the healing of corrupted tables"),
+        ("duplicate-identity", "3 events"),
+        ("beyond-bound", "4 deliveries"),
+        ("saturated-channel", "around host ben"),
+        ("slow-disk", "at host ann"),
+        ("left-tree", "first at host ben"),
+        ("one-way-links", "host ben (hears host ann)"),
+    ]
+    found = check("fifo", None, 3, True, twice=2, unsubscribed=1, beyond_bound=4, ratio_to_bound=0.5)
+    for (code, text), (expected_code, part) in zip(found, expected, strict=True):
+        assert (code, part in text) == (expected_code, True)
+    assert [code for code, _ in check(ignored=["slow-disk", "left-tree", "one-way-links"], expected_all=0)] == [
+        "nothing-expected"
+    ]

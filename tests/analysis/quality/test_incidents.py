@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import math
+from collections import defaultdict
 from html import unescape
 
 import pandas as pd
 import pytest
 
 from roamcast.analysis.pipeline.driver import analyse_run
-from roamcast.analysis.quality.incidents import check_saturation
+from roamcast.analysis.quality.incidents import check_incidents, check_saturation
 from roamcast.analysis.report import html
 from roamcast.analysis.report.text import Summary
 from roamcast.diagnostics import Diagnostic
+from tests.analysis.support.memory_tables import frame
 from tests.analysis.support.rundirs import Log
 
 
@@ -109,3 +111,47 @@ def test_the_report_shows_the_warnings_after_the_headline_numbers(result):
     assert all(f"<li>{warning}</li>" in unescape(page) for warning in result.diagnostics)
     parts = ['class="cards"', 'bad" id="outcome"><strong>The disk filled up', 'id="warnings"', '<h2 id="delivery"']
     assert sorted(parts, key=page.index) == parts
+
+
+DROPS = ["authenticated", "encrypted", "forged", "key", "unauthenticated", "unencrypted", "version"]
+REJECTED = frame("node reason", (1, "unknown_signer"), (2, "unknown_signer"))
+
+
+@pytest.mark.parametrize(
+    ("counts", "text"),
+    [
+        ({"slow_sync": frame("node seconds", (1, 2.0), (2, 5.0), (3, 1.0))}, "up to 5.0 s to sync at hosts 1, 2, 3"),
+        ({"diameter_exceeded": frame("node hops", (1, 4), (2, 9), (3, 5))}, "paths of up to 9 hops"),
+        ({"records_lost": frame("node records", (1, 4), (2, 9))}, "13 records could not"),
+        (
+            {"records_thinned": frame("node records t", (1, 4, 70.0), (2, 9, 30.0))},
+            "13 low-priority records from before 70 s",
+        ),
+        ({"storage_failed": frame("node error n", (1, "full", 2), (2, "full", 3))}, "written: full (5)"),
+        ({"queueing": frame("node dropped", (1, 2), (2, 0), (3, 5))}, "dropped 7 waiting events at hosts 1, 3"),
+        ({"settings_differ": frame("node key", (1, "root"), (1, "lease"))}, "node.lease, node.root or node.tree, so"),
+        ({"identity_conflict": frame("node peer epochs n", (1, 2, [3, 3], 1))}, "with one boot epoch, beacons"),
+        (
+            {"limit_reached": frame("node name limit n", (1, "a", 8, 2), (1, "b", 9, 1), (2, "b", 9, 3))},
+            "limit: b (limit 9; 4 times at hosts 1, 2), a (limit 8; 2 times at host 1)",
+        ),
+        (
+            {"dropped": frame("reason datagrams", *[(reason, 1) for reason in [*DROPS, "duplicate"] * 2])},
+            "version: " + ", ".join(f"{reason} (2)" for reason in DROPS) + ";",
+        ),
+        (
+            {"event_rejected": REJECTED, "dropped": frame("reason datagrams", ("unknown_signer", 40))},
+            "unknown_signer (2); only 2 of the 40 events have a record",
+        ),
+        ({"event_rejected": REJECTED, "dropped": frame("reason datagrams", ("unknown_signer", 2))}, "(2); unless"),
+    ],
+)
+def test_a_warning_sums_the_counts_and_has_the_worst_value_of_all_hosts(counts, text):
+    [warning] = check_incidents(defaultdict(tuple, counts), {})
+    assert text in warning.text
+
+
+def test_routine_limits_are_no_incidents():
+    names = ["relay_retries", "dense_cell_replies", "offers_to_parent", "event_store"]
+    limits = frame("node name limit n", *[(1, name, 8, 1) for name in names])
+    assert list(check_incidents(defaultdict(tuple, limit_reached=limits), {})) == []

@@ -71,3 +71,15 @@ def test_each_kind_of_missing_records_has_one_warning_unless_it_is_normal(run, r
     ingest = summary_of(log, **{"nodes": [0, 1], "counts": {"traffic": 9}} | last_records({}) | records)
     messages = [warning.message for warning in check_coverage(result_of(run_of(log, **run), ingest, **INTACT | parts))]
     assert [text in message for message in messages] == [True] * bool(text), messages
+
+
+def test_truncated_hosts_are_listed_in_order_of_time_and_unrecorded_deliveries_are_summed():
+    log = Log(2, 100.0)
+    log.scenario["node"]["traffic_interval"] = 1.0
+    ingest = summary_of(log, nodes=[0, 1], counts={"traffic": 9}, **last_records({}))
+    parts = INTACT | {"unrecorded": UNRECORDED} | truncated((0, 80.0, NAN), (1, 20.0, 30.0))
+    unrecorded, ends = check_coverage(result_of(run_of(log), ingest, **parts))
+    assert unrecorded.message.endswith("though 2 of them reached clients")
+    assert ends.message.endswith(
+        "host 1's records end at 20.0 s of 100.0 s, and it is back at 30.0 s, host 0's records end at 80.0 s of 100.0 s"
+    )

@@ -46,3 +46,12 @@ def test_an_unheard_host_is_named_if_it_missed_a_reachable_event_at_such_a_time(
     lost = {"node": 2, "published": 15.0, "in_time": False, "bound": 15.0}
     outcomes = MemoryTables(outcomes=[lost | change, *[lost | {"in_time": True}] * 2]).batches("outcomes")
     assert [warning.code for warning in check_unheard_hosts(unheard, outcomes, {})] == ["one-way-links"] * warns
+
+
+def test_damaged_lines_name_their_defects_and_a_killed_runs_records_may_pass_its_end():
+    damage = {"malformed": {"2.jsonl": 2, "1.jsonl": 1}, "torn": 1, "defects": {"hops is missing": 2}, "last": 70.0}
+    [warning] = check_lines(SimpleNamespace(ended_cleanly=False, ended=60.0), SimpleNamespace(**INTACT | damage))
+    assert warning.message == (
+        "3 lines of the logs are not records, 1 of them a torn last line (in 1.jsonl, 2.jsonl): hops is missing (2)"
+    )
+    assert "records.toml" in warning.hint

@@ -5,14 +5,16 @@ from __future__ import annotations
 import re
 from collections import Counter
 
+import pandas as pd
 import pytest
 
 from roamcast.analysis.live.server import list_runs
 from roamcast.analysis.metrics.flows import by_flow
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report import flow_table, html
-from roamcast.analysis.report.churn import find_churn
+from roamcast.analysis.report.churn import Churn, find_churn
 from roamcast.analysis.report.event_traces import SUBSCRIBER_DOWN, trace_events
+from tests.analysis.support.memory_tables import frame
 from tests.analysis.support.pages import cells, drawn
 from tests.analysis.support.simulated import crashes, link_break, simulate
 
@@ -100,3 +102,14 @@ def test_a_host_that_starts_late_is_down_until_then(tmp_path):
 
 def test_a_run_whose_hosts_stay_up_has_no_churn(tmp_path):
     assert find_churn(analyse_run(link_break(tmp_path))) is None
+
+
+def test_hosts_rank_by_their_losses_and_then_by_their_time_down_and_unaffected_ones_are_left_out():
+    down = frame("node start end", (1, 0.0, 2.0), (2, 5.0, 8.0), (2, 10.0, 14.0))
+    counts = frame("node bin expected_all delivered_all", (0, 0.0, 4, 4), (3, 0.0, 4, 3), (3, 5.0, 6, 2))
+    hosts = Churn(down, pd.Series({2: 2}), counts).by_host()
+    assert [(row["node"], row["times"], row["seconds"], row["lost"]) for row in hosts] == [
+        (3, 0, 0, 5),
+        (2, 2, 7, 0),
+        (1, 0, 2, 0),
+    ]

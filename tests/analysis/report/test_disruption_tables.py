@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import shutil
 
+from roamcast.analysis.io.schema import arrow_schema
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report import html
+from roamcast.analysis.report.disruption_tables import disruption_tables
+from tests.analysis.support.histories import rows
 from tests.analysis.support.pages import cells
 from tests.analysis.support.simulated import crashes, handoff, link_break
 
@@ -46,3 +49,21 @@ def test_the_section_on_roaming_has_a_handoff_that_ends_after_the_window(tmp_pat
     assert (result.numbers["roam_moves"], delayed) == (0, 1)
     assert "0 lost and 1 delayed pairs" in text
     assert "Handoffs ended 1 of these times, and returns to the same broker 0" in text
+
+
+def test_the_totals_have_the_median_and_the_largest_of_each_kind_and_purpose():
+    common = dict.fromkeys(arrow_schema("disruptions").names) | {"cause": "radio", "host": 1, "peer": 2, "cut_off": [1]}
+    given = rows(
+        "kind outcome seconds lost_pairs delayed_pairs control_messages control_bytes",
+        ("link", "open", 2.0, 7, 1, 4, 100),
+        ("client", "open", 30.0, 5, 0, 20, 200),
+        ("link", "repair", 9.0, 2, 3, 3, 400),
+        ("link", "open", 1.0, 0, 8, None, None),
+    )
+    tables = disruption_tables([common | row for row in given], {})
+    assert [tuple(row.values()) for row in tables.by_kind] == [
+        ("link", "tree link lost", 3, {"open": 2, "repair": 1}, 2, 9, 9, 12),
+        ("client", "client without a broker", 1, {"open": 1}, 30, 30, 5, 0),
+    ]
+    [control] = tables.by_purpose
+    assert [control[key] for key in ("purpose", "messages", "bytes", "median", "most")] == ["control", 27, 700, 4, 20]

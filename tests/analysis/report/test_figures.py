@@ -11,9 +11,11 @@ import pytest
 from matplotlib.figure import Figure
 from scipy import stats
 
+from roamcast.analysis.definitions.registry import BY_KEY
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.report import figures
-from roamcast.analysis.report.points import require_legible, summarize
+from roamcast.analysis.report.points import Chart, require_legible, summarize
+from tests.analysis.support.memory_tables import frame
 
 RUNS = pd.DataFrame(
     {"reconcile": name, "pace": pace, "seed": seed, "ratio": 0.5 + 0.02 * math.sin(7 * seed + pace * len(name))}
@@ -153,3 +155,79 @@ def test_saved_files_are_reproducible(tmp_path):
     assert csv.startswith(b"line,pace,mean,low,high,runs,notes\npath,1048577,0.")
     assert b'"a, note"' in csv
     assert figures.draw([chart])._repr_png_().startswith(b"\x89PNG")
+
+
+def chart_of(metric, *points, **fields):
+    """Each point has its line, x, mean, low and high."""
+    chart = Chart(BY_KEY[metric], frame("line x mean low high", *points), "pause", "pause time", None, [])
+    return replace(chart, **fields)
+
+
+def test_an_option_goes_to_all_metrics_or_to_each_in_turn():
+    charts = [chart_of(metric) for metric in ("ratio", "ratio", "jitter")]
+    assert figures.by_metric(charts, "yscale", "log") == {"ratio": "log", "jitter": "log"}
+    assert figures.by_metric(charts, "ylabel", ["a", "b"]) == {"ratio": "a", "jitter": "b"}
+
+
+@pytest.mark.parametrize(
+    ("count", "kind", "appearance", "message"),
+    [
+        (1, "means", figures.Appearance(yscales={"ratio": "logit"}), "found the scale 'logit'"),
+        (1, "means", figures.Appearance(xscale="ln"), "found the scale 'ln'"),
+        (2, "means", figures.Appearance(), "found 2 panels for one Axes"),
+        (1, "phases", figures.Appearance(yscales={"ratio": "log"}), "only on a linear scale"),
+    ],
+)
+def test_what_cannot_be_drawn_is_refused(count, kind, appearance, message):
+    with pytest.raises(AnalysisError, match=message):
+        figures.draw([chart_of("ratio", ("", 1, 0.5, 0.5, 0.5), kind=kind)] * count, appearance, ax=object())
+
+
+def test_differences_have_zero_in_view_and_a_growing_series_has_a_logarithmic_axis():
+    points = [("new", x, mean, mean, mean) for x, mean in ((100, 0.5), (1, 0.25), (10, 0.375))]
+    axes = Figure().subplots()
+    figures.draw([chart_of("jitter", *points, against="old", names={"old": "Tree", "new": "Mesh"})], ax=axes)
+    assert axes.containers[0][0].get_xydata().round(6).tolist() == [[1, 250], [10, 375], [100, 500]]
+    assert (axes.get_xscale(), axes.get_ylim()) == ("log", pytest.approx((-25, 525)))
+    assert axes.get_ylabel().split() == "jitter, difference from Tree (ms)".split()
+    assert [text.get_text() for text in axes.get_legend().texts] == ["Mesh"]
+
+
+def test_a_distribution_has_its_values_on_the_x_axis_in_the_displayed_unit():
+    points = [("", x, share, share, share) for x, share in ((0.002, 0.25), (0.004, 0.5), (0.5, 1.0))]
+    axes = Figure().subplots()
+    figures.draw(
+        [chart_of("jitter", *points, kind="cdf", panel="near")], figures.Appearance(yscales={"jitter": "log"}), axes
+    )
+    assert axes.lines[0].get_xydata().tolist() == [[2, 0], [2, 25], [4, 50], [500, 100]]
+    assert (axes.get_title(), axes.get_xlabel(), axes.get_ylabel()) == ("near", "jitter (ms)", "cumulative share (%)")
+    assert (axes.get_xscale(), axes.get_yscale()) == ("log", "log")
+
+
+def test_the_panels_of_phases_share_their_unit_and_the_longest_axis():
+    short, long = (chart_of("jitter", ("detection", "a", *[mean] * 3), kind="phases") for mean in (0.125, 0.5))
+    figure = figures.draw([short, long], figures.Appearance(title="Repairs"))
+    assert [axes.patches[0].get_width() for axes in figure.axes] == [125, 500]
+    assert figure.axes[0].get_xlim() == figure.axes[1].get_xlim() >= (0, 500)
+    assert figure.get_suptitle() == "Repairs"
+
+
+def test_the_exported_points_name_their_metric_only_if_there_are_several(tmp_path, monkeypatch):
+    monkeypatch.setattr(figures, "draw", lambda charts, appearance: appearance.title)
+    monkeypatch.setattr(figures, "render_images", lambda title, stem: {stem.with_suffix(".svg"): title.encode()})
+    charts = [chart_of("ratio", ("a", 30.0, 0.5, 0.25, 0.75)), chart_of("jitter", ("a", 0.5, 2.0, 1.0, 3.0))]
+    files = figures.export(charts, tmp_path / "new/f", ["mind"], figures.Appearance(title="T"))
+    image, table = figures.write_files(files)
+    assert image.read_text() == "T"
+    assert table.read_text().splitlines() == [
+        "metric,line,pause,mean,low,high,notes",
+        "ratio,a,30,0.5,0.25,0.75,mind",
+        "jitter,a,0.5,2.0,1.0,3.0,",
+    ]
+
+
+def test_no_file_of_a_figure_is_written_if_one_cannot_be(tmp_path):
+    (tmp_path / "f.csv").mkdir()
+    with pytest.raises(AnalysisError, match="f.csv: cannot be written"):
+        figures.write_files({tmp_path / "f.svg": b"", tmp_path / "f.csv": b""})
+    assert not (tmp_path / "f.svg").exists()

@@ -10,6 +10,7 @@ from matplotlib.figure import Figure
 from roamcast.analysis import load
 from roamcast.analysis.io import study_table
 from roamcast.analysis.report import charts
+from roamcast.analysis.report.labels import glyph_warning, missing_glyphs
 from tests.support.command import here
 
 LABELS = ["_old", "[2] tree", "=new", r"$5 \to $9 or $\x$", "*a--b"]
@@ -87,3 +88,12 @@ def test_missing_glyphs_give_one_warning(tmp_path):
     with pytest.warns(UserWarning, match="missing-glyphs") as caught:
         results.plot("ratio")._repr_png_()
     assert len(caught) == 1
+
+
+def test_missing_glyphs_are_collected_and_listed_once_and_other_warnings_pass():
+    with pytest.warns(UserWarning, match="other") as caught, missing_glyphs() as missing:
+        for text in (*(f"Glyph {ord(glyph)} (X) missing from font" for glyph in "树洪树"), "other"):
+            warnings.warn(text, stacklevel=1)
+    assert len(caught) == 1
+    assert "in place of 树 洪, which" in glyph_warning(missing).message
+    assert "a b c d e f g h i j k l ..., which" in glyph_warning("abcdefghijklm").message

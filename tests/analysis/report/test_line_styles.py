@@ -5,7 +5,7 @@ import re
 import pytest
 
 from roamcast.analysis import Results
-from roamcast.analysis.report.line_styles import PROTOCOLS, distinguish
+from roamcast.analysis.report.line_styles import PROTOCOLS, distinguish, of_runs
 from tests.analysis.support.summaries import pause_study, samples
 
 
@@ -44,3 +44,21 @@ def test_the_variants_of_one_protocol_in_an_ablation_differ_in_color():
     tree, other = PROTOCOLS["timed"], PROTOCOLS["path"]
     styles = distinguish({"all on": tree, "no repair": tree, "no handoff": tree, "other": other})
     assert len({style.color for style in styles.values()}) == 4
+
+
+def test_the_middleware_precedes_the_strategy_and_a_number_makes_no_variant():
+    keys = [
+        {"middleware.system": "aodv", "node.strategy": "flood"},
+        {"node.strategy": "subscription", "node.reconcile": "path", "node.lease": 1},
+        {"node.strategy": "subscription", "node.reconcile": "path", "node.lease": 2},
+    ]
+    runs = [run for values in keys for run in samples([1], values)]
+    assert list(of_runs(runs).values()) == [PROTOCOLS["aodv"], PROTOCOLS["path"], PROTOCOLS["path"]]
+
+
+def test_lines_of_one_protocol_keep_its_color_and_differ_in_marker():
+    tree, other = PROTOCOLS["timed"], PROTOCOLS["path"]
+    first, second, third = distinguish({"near": tree, "far": tree, "other": other}).values()
+    assert (first.color, second.color, third.color) == (tree.color, tree.color, other.color)
+    assert first.marker != second.marker
+    assert list(distinguish({"known": tree, "other": other, "mixed": None})) == ["known", "other", "mixed"]

@@ -69,3 +69,16 @@ def test_a_links_loss_covers_the_time_in_which_both_hosts_ran(tmp_path, monkeypa
     loss = link_loss(run, uptime)
     assert loss.by_link.round(3).to_numpy().tolist() == [["1", "0", 50, 0.75, 0.75, 45], ["0", "1", 30, 0.167, 0.5, 45]]
     assert loss.by_distance[["link_seconds", "loss"]].to_numpy().tolist() == [pytest.approx([100, 0.625])]
+
+
+def test_each_distance_has_its_own_loss_and_a_link_the_mean_distance_of_its_contact(tmp_path, monkeypatch):
+    (tmp_path / "links.csv").write_text("time,src,dst,pdr\n0,b,a,1\n20,b,a,0.5\n40,b,a,0\n")
+    places = [mobility.Trajectory.fixed((0, 0)), mobility.Trajectory([0, 100], [(0, 0), (120, 160)])]  # at 2 m/s
+    monkeypatch.setattr("roamcast.analysis.report.link_loss.read_trajectories", lambda run: (places, ""))
+    run = SimpleNamespace(links_observed=True, path=tmp_path, ended=100.0, hosts={0: "a", 1: "b"})
+    loss = link_loss(run, pd.DataFrame({"node": [0, 1], "up": 0, "down": 100}))
+    assert loss.by_link.round(3).to_numpy().tolist() == [["b", "a", 40, 0.25, 0.7, 40]]
+    # The link from a to b loses everything, and the bins end a quarter beyond the 80 m that a frame crossed.
+    losses = [0.5] * 4 + [0.75] * 4 + [1] * 2
+    expected = [[10 * index, 10 * index + 10, 10, share] for index, share in enumerate(losses)]
+    assert loss.by_distance.round(3).to_numpy().tolist() == expected

@@ -2,9 +2,11 @@
 
 import pytest
 
+from roamcast import mobility
 from roamcast.analysis.report import map as playback
 from roamcast.mobility import Trajectory
 from roamcast.mobility.geo import Origin
+from roamcast.mobility.io.trace import MOVEMENTS
 from tests.analysis.support.in_memory import run_of
 from tests.analysis.support.rundirs import Log
 
@@ -41,3 +43,30 @@ def test_parallels_and_meridians_have_their_hemispheres_and_lie_at_their_degrees
     parallel, meridian = lines["33.0000° S"], lines["151.0000° E"]
     assert (parallel["parallel"], meridian["parallel"]) == (True, False)
     assert {y for _, y in parallel["line"]} == {x for x, _ in meridian["line"]} == {0}
+
+
+def test_the_reason_for_a_missing_map_is_named(tmp_path, monkeypatch):
+    def reason(**changes):
+        return playback.read_trajectories(run_with(path=tmp_path, **changes))[1]
+
+    assert "followed a link table" in reason(scenario={"mobility": {"model": "none"}})
+    assert "followed a contact trace" in reason(scenario={"mobility": {"format": "contacts"}})
+    assert "positions were not recorded" in reason(world="field")
+    assert f"has no {MOVEMENTS}" in reason()
+    (tmp_path / MOVEMENTS).write_bytes(b"nonsense")
+    assert "cannot be read" in reason()
+    mobility.write(mobility.Movement("ab", WALKS, 9), tmp_path / MOVEMENTS, "bonnmotion")
+    monkeypatch.setattr(playback, "MAX_WAYPOINTS", 4)
+    assert reason() == ""
+    monkeypatch.setattr(playback, "MAX_WAYPOINTS", 3)
+    assert "more than 3 waypoints" in reason()
+
+
+def test_the_origin_of_the_obstacles_precedes_the_recorded_one_and_missing_footprints_get_a_note(tmp_path):
+    recorded = {"path": tmp_path, "manifest": {"origin": {"latitude": 48.0, "longitude": -11.0}}}
+    data, notes = playback.background(run_with(**recorded), [0, 0, 1000, 1000])
+    assert (data["origin"], data["footprints"], notes) == ("48.00000° N, 11.00000° W", [], [])
+    scenario = {"radio": {"obstacles": {"file": "site.geojson", "origin": [10.0, 20.0]}}}
+    data, [note] = playback.background(run_with(scenario=scenario, **recorded), [0, 0, 1000, 1000])
+    assert data["origin"] == "10.00000° N, 20.00000° E"
+    assert note.startswith("the map shows no footprints")

@@ -10,6 +10,7 @@ from roamcast.analysis import AnalysisError
 from roamcast.analysis.definitions.registry import METRICS
 from roamcast.analysis.report import means, out_file
 from roamcast.analysis.report.text import Summary
+from roamcast.diagnostics import Diagnostic
 
 
 @pytest.fixture
@@ -54,3 +55,23 @@ def test_the_csv_file_has_a_column_per_seed(tmp_path, summary):
 def test_unsuitable_names_are_refused(tmp_path, name, message):
     with pytest.raises(AnalysisError, match=message):
         out_file.check_name(tmp_path / name, means.FORMATS)
+
+
+def test_each_of_several_settings_has_its_label_its_verdicts_and_its_notes(tmp_path):
+    safe = {"twice": 0, "unpublished": 0, "unsubscribed": 0}
+    notes = [Diagnostic("congestion", "", "full")]
+    summaries = {
+        "old": Summary("park", [safe | {"ratio": 0.5}], notes, invalid=["late"]),
+        "new": Summary("road", [safe | {"ratio": 0.75, "twice": 1}]),
+    }
+    for name in ("m.json", "m.csv"):
+        means.write(summaries, tmp_path / name)
+    fields = ("setting", "title", "correct", "invalid_because", "notes")
+    assert [[document[key] for key in fields] for document in json.loads((tmp_path / "m.json").read_text())] == [
+        ["old", "park", True, ["late"], ["full [congestion]"]],
+        ["new", "road", False, [], []],
+    ]
+    with open(tmp_path / "m.csv", newline="") as file:
+        rows = [(row["setting"], row["key"], row["mean"], row["notes"]) for row in csv.DictReader(file)]
+    assert rows[:2] == [("old", "ratio", "0.5", "NOT VALID: late\nfull [congestion]"), ("old", "twice", "0.0", "")]
+    assert rows[4] == ("new", "ratio", "0.75", "")

@@ -5,7 +5,7 @@ import math
 import pytest
 
 from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.report.points import summarize, value_label
+from roamcast.analysis.report.points import require_legible, summarize, value_label
 from tests.analysis.support.in_memory import values
 from tests.analysis.support.memory_tables import frame
 
@@ -42,3 +42,16 @@ def test_an_unknown_baseline_gets_the_choices():
 def test_a_value_is_named_with_its_column_unless_it_is_a_word():
     given = [("tree", "maodv"), ("max_speed", 2.0), ("pause", "[0, 5]"), ("label", "[a]"), ("pause", None)]
     assert [value_label(*item) for item in given] == ["maodv", "max speed 2", "pause [0, 5]", "[a]", "no pause"]
+
+
+def test_runs_without_a_value_of_x_are_named_and_a_single_run_has_no_interval():
+    chart = summarize(frame("pause seed ratio", (5.0, 1, 0.5), (math.nan, 1, 0.9)), x="pause")
+    assert (values(chart.points, "x mean"), chart.missing) == ([(5, 0.5)], ["runs without pause"])
+    assert chart.points[["low", "high"]].isna().all(axis=None)
+
+
+def test_only_a_dot_plot_has_a_limit_on_its_points(monkeypatch):
+    monkeypatch.setattr("roamcast.analysis.report.points.MAX_CATEGORIES", 1)
+    require_legible(summarize(RUNS, "bytes", x="pause"))
+    with pytest.raises(AnalysisError, match="found 2 settings for one figure; at most 1"):
+        require_legible(summarize(RUNS, "bytes", x="label"))

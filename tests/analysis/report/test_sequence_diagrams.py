@@ -6,10 +6,14 @@ import json
 
 import pytest
 
+from roamcast.analysis.io.schema import arrow_schema
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report import sequence_diagrams
 from roamcast.analysis.report.event_traces import TICK
+from roamcast.analysis.sequences.diagram import Arrow, Diagram, Principals
+from roamcast.analysis.sequences.notes import Note
 from roamcast.node.schema import messages
+from tests.analysis.support.histories import make_history, rows, sent
 from tests.analysis.support.simulated import link_break, split_and_merge
 
 
@@ -113,3 +117,31 @@ def test_the_map_marks_a_host_only_while_it_is_cut_off(tmp_path):
     marks = {mark["kind"]: mark for mark in sequence_diagrams.sequence_diagrams(result)[0]["disruptions"]}
     assert marks["host"]["cutOff"] == [(2, round(13 / TICK)), (4, round(crash["bypassed"] / TICK))]
     assert marks["startup"]["cutOff"] == [(start["new_host"], marks["startup"]["end"])]
+
+
+def test_a_clients_new_link_stands_until_it_detaches_or_loses_contact(tmp_path):
+    history = make_history(
+        tmp_path,
+        contacts=rows("i j down", (2, 5, 3.0), (2, 4, 10.0), (2, 5, 20.0)),
+        device_detached=rows("t node", (8.5, 5), (14.0, 5)),
+    )
+    hosts = {"host": 5, "peer": 0, "cut_off": [5], "new_host": 5, "new_peer": 2, "links": [], "new_links": []}
+    row = dict.fromkeys(arrow_schema("disruptions").names) | hosts | {"kind": "client", "outcome": "handoff"}
+    row |= {"cause": "radio", "broke": 8.0, "seconds": 1.0, "lost_pairs": 3}
+    for joined, until in ((9.0, 14), (15.0, 20), (21.0, 60)):
+        mark = sequence_diagrams._encode_mark(history, row | {"joined": joined})
+        assert mark["newLinks"] == [(2, 5, round(joined / TICK), round(until / TICK))]
+    assert (mark["links"], mark["end"], mark["lost"]) == ([(5, 0, 90_000)], 90_000, 3)
+
+
+def test_an_abridged_diagram_prefers_control_messages_near_the_break_or_the_join(monkeypatch):
+    monkeypatch.setattr(sequence_diagrams, "MAX_STEPS", 3)
+    times = {"PROBE": 8.5, "RREQ": 12.0, "SUB": 20.0, "GRANT": 20.25}
+    steps = [*(Arrow([sent(t, 4, 3, name)]) for name, t in times.items()), Note(30.0, 1, "goes down")]
+    labels = {}
+    diagram = Diagram({"joined": 20.0}, 8.0, Principals(4, 2, None), [1, 2, 3, 4], steps, None)
+    encoded = sequence_diagrams._encode_diagram(diagram, labels)
+    assert list(labels) == ["PROBE", "GRANT", "goes down"]
+    assert encoded["steps"] == [[5_000, 0, 4, [3]], [122_500, 1, 4, [3]], [220_000, 2, 1]]
+    assert (encoded["hosts"], encoded["principals"], encoded["omitted"]) == ([4, 2, 3, 1], 2, 2)
+    assert "no complete captures" in encoded["caption"]

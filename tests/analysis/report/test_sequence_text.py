@@ -184,3 +184,15 @@ def test_long_names_widen_the_columns_and_are_centered_on_their_lifelines(client
     lines = list(sequence_text.format_diagram(detachment, {0: "east", 2: "hub", 5: client}))
     assert lines[0] == sequence_text.NO_CAPTURES
     assert lines[2:4] == [f"      ms  {headings}", f"     0.0  {lifelines}{client} detaches"]
+
+
+def test_merges_and_exchanges_name_their_new_link_and_a_step_outside_the_window_has_no_id():
+    for outcome in ("merge", "exchange"):
+        assert sequence_text.title(ROW | {"outcome": outcome}, NAMES).endswith(" over e–d")
+    assert next(sequence_text.format_replacements([REPAIR._replace(number=0)], NAMES)).split()[:2] == ["–", "8.00"]
+    facts = dict(sequence_text.facts(ROW | {"bypassed": 8.25, "resumed": 10.0, "cut_off": []}, {}, NAMES))
+    assert (facts["cut off"], facts["bypassed"], facts["next event"]) == (
+        "nobody, at 8.000 s",
+        "after 250 ms",
+        "after 2.00 s",
+    )

@@ -20,3 +20,20 @@ from roamcast.analysis.report.setup_labels import setup_labels
 )
 def test_the_more_specific_key_decides(keys, label):
     assert setup_labels(keys) == [label]
+
+
+@pytest.mark.parametrize(
+    ("keys", "labels"),
+    [
+        ({"workload.kinds": 2, "workload.publish_interval": 5.0}, ["512 B payload"]),
+        ({"workload.kinds": 0, "workload.publish_interval": 5.0}, []),
+        ({"workload.kinds": 2, "workload.publish_interval": 0, "workload.publish[0].payload": 8}, ["8 B payload"]),
+        ({"workload.log": "a.csv", "churn.trace": "none"}, ["payloads as logged", "no churn"]),
+        (
+            {"node.strategy": "flood", "node.recovery": "push", "node.optimize": "x"},
+            ["strategy flood, recovery push, optimize x"],
+        ),
+    ],
+)
+def test_the_general_payload_is_named_only_if_events_have_it(keys, labels):
+    assert setup_labels({"workload.payload": 512} | keys) == labels

@@ -7,9 +7,21 @@ import math
 import pytest
 
 from roamcast.analysis.definitions.registry import METRICS
+from roamcast.analysis.io.schema import arrow_schema
 from roamcast.analysis.quality.run_files import check_fidelity
-from roamcast.analysis.report.text import Summary, format_estimate, format_seconds
+from roamcast.analysis.report.text import (
+    Summary,
+    align,
+    costliest_disruption,
+    format_estimate,
+    format_seconds,
+    format_value,
+    run_title,
+)
+from roamcast.diagnostics import Diagnostic
 from roamcast.emulation.realtime import virtual
+from tests.analysis.support.in_memory import run_of
+from tests.analysis.support.rundirs import Log
 
 
 def numbers(**overrides: float) -> dict[str, float]:
@@ -123,3 +135,108 @@ def test_virtual_time_is_a_note_that_only_the_full_table_shows():
 @pytest.mark.parametrize(("bound", "meaning"), [(1.0, "a radio path connected the two"), (math.nan, "perhaps out of")])
 def test_a_loss_is_explained_as_far_as_the_radio_links_are_known(bound, meaning):
     assert meaning in Summary("park", [numbers(bound=bound, lost_separate_trees=3)]).table(brief=True)
+
+
+SAFE = {"twice": 0, "unpublished": 0, "unsubscribed": 0}
+
+
+def words(table):
+    return [" ".join(line.split()) for line in table.splitlines()]
+
+
+def test_the_brief_table_has_the_setup_the_flows_the_verdicts_and_the_warnings():
+    notes = [
+        Diagnostic("left-tree", "", "it left"),
+        Diagnostic("congestion", "", "full"),
+        Diagnostic("healing", "", "ok"),
+    ]
+    flows = [["from, to", "ratio"], ["a to b", "1"]]
+    parts = {"invalid": ["too late"], "setup": ["x", "y"], "flows": flows, "disruption": "first\nsecond"}
+    summary = Summary("park", [SAFE | {"latency_median": 0.02, "latency_p95": 3.0, "misordered": 2}], notes, **parts)
+    *lines, validity, warning = words(summary.table(brief=True))
+    assert lines == [
+        "park",
+        "Setup x; y",
+        "Latency median 20.0 ms",
+        "95th percentile 3.00 s",
+        "By flow from, to ratio",
+        "a to b 1",
+        "Costliest first",
+        "second",
+        "Routing it left",
+        "Verdict Safety holds: no event was delivered twice, without being published, or without a subscription.",
+        "The order that node.order asks for is VIOLATED; the report has examples.",
+    ]
+    assert validity.startswith("Validity NOT VALID: ")
+    assert "too late" in validity
+    assert warning == "warning: full [congestion]"
+    assert words(summary.table(with_warnings=False))[-2:] == [validity, "note: ok [healing]"]
+
+
+@pytest.mark.parametrize(("count", "brief", "shown"), [(5, True, True), (6, True, False), (6, False, True)])
+def test_only_the_full_table_lists_more_than_five_flows(count, brief, shown):
+    assert ("By flow" in Summary("", [SAFE], flows=[["a", "b"]] * (1 + count)).table(brief)) == shown
+
+
+def test_a_row_says_how_many_runs_have_it_how_wrong_clocks_may_be_and_where_the_bound_is_from():
+    runs = [
+        {"bound": 1.0, "latency_median": 0.5, "hops_mean": 1.0, "clock_error": 0.002},
+        {"bound": 1.0, "latency_median": math.nan, "hops_mean": 1.0, "clock_error": 0.007},
+    ]
+    rows = Summary("", runs, [Diagnostic("observed-bound", "", "")]).rows()
+    assert [(label, explanation) for _, label, _, explanation in rows] == [
+        ("observed bound", "from the contacts that the nodes observed"),
+        ("median", "only 1 of 2 runs have it; clock error ± 7.00 ms"),
+        ("hops, mean", ""),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("metrics", "has_churn"),
+    [
+        ({"ratio": 0.9, "ratio_all": 0.9, "expected": 5, "expected_all": 5}, False),
+        ({"ratio": 0.9, "ratio_all": 0.8}, True),
+        ({"expected": 0, "expected_all": 5}, True),
+        ({"expected": 0, "expected_all": 0}, False),
+    ],
+)
+def test_a_host_that_was_down_before_the_window_is_churn_too(metrics, has_churn):
+    assert Summary("", [metrics]).has_churn == has_churn
+
+
+def test_the_disruption_that_cost_the_ratio_most_follows_a_costlier_one_at_hosts_that_were_down():
+    def row(name, lost, expected, delayed, no_path=None):
+        cost = {
+            "lost_pairs": lost,
+            "lost_expected_pairs": expected,
+            "delayed_pairs": delayed,
+            "no_path_seconds": no_path,
+        }
+        crash = {"id": name, "kind": "host", "cause": "crash", "host": 1, "broke": 8.0, "seconds": 3.0}
+        return dict.fromkeys(arrow_schema("disruptions").names) | crash | cost
+
+    rows = [row("a", 0, 0, 90), row("b", 9, 2, 1, no_path=0.5), row("c", 5, 5, 0)]
+    assert costliest_disruption(rows, {1: "ann"}).splitlines() == [
+        "b: host ann crashed at 8.0 s, for 3.00 s (500 ms without a radio path)",
+        "pairs: 9 lost (7 at hosts that were down), 1 delayed",
+        "for the delivery ratio, c: host ann crashed at 8.0 s, for 3.00 s",
+        "pairs: 5 lost, 0 delayed",
+    ]
+    assert costliest_disruption(rows[:1], {}).splitlines()[1:] == ["pairs: 0 lost, 90 delayed"]
+    assert costliest_disruption([row("d", 0, 0, 0)], {}) == ""
+
+
+def test_the_title_of_a_run_has_its_real_end_and_each_setting_of_the_measurement():
+    log = Log(1, 60.0, seed=7, warm_up=5.0, grace=2.0, world="netns")
+    log.scenario["middleware"] = {"system": "mqtt"}
+    assert run_title(run_of(log, ended=41.26)) == (
+        "made: 1 host with mqtt, 41.3 s, in real time (netns), seed 7; "
+        "events published 5-50 s, grace 2 s, deadline 10 s"
+    )
+    assert "on real nodes (desk replay)" in run_title(run_of(log, manifest={"fidelity": {"desk": {"skew_ms": 1}}}))
+
+
+def test_values_have_their_units_and_stand_flush_right():
+    given = [(1200, "count"), (2.5, "count"), (2500, "bitrate"), (1.5, "energy"), (-61.2, "power")]
+    assert [format_value(*one) for one in given] == ["1,200", "2.5", "2.50 kbit/s", "1.500 J", "-61 dBm"]
+    assert align([["a", "1"], ["bcd", "234"]]) == ["a      1", "bcd  234"]

@@ -84,3 +84,23 @@ def test_a_list_of_losses_says_if_it_is_a_sample():
     assert next(format_candidates([outcome()], 1, [], NAMES)) == "Losses (1):"
     assert next(format_candidates([outcome()], 1200, [], NAMES)) == "Losses (1,200, of which 1 spread over the run):"
     assert list(format_candidates([], 0, [], NAMES)) == ["No delivery was expected."]
+
+
+def test_a_trace_from_captures_names_its_source_and_does_not_claim_that_nobody_was_in_range():
+    assert lines(sent(500.001, 0), basis="captures")[1:] == [
+        "The transmissions are those in the hosts' captures.",
+        "ms host",
+        "0.000 ann published by app",
+        "1.000 ann broadcast: no reception recorded",
+        "No delivery was expected: no subscription matched, or the event lies outside the measurement window.",
+    ]
+
+
+def test_losses_and_slow_deliveries_are_listed_under_their_own_titles():
+    lost, slow = outcome(reason="r", detail="d"), outcome(event="1.1.20", in_time=True, latency=2.0)
+    assert list(format_candidates([lost], 1, [slow], NAMES)) == [
+        "Losses (1):",
+        "  0.1.1  app at host chloe: lost (r): d",
+        "Slowest deliveries:",
+        "  1.1.20  app at host chloe: delivered after 2.00 s",
+    ]

@@ -4,7 +4,14 @@ from __future__ import annotations
 
 import pytest
 
-from roamcast.analysis.sequences.attribution import BACKFILL_PAUSE, CLOCK_TOLERANCE, REACTION_TIME, attribute
+from roamcast.analysis.sequences.attribution import (
+    BACKFILL_PAUSE,
+    CLOCK_TOLERANCE,
+    REACTION_TIME,
+    attribute,
+    purpose,
+    types_of,
+)
 from roamcast.analysis.sequences.notes import ADD, REMOVE, Note
 from tests.analysis.support import captures as build
 from tests.analysis.support.histories import HANDOFF, REPAIR, lost, make_history, repeated, rows, sent
@@ -187,3 +194,34 @@ def test_a_handoff_has_the_events_that_waited_for_its_new_link(tmp_path):
         sent(9.3, 2, 5, "HAND_OUT", event=event(3)),
     ]
     check(history, HANDOFF, own, others)
+
+
+@pytest.mark.parametrize(
+    ("replacement", "expected", "types"),
+    [
+        (
+            REPAIR,
+            "control",
+            "PROBE LEAVE RESET RREQ RREP JOIN GRANT REFUSE ACTIVATE ADOPT_REQUEST ADOPT_REPLY REPLACED",
+        ),
+        (REPAIR, "reconciliation", "FLUSH INFORMED_ACTIVATE RESERVE RESERVED REC REC_ACK BROKEN PATH_REFUSED"),
+        (REPAIR, "backfill", "BACKFILL_OFFER EVENT_REQUEST LATE"),
+        (HANDOFF, "control", "MOVE_ON MOVE_OUT ATTACHED WANT DENIED MOVE_IN FETCH"),
+        (HANDOFF, "reconciliation", "SUB SUB_FLUSH UNSUB ADV UNADV SNAPSHOT"),
+        (HANDOFF, "backfill", "HAND_OUT PUBLISH LATE"),
+    ],
+)
+def test_each_message_of_a_step_has_its_purpose(replacement, expected, types):
+    assert set(types.split()) <= types_of(replacement)
+    assert {purpose(sent(9.0, 4, 3, name)) for name in types.split()} == {expected}
+
+
+def test_a_rec_may_cause_either_update_and_backfill_and_an_advertisement_only_its_own_kind(history):
+    own = [
+        sent(9.0, 4, 3, "REC", reconfiguration_id=LINK),
+        sent(9.1, 3, 1, "UNADV"),
+        sent(9.1, 3, 5, "ADV"),
+        sent(9.15, 1, 0, "UNSUB"),
+        sent(9.5, 3, 4, "BACKFILL_OFFER"),
+    ]
+    check(history, REPAIR, own, [sent(9.2, 1, 0, "SUB"), sent(9.2, 5, 6, "UNSUB")])

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from roamcast.analysis.sequences.activities import AFTERMATH, find_activities
-from roamcast.analysis.sequences.diagram import Arrow, Principals, _merge, _order_hosts, build_part
+from roamcast.analysis.sequences.activities import AFTERMATH, Activity, find_activities
+from roamcast.analysis.sequences.diagram import Arrow, Principals, _merge, _order_hosts, build_diagram, build_part
 from roamcast.analysis.sequences.notes import Note
 from tests.analysis.support import captures as build
 from tests.analysis.support.histories import HANDOFF, OLD_LINK, REPAIR, lost, make_history, repeated, rows, sent
@@ -96,3 +96,52 @@ def test_each_diagram_has_the_messages_until_some_time_after_its_last_note(tmp_p
     assert [message.t for message in repair.messages] == [t for t in times if REPAIR.since <= t < closed + AFTERMATH]
     assert [(step.t, type(step)) for step in repair.steps] == [(8, Note), (8, Arrow), (closed, Note), (closed, Arrow)]
     assert handoff.messages == []
+
+
+DISRUPTION = {"kind": "link", "cause": "radio", "host": 4, "peer": 2, "new_host": 4, "new_peer": 3, "broke": 8.0}
+DISRUPTION |= {"joined": 20.0, "seconds": 12.0, "no_path_seconds": 5.0, "control_messages": 1}
+
+
+@pytest.fixture(scope="module")
+def history(tmp_path_factory):
+    return make_history(
+        tmp_path_factory.mktemp("history"),
+        uptime=rows("node up", (4, 0.0), (4, 15.0), (4, 18.0)),
+        contacts=rows("i j up", (3, 4, 1.0), (3, 4, 10.0), (3, 4, 17.0), (3, 5, 19.0), (3, 4, 30.0)),
+        disruptions=rows("id broke", ("disruption-1", 6.0)),
+    )
+
+
+@pytest.mark.parametrize(
+    ("changes", "notes"),
+    [
+        (
+            {},
+            [
+                (8, 4, "loses radio contact with h2"),
+                (17, 4, "gains radio contact with h3"),
+                (20, 4, "is connected to h3"),
+            ],
+        ),
+        ({"kind": "host"}, [(8, 4, "goes down"), (15, 4, "starts again"), (20, 4, "is connected to h3")]),
+        ({"kind": "host", "seconds": 2.0, "joined": None}, [(8, 4, "goes down")]),
+        ({"cause": "broker_down", "no_path_seconds": 0.0}, [(8, 2, "goes down"), (20, 4, "is connected to h3")]),
+        ({"kind": "startup", "cause": "start", "new_host": None}, [(8, 4, "starts")]),
+    ],
+)
+def test_a_disruption_alone_gives_its_break_the_last_return_of_the_radio_and_the_join(history, changes, notes):
+    assert [step[:3] for step in build_diagram(history, DISRUPTION | changes, {}).steps] == notes
+
+
+def test_what_two_steps_share_is_drawn_once_and_a_recorded_note_replaces_the_rows(history):
+    broke, equal = Note(8.0, 2, "goes down"), SUB._replace()
+    activities = {REPAIR: Activity([broke, NOTE], [SUB, equal]), HANDOFF: Activity([broke], [SUB])}
+    row = DISRUPTION | {"joined": None}
+    diagram = build_diagram(history, row, activities)
+    assert (diagram.steps, diagram.principals) == ([broke, NOTE, Arrow([SUB, SUB])], (4, 2, (4, 3)))
+    assert build_diagram(history, row | {"control_messages": None}, activities).messages is None
+
+
+def test_the_times_of_a_part_count_from_the_break_of_its_disruption(history):
+    parts = [REPAIR, REPAIR._replace(disruption="disruption-1")]
+    assert [build_part(history, one, {one: Activity([], None)}).start for one in parts] == [8, 6]

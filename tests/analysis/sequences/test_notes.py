@@ -83,3 +83,20 @@ def test_the_new_broker_notes_what_it_got_from_the_old_one(tmp_path, outcome, ev
     columns = "t node device previous_broker outcome events duplicates"
     history = make_history(tmp_path, handoff=rows(columns, (8.9, 2, 5, 0, outcome, events, duplicates)))
     assert notes_of(history, HANDOFF)[1:] == [(8.9, 2, text, ())]
+
+
+def test_the_steps_of_a_path_name_their_reasons_and_a_timeout_is_noted(tmp_path):
+    steps = ["unsubscriptions_processed", "path_reserved", "path_refused", "path_broken", "path_done"]
+    record = {"node": 2, "reconfiguration_id": OLD_LINK, "cause": "timer", "reason": "too_long"}
+    tables = {kind: [record | {"t": 9.0 + index}] for index, kind in enumerate(steps)}
+    history = make_history(tmp_path, device_admitted=rows("t node timed_out", (9.0, 5, True)), **tables)
+    assert [note[2:] for note in notes_of(history, REPAIR)[1:]] == [
+        ("withdraws the old routes (timer)", REMOVE),
+        ("has reserved the path", ANY_UPDATE),
+        ("falls back to informed (too long)", ANY_UPDATE),
+        ("abandons the path (too long)", ANY_UPDATE),
+        ("learns that the path is done", ANY_UPDATE),
+    ]
+    assert notes_of(history, HANDOFF)[-1].text == "is served, after a timeout"
+    failed = REPAIR._replace(kind="search", lost=None, old_link_id="0-4.1", new_link_id=None, outcome="stopped")
+    assert notes_of(history, failed) == [(9.0, 4, "stops searching", ())]

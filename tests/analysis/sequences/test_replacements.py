@@ -8,6 +8,7 @@ from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.sequences.replacements import (
     DETECTION_TIME,
     IN_FLIGHT,
+    Replacement,
     find_replacement,
     find_replacements,
     of_disruption,
@@ -152,3 +153,60 @@ def test_when_a_handoff_begins_to_affect_events(tmp_path, announced, cause, brok
 @pytest.mark.parametrize(("admission_delay", "since"), [(0.25, 8.25), (None, 8.0)])
 def test_a_handoff_does_not_reach_back_into_the_previous_one(tmp_path, admission_delay, since):
     assert only("handoff", tmp_path, **attachments((0, 8.0, admission_delay), (2, 8.75, 0.25))).since == since
+
+
+def test_a_link_that_opened_without_a_search_and_a_client_that_found_no_broker_are_steps(tmp_path):
+    history = make_history(
+        tmp_path,
+        disruptions=rows(
+            "id kind host peer links new_links cause broke noticed joined seconds",
+            ("disruption-1", "host", 4, None, [], [NEW_LINK], "crash", 6.0, None, 9.0, 3.0),
+            ("disruption-2", "client", 5, 0, [], [], "radio", 20.0, 21.0, None, 15.0),
+            ("disruption-3", "client", 6, 0, [], [], "radio", 22.0, 23.0, 24.0, 2.0),
+            ("disruption-4", "client", 6, 0, [], [], "radio", 59.0, None, None, 1.0),
+        ),
+        tree_links=rows("link i j up", (NEW_LINK, 3, 4, 9.0)),
+    )
+    link = {"new_link": (3, 4), "new_link_id": NEW_LINK, "outcome": None}
+    assert history.replacements == [
+        Replacement("link", 3, 9.0, 9.0 - IN_FLIGHT, restored=9.0, disruption="disruption-1", **link),
+        Replacement("return", 5, 21.0, 20.0 - IN_FLIGHT, old_peer=0, lost=20.0, until=35.0, disruption="disruption-2"),
+    ]
+
+
+def test_a_search_without_a_lost_link_has_the_nearest_new_one_or_else_what_cut_its_host_off(tmp_path):
+    searches = [(20.0, 4, "joined"), (26.0, 1, "joined"), (27.0, 1, "elected"), (31.0, 1, "elected")]
+    history = make_history(
+        tmp_path,
+        node={"time_scale": 2.0},
+        disruptions=rows(
+            "id links new_links cut_off cause broke seconds",
+            ("disruption-1", [NEW_LINK], [NEW_LINK], [], "radio", 8.0, 12.0),
+            ("disruption-2", [], [], [1], "radio", 24.0, 6.0),
+        ),
+        repair_ended=rows(ENDED, *[(t, host, None, "merge", outcome, 0.5) for t, host, outcome in searches]),
+        tree_links=rows("link i j up", (OLD_LINK, 2, 4, 20.9), (NEW_LINK, 3, 4, 19.25), ("0-1.00000001", 0, 1, 27.1)),
+    )
+    assert [(one.new_link, one.disruption) for one in history.replacements] == [
+        ((4, 3), "disruption-1"),
+        (None, "disruption-2"),
+        (None, "disruption-2"),
+        (None, None),
+    ]
+
+
+def test_a_return_to_the_same_broker_or_after_a_restart_is_no_handoff(tmp_path):
+    tables = attachments((0, 6.0, 0.25), (0, 10.0, 0.25), (2, 20.0, 0.25))
+    tables["device_attached"][2]["detached_seconds"] = None
+    steps = make_history(tmp_path, **tables).replacements
+    assert [(one.kind, one.old_peer, one.restored) for one in steps] == [
+        ("return", None, 6.25),
+        ("return", 0, 10.25),
+        ("return", None, 20.25),
+    ]
+
+
+@pytest.mark.parametrize(("cause", "outcome"), [("exchange", "exchange"), ("start", "formed"), ("radio", "contact")])
+def test_a_link_that_was_given_up_while_it_worked_has_no_break(tmp_path, cause, outcome):
+    disruptions = rows("id links cause outcome broke", ("disruption-1", [OLD_LINK], cause, outcome, 8.0))
+    assert only("repair", tmp_path, **REPAIRED | {"disruptions": disruptions}).lost is None

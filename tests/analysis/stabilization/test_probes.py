@@ -30,3 +30,10 @@ def test_an_overlap_across_attributes_gets_a_probe():
     probes = probe_sets(filters, [("x > 1", "y = 2"), ("x > 1", "x < 0")])
     assert probes["x > 1"] & probes["y = 2"]
     assert not probes["x > 1"] & probes["x < 0"]
+
+
+@pytest.mark.parametrize(
+    "text", ["x < 1", "b != true", "s suffix 'z' and s prefix 'a'", "s contains 'm' and s prefix 'a'"]
+)
+def test_a_filter_that_rejects_its_own_operands_still_gets_a_probe(text):
+    assert probe_sets({text: parse(text).as_record()})[text]

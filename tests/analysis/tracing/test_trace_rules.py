@@ -126,3 +126,19 @@ def test_a_relay_that_forwards_again_got_the_event_when_it_forwarded_first():
     forwarded.append(row(10, 0, to=["0-1.0a"]) | {"from": None})
     found = trace(forwarded=forwarded, delivered=[row(14, 2, client="late"), row(11.5, 2, client="app")])
     assert [(sent.start, sent.end) for sent in found.transmissions] == [(10, 11), (11, 11.5), (13, 13), (15, 15)]
+
+
+def test_the_records_of_nodes_do_not_tell_whether_a_frame_for_one_host_was_a_broadcast():
+    found = trace(event_sent=[row(10, 0, recipient=1), row(11, 0, recipient=None)])
+    assert found.to_frame().dropna(subset="sender")["broadcast"].isna().tolist() == [True, False]
+
+
+def test_a_carried_event_comes_from_its_carrier_and_a_full_queue_shows_an_arrival():
+    forwarded = [row(10, 0, to=["0-1.0a", "0-2.0b"]) | {"from": None}]
+    records = {"event_carried": [row(20, 2, received_from=7)], "undelivered": [row(10.5, 1, client="app")]}
+    found = trace(forwarded=forwarded, delivered=[row(20, 2, client="app")], **records)
+    assert [(sent.sender, sent.end, sent.receivers) for sent in found.transmissions] == [
+        (0, 10.5, {"received": [1]}),
+        (0, 10, {"unconfirmed": [2]}),
+        (7, 20, {"received": [2]}),
+    ]

@@ -5,6 +5,9 @@ import pytest
 from matplotlib.figure import Figure
 
 from roamcast.analysis import AnalysisError, Results, load
+from roamcast.analysis.report import line_styles
+from roamcast.analysis.report.studies.axes import chart_bins
+from tests.analysis.support.memory_tables import frame
 from tests.analysis.support.summaries import pause_study, samples, write_grid
 from tests.support.command import here
 
@@ -157,3 +160,24 @@ def test_the_command_writes_each_metric_and_all_panels(results, tmp_path):
     assert "<!-- Mine -->" in (tmp_path / "figure-panels.svg").read_text()
     points = pd.read_csv(tmp_path / "figure-panels.csv").set_index(["metric", "panel", "churn.uptime"])
     assert points["mean"]["ratio", "new", 60] == pytest.approx(0.6)
+
+
+def test_bins_are_in_the_order_of_their_edges_with_a_line_for_each_setting():
+    runs = samples([0, 0]) + samples([0, 0], {"node.reconcile": "path"})
+    rows = [
+        (run.run_id, label, low, ratio + index / 8)
+        for index, run in enumerate(runs)
+        for label, low, ratio in (("not known", None, 0.0), ("10 to 30", 10.0, 0.25), ("5 to 10", 5.0, 0.5))
+    ]
+    bins, styles = frame("run_id bin low ratio", *rows), line_styles.of_runs(runs)
+    chart = chart_bins(runs, bins, "ratio", "speed", (), None, styles)
+    assert chart.points[["line", "x", "mean", "runs"]][:4].to_numpy().tolist() == [
+        ["timed", "5 to 10", 0.5625, 2],
+        ["timed", "10 to 30", 0.3125, 2],
+        ["timed", "not known", 0.0625, 2],
+        ["path", "5 to 10", 0.8125, 2],
+    ]
+    assert (chart.xlabel[-5:], chart.styles["path"]) == ("(m/s)", line_styles.PROTOCOLS["path"])
+    assert list(chart_bins(runs, bins, "ratio", "speed", (), "timed", styles).points["mean"]) == [0.25] * 3
+    with pytest.raises(AnalysisError, match="speed: no expected delivery"):
+        chart_bins(runs, bins[bins["low"].isna()], "ratio", "speed", (), None, styles)

@@ -27,3 +27,15 @@ NOISY = [0.99, 0.80, 0.91]
 def test_the_best_setting_is_named_with_those_that_may_be_as_good(key, values, sentence):
     groups = [RunGroup(label, samples([{key: x} for x in own], {})) for label, own in zip("abc", values)]
     assert best_settings.describe(require_metric(key), [groups]) == sentence
+
+
+def test_each_block_has_its_own_best_and_many_close_settings_are_counted():
+    def block(**values):
+        return [RunGroup(label, samples(own)) for label, own in values.items()]
+
+    close = block(a=NOISY, b=HIGH, c=NOISY, d=NOISY)
+    constant = block(e=[0.5, 0.75], f=[0.25, 0.5], g=[float("nan")])
+    assert best_settings.describe(require_metric("ratio"), [close, constant]) == (
+        "Highest packet delivery ratio, in each block of the comparison: "
+        "b (92.0 %), but the runs cannot tell it from 3 others; e (62.5 %)."
+    )
