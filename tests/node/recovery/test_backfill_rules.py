@@ -97,3 +97,14 @@ def test_a_late_event_stays_for_the_window_after_its_arrival(sender, wait, offer
     sender.run(wait)
     sender.backfill.start(FIRST, EVERYTHING, 0.0)
     assert sender.offers == offers
+
+
+def test_an_offer_names_each_events_version_and_the_record_only_the_wanted_ones(sender):
+    offers = []
+    sender.send = lambda links, offer: offers.append(offer)
+    for sequence in (3, 4, 5):
+        sender.backfill.add(wire.Event(7, 2, sequence, sequence + 0.5, 1, {}, b""), None, None, [])
+    sender.backfill.start(SECOND, EVERYTHING, 0.0, only=lambda event: event.sequence != 4)
+    sender.backfill.request_received(SECOND, wire.EventRequest(0b10))
+    assert offers == [wire.BackfillOffer(((7, 2, 3, 3.5), (7, 2, 5, 5.5)))]
+    assert [(one["link"], one["events"], one["skipped"]) for one in sender.records] == [(str(SECOND), ["7.2.5"], 0)]

@@ -9,6 +9,7 @@ from roamcast.node.base import capacity
 from roamcast.node.recovery.overhearing import HOLD_TIME
 from roamcast.node.types import Peer
 from roamcast.node.wire.events import size_of
+from roamcast.node.wire.options import EventOptions
 from tests.node.support.client_world import subscriber
 from tests.node.support.radio_world import send_on_link, tree_of
 
@@ -66,3 +67,13 @@ def test_an_overheard_late_event_reaches_only_a_client_that_had_subscribed_at_it
         broker.datagram_received(wire.encode(Peer(9, 1), number, (wire.Data(((77, 7, number),), late),)))
     world.run(2 * HOLD_TIME)
     assert world.numbers(0) == [2]
+
+
+def test_an_overheard_event_waits_one_second_for_the_tree_and_a_retained_one_is_left_to_carrying():
+    world, broker = subscriber()
+    for number, options in [(1, EventOptions(retain="a")), (2, EventOptions(lifetime=60))]:
+        event = EVENT._replace(sequence=number, attributes={"n": number}, options=options.encode())
+        broker.datagram_received(wire.encode(Peer(9, 1), number, (wire.Data(((77, 7, number),), event),)))
+    start = world.time
+    world.run(3)
+    assert [(record["event"], record["t"] - start) for record in world.of_kind("delivered")] == [("9.1.2", 1.0)]

@@ -290,3 +290,21 @@ def test_devices_are_refused():
     reasons = {drop["reason"] for record in world.of_kind("traffic", 0) for drop in record["dropped"]}
     assert "attach_advertisements" in reasons
     assert not world.brokers[0].sessions.by_device
+
+
+def test_an_advertisement_pulls_with_the_whole_window_and_has_a_digest_of_its_own():
+    world, clients = tree((0, 1))
+    near, far = world.cores
+    (link,) = world.links.values()
+    near.env.time = 1000.0
+    subscription = clients[0].subscribe("c", "x > 3")
+    advertisement = parse("x > 5")
+    near.receive(link, wire.Adv((advertisement,)))
+    assert near.take_sent() == [(1, "Sub", wire.Sub((subscription,), 6000))]
+    assert near.routing.advertisement_snapshot() == {link: {advertisement.hash: advertisement}}
+    near.counts[link][1] = 0  # as if the peer had sent nothing, which is what it believes
+    near.env.time += 10
+    for _ in range(2):
+        near.routing.digests_received(1, far.routing.digests())
+        near.env.time += 10
+    assert near.take_sent() == [(1, "AdvResync", wire.AdvResync(0))]

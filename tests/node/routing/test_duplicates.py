@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcast.node.base import capacity
-from roamcast.node.routing.duplicates import STALE_AFTER, WINDOW, SeenEvents
+from roamcast.node.routing.duplicates import STALE_AFTER, WINDOW, RecoveredEvents, SeenEvents
 from tests.node.support import memory
 
 
@@ -162,3 +162,26 @@ def test_removed_receivers_and_replaced_windows_leave_their_room_to_others(monke
                 seen.add_if_new(7, 1, sequence, 0.0, receiver=receiver)
         seen.remove_receiver(receiver)
     assert seen.contains(9, 1, 1)
+
+
+@pytest.mark.parametrize(
+    ("signed", "pause", "is_new"), [(False, STALE_AFTER - 0.1, False), (False, STALE_AFTER, True), (True, 1e6, False)]
+)
+def test_only_an_unsigned_event_below_the_window_is_new_if_it_follows_the_last_update_by_long(signed, pause, is_new):
+    seen = SeenEvents(lambda: 5000.0, signed)
+    seen.add_if_new(7, 1, 3 * WINDOW, 0.0)
+    assert (seen.has(7, 1, 5, 0.0, 5000.0 + pause), seen.contains(7, 1, 5, 5000.0 + pause)) == (not is_new,) * 2
+    assert seen.add_if_new(7, 1, 5, 0.0, 5000.0 + pause) == is_new
+    assert [seen.is_outside_window(7, 1, sequence) for sequence in (5, 3 * WINDOW)] == [not is_new, False]
+
+
+def test_a_recovered_event_is_never_too_old_but_still_passes_only_once():
+    seen = RecoveredEvents()
+    assert [seen.add_if_new(7, 1, sequence, 0.0) for sequence in (3 * WINDOW, 5, 5)] == [True, True, False]
+
+
+def test_each_receiver_gets_an_event_once_and_again_only_after_its_own_removal():
+    seen = SeenEvents()
+    assert all(seen.add_if_new(7, 1, 1, 0.0, receiver=receiver) for receiver in range(3))
+    seen.remove_receiver(1)
+    assert [seen.add_if_new(7, 1, 1, 0.0, receiver=receiver) for receiver in range(3)] == [False, True, False]

@@ -2,7 +2,8 @@
 
 import pytest
 
-from roamcast.node.routing.hop_limit import MAX_LIMITED_BYTES
+from roamcast.node.config import NodeConfig
+from roamcast.node.routing.hop_limit import MAX_LIMITED_BYTES, why_refused
 from roamcast.node.routing.local_clients import RequestError
 from roamcast.node.wire.options import EventOptions
 from tests.node.support.client_world import ClientWorld
@@ -53,3 +54,8 @@ def test_on_the_tree_it_counts_radio_hops_and_not_tree_links(size):
     world.run(1)
     assert [event.hop_count for event in world.received[2]] == [1]
     assert world.brokers[0].routing.mode() == "tree"
+
+
+def test_an_event_of_exactly_four_kibibytes_may_have_a_limit():
+    assert why_refused(NodeConfig(), 4096, False) is None
+    assert "found it for 4097 bytes" in why_refused(NodeConfig(), 4097, False)

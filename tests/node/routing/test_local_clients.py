@@ -6,12 +6,19 @@ from functools import partial
 
 import pytest
 
+from roamcast.node import wire
 from roamcast.node.base import capacity
+from roamcast.node.base.interfaces import PUBLISHERS
 from roamcast.node.filters import FilterError, parse
+from roamcast.node.filters.location.attributes import destination_attributes
+from roamcast.node.filters.location.geometry import Position
+from roamcast.node.reconcile.timed import Timed
 from roamcast.node.routing.advertisements import AdvertisedForwarding
 from roamcast.node.routing.local_clients import MAX_PAYLOAD, RequestError
 from roamcast.node.routing.subscription import SubscriptionForwarding
-from roamcast.node.types import EventId
+from roamcast.node.types import DEVICE_PREFIX, EventId
+from roamcast.node.wire.options import EventOptions
+from tests.node.support.reconcile.lone_broker import LoneBroker
 from tests.node.support.reconcile.tree_world import TreeWorld
 
 
@@ -207,3 +214,113 @@ def test_detached_clients_leave_their_room_to_others():
         assert len(names) == capacity.CLIENTS
         for name in names:
             core.clients.detach(name)
+
+
+def remote_event(sequence, x=1, **options):
+    return wire.Event(7, 2, sequence, 900.5, 3, {"x": x}, b"", options=EventOptions(**options).encode())
+
+
+def test_late_and_overtaken_events_go_to_their_own_callback_and_a_full_queue_leaves_a_record():
+    core = single_node()
+    calls = []
+    core.clients.attach("d", lambda event: event.sequence != 2, lambda event: calls.append(event.sequence))
+    core.clients.subscribe("d", "*")
+    core.env.records.clear()
+    core.env.time = 50.0
+    arguments = [(1, {}), (2, {}), (3, {"published_at": 40.0}), (4, {"overtaken": True})]
+    for sequence, options in arguments:
+        assert [core.clients.deliver("d", remote_event(sequence), **options) for _ in range(2)] == [True, False]
+    assert core.clients.deliver("d", remote_event(3), 40.0, known_new=True)
+    assert calls == [3, 4, 3]
+    assert core.env.of_kind("undelivered") == [{"client": "d", "event": "7.2.2", "published": 900.5}]
+    assert core.env.of_kind("delivered") == [
+        {"client": "d", "event": f"7.2.{sequence}", "hops": 3, "published": 900.5, "recovered": sequence > 1}
+        for sequence in (1, 3, 4, 3)
+    ]
+
+
+def test_a_subscription_counts_from_its_own_start_and_anew_after_a_withdrawal():
+    core = single_node()
+    core.attach("d")
+    for core.env.time, client, text in [(10.0, "c", "x = 1"), (20.0, "d", "x > 0"), (30.0, "c", "x > 0")]:
+        core.clients.subscribe(client, text)
+    assert [core.clients.subscribers({"x": 1}, at) for at in (9.9, 10.0, 20.0)] == [[], ["c"], ["c", "d"]]
+    assert [core.clients.has_subscriber({"x": 2}, at) for at in (19.9, 20.0)] == [False, True]
+    core.env.time = 40.0
+    core.clients.unsubscribe("c", "x = 1")
+    core.clients.subscribe("c", "x = 1")
+    assert [core.clients.was_subscribed("c", {"x": 1}, at) for at in (29.9, 30.0)] == [False, True]
+
+
+def test_of_the_events_before_a_subscription_a_value_is_delivered_and_a_deletion_only_reported():
+    core = single_node()
+    core.env.time = 50.0
+    core.clients.subscribe("c", "*")
+    tombstones = []
+    core.clients.watch_tombstones("c", tombstones.append)
+    events = [remote_event(1), remote_event(2, retain="a"), remote_event(3, retain="b", clear=True)]
+    assert [core.clients.deliver("c", event, 40.0) for event in events] == [False, True, False]
+    assert (core.delivered, tombstones) == ([("c", events[1])], events[2:])
+    assert core.env.of_kind("delivery_withheld") == [
+        {"client": "c", "event": event, "published": 900.5, "precedes": "subscription"} for event in ("7.2.1", "7.2.3")
+    ]
+
+
+def test_a_publication_records_its_lifetime_and_its_key_and_has_a_time_in_real_seconds():
+    core = TreeWorld(1, time_scale=10.0).cores[0]
+    core.attach("c")
+    core.clients.subscribe("c", "*")
+    core.env.time = 2.5
+    core.clients.publish("c", {"topic": "a/b"}, options=EventOptions(lifetime=30, retain=True))
+    assert core.clients.take_number() == 2
+    core.clients.publish("c", {"topic": "a/c"}, options=EventOptions(clear=True))
+    assert [record.get("lifetime") for record in core.env.of_kind("published")] == [30.0, None]
+    assert core.env.of_kind("retained") == [
+        {"event": "0.1.1", "key": "a/b", "clear": False},
+        {"event": "0.1.3", "key": "a/c", "clear": True},
+    ]
+    assert [event.published for _, event in core.delivered] == [25.0, 25.0]
+
+
+def test_the_longest_name_and_payload_are_accepted_but_no_name_of_a_device():
+    core = single_node()
+    core.attach("n" * 64)
+    assert core.clients.publish("n" * 64, {}, bytes(MAX_PAYLOAD)).sequence == 1
+    with pytest.raises(RequestError, match="which is for devices"):
+        core.attach(f"{DEVICE_PREFIX}9")
+
+
+@pytest.mark.parametrize(("window", "linger"), [(4, 4), (60, 10)])
+def test_an_advertisement_is_routed_once_and_lingers_after_its_last_client_has_withdrawn_it(window, linger):
+    broker = LoneBroker(Timed, strategy=AdvertisedForwarding, advertisements="on", backfill_window=window)
+    clients = broker.core.clients
+    broker.core.attach("d")
+    first, second = parse("x > 0"), parse("y > 0")
+    changes = []
+    clients.advertise("c", first)
+    clients.advertising.watch(lambda *change: changes.append((broker.time, *change)))
+    for client in "cd":
+        clients.advertise(client, second)
+    for client in "cd":
+        broker.wait(100)
+        assert clients.unadvertise(client, second)
+    broker.wait(100)
+    assert changes == [
+        (0, PUBLISHERS, first, True),
+        (0, PUBLISHERS, second, True),
+        (200 + linger, PUBLISHERS, second, False),
+    ]
+    key = second.hash.hex()
+    assert broker.core.env.of_kind("advertised")[2] == {"client": "d", "filter": "y > 0", "hash": key}
+    assert broker.core.env.of_kind("unadvertised") == [{"client": client, "hash": key} for client in "cd"]
+
+
+@pytest.mark.parametrize(("then", "now", "is_due"), [(5, 6, True), (50, 6, False), (5, 50, False)])
+def test_a_late_event_for_an_area_is_due_only_at_a_host_that_was_there_and_still_is(then, now, is_due):
+    core = single_node()
+    core.clients.subscribe("c", "*")
+    for core.env.time, x in [(10.0, then), (30.0, now)]:
+        core.clients.locator.update(Position(x, 15))
+    event = remote_event(1)._replace(attributes=destination_attributes((0, 10, 10, 20)))
+    assert core.clients.was_subscribed("c", event.attributes, 20.0) == (then == 5)
+    assert core.clients.deliver("c", event, 20.0) == is_due

@@ -9,6 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from roamcast.node import wire
 from roamcast.node.filters import parse
 from roamcast.node.routing import message_codec
 from roamcast.node.strategies.strategy import EventId, Filter
@@ -55,3 +56,27 @@ def test_a_receiver_gets_the_declared_types_or_nothing(index, value):
 def test_an_unsupported_type_is_reported():
     with pytest.raises(TypeError, match=r"set\[int\]; use int, float"):
         message_codec.check(NamedTuple("Bad", [("nodes", set[int])]))
+
+
+class Reading(NamedTuple):
+    value: float
+    count: int | None
+    data: bytes = b""
+
+
+def test_an_integer_serves_as_a_float_and_an_optional_zero_stays_zero():
+    decoded = message_codec.decode(Reading, message_codec.encode(Reading(3, 0)))
+    assert (decoded, type(decoded.value)) == ((3.0, 0, b""), float)
+
+
+def test_a_message_may_exceed_a_datagram_but_not_its_limit():
+    long = Reading(0.5, None, bytes(2 * wire.MAX_BODY))
+    assert message_codec.decode(Reading, message_codec.encode(long)) == long
+    with pytest.raises(wire.TooLong, match="bytes of Reading"):
+        message_codec.encode(long._replace(data=bytes(message_codec.MAX_BYTES)))
+
+
+@pytest.mark.parametrize("cls", [dict, NamedTuple("Either", [("value", int | str)])])
+def test_a_message_must_be_a_named_tuple_without_alternatives(cls):
+    with pytest.raises(TypeError, match="message"):
+        message_codec.check(cls)

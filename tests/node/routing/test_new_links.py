@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from roamcast.node import wire
+from roamcast.node.base import capacity
 from roamcast.node.filters import parse
 from roamcast.node.routing.announcements.announced import AnnouncedFilters
 from roamcast.node.routing.overrides import Overrides
@@ -150,3 +151,31 @@ def test_a_filter_announced_alongside_held_ones_requests_backfill():
     core.routing.handle_sub(link, [parse("kind exists")], None)
     (sub,) = sent(core, wire.Sub)
     assert sub.since
+
+
+def test_a_restarted_broker_asks_as_far_back_as_a_neighbor_has_asked_it():
+    core, link = core_of_two()
+    core.routing.start()
+    for ago in (3000, 1000):
+        core.routing.handle_sub(link, [A], ago)
+    core.routing.add_link(NEW)
+    assert core.routing.links[NEW].missed_since == 70.0
+
+
+def test_a_planned_link_requests_no_backfill_and_a_reset_link_requests_it_again():
+    core, link = core_of_two()
+    core.routing.handle_sub(link, [A], None)
+    core.routing.add_planned_link(NEW)
+    for _ in range(2):
+        core.routing.handle_sub(link, [A], 500)
+    core.routing.reset_backfill(NEW)
+    core.routing.handle_sub(link, [A], 400)
+    assert [sub.since for sub in sent(core, wire.Sub)] == [None, 500, 400]
+
+
+def test_a_filter_that_does_not_fit_the_table_still_gets_its_backfill(monkeypatch):
+    monkeypatch.setattr(capacity, "TABLE_ENTRIES", 0)
+    core, link = core_of_two()
+    core.clients.publish("c", {"kind": "a"})
+    core.routing.handle_sub(link, [A], 500)
+    assert sent(core, wire.BackfillOffer) == [wire.BackfillOffer(((0, 1, 1, 100.0),))]

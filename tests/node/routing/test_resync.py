@@ -5,8 +5,12 @@ from __future__ import annotations
 import pytest
 
 from roamcast.node import wire
+from roamcast.node.base import capacity
 from roamcast.node.filters import parse
+from roamcast.node.reconcile.timed import Timed
 from roamcast.node.routing import resync
+from roamcast.node.routing.table import digest_of
+from tests.node.support.reconcile.lone_broker import LoneBroker
 from tests.node.support.reconcile.tree_world import TreeWorld
 
 GRAY = parse('kind = "gray"')
@@ -146,3 +150,72 @@ def test_digests_rotate_when_they_exceed_a_beacon():
     beacons = [world.cores[0].routing.digests() for _ in range(3)]
     assert all(len(digests) == 16 for digests in beacons)
     assert len({entry[0] for digests in beacons for entry in digests}) == 39
+
+
+def linked_broker(*filters, **config):
+    """Return a broker at 1,000 s, and a new link on which node 1 has subscribed to these filters."""
+    broker = LoneBroker(Timed, **config)
+    broker.wait(1000)
+    link = broker.add_link(1, *filters)
+    broker.forget_output()
+    return broker, link
+
+
+def answer_to_digest(broker, link, position, *filters, after=0.0, neighbor=0):
+    broker.wait(after)
+    digest = digest_of(subscription.hash for subscription in filters)
+    broker.core.routing.digests_received(1, [(neighbor, link.link_token, position, digest)])
+    return [message for _, _, message in broker.core.take_sent()]
+
+
+@pytest.mark.parametrize("position", [0, 9], ids=["behind the last change", "ahead of the channel"])
+def test_a_beacon_whose_position_never_agrees_is_compared_after_five_seconds(position):
+    broker, link = linked_broker(GRAY)
+    answers = [answer_to_digest(broker, link, position, after=wait) for wait in (20, 4.9, 0.2)]
+    assert answers == [[], [], [wire.Resync(position)]]
+
+
+def test_only_the_first_request_after_an_agreement_names_a_position():
+    broker, link = linked_broker(GRAY)
+    for _ in range(2):
+        assert answer_to_digest(broker, link, 1, GRAY, after=30) == []
+        assert answer_to_digest(broker, link, 1, neighbor=5) == []
+        answers = [answer_to_digest(broker, link, 1, after=wait) for wait in (0, 5)]
+        assert answers == [[wire.Resync(1)], [wire.Resync(resync.ANY_POSITION)]]
+
+
+@pytest.mark.parametrize(("hello_interval", "limit"), [(0.25, 20), (2.0, 80)])
+def test_a_link_without_an_agreeing_digest_for_forty_beacons_requests_a_snapshot(hello_interval, limit):
+    broker, link = linked_broker(GRAY, hello_interval=hello_interval)
+    answer_to_digest(broker, link, 1, GRAY, after=15)
+    for wait, requests in [(limit - 1, 0), (2, 1)] * 2:
+        broker.wait(wait)
+        assert broker.core.routing.digests() == [(1, link.link_token, 0, digest_of(()))]
+        assert broker.core.take_sent() == [(1, "Resync", wire.Resync(resync.ANY_POSITION))] * requests
+
+
+def test_no_second_snapshot_leaves_while_the_first_is_unacknowledged():
+    broker, link = linked_broker()
+    for acknowledged, snapshots in [(0, 1), (0, 0), (1, 1)]:
+        broker.core.acknowledged_position = lambda link, position=acknowledged: position
+        broker.wait(10)
+        broker.core.receive(link, wire.Resync(resync.ANY_POSITION))
+        assert broker.core.take_sent() == [(1, "Snapshot", wire.Snapshot(0, True, ()))] * snapshots
+    assert broker.core.routing.digests() == [(1, link.link_token, 2, digest_of(()))]
+
+
+def test_the_record_counts_the_changes_of_all_parts_and_an_equal_snapshot_leaves_none():
+    filters = tuple(parse(f"x = {number}") for number in range(7))
+    broker, link = linked_broker(*filters[:3])
+    for _ in range(2):
+        for index, part in enumerate([filters[2:5], filters[5:6], filters[6:]]):
+            broker.core.receive(link, wire.Snapshot(index, index == 2, part))
+    assert broker.core.env.of_kind("table_resynced") == [{"link": str(link), "added": 4, "removed": 2}]
+
+
+def test_the_wildcard_for_an_early_part_that_did_not_fit_outlasts_the_last_part(monkeypatch):
+    monkeypatch.setattr(capacity, "TABLE_ENTRIES", 1)
+    broker, link = linked_broker(GRAY)
+    broker.core.receive(link, wire.Snapshot(0, False, (parse("x = 1"),)))
+    broker.core.receive(link, wire.Snapshot(1, True, ()))
+    assert broker.core.routing.table.distinct() == [parse("*")]

@@ -8,6 +8,7 @@ import pytest
 from hypothesis import given, settings
 
 from roamcast.node import wire
+from roamcast.node.base import capacity
 from roamcast.node.broker.core import RECONCILERS
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import parse
@@ -252,3 +253,17 @@ def test_compatible_components_are_accepted():
         assert not list(NodeConfig(strategy="flood", tree="none", reconcile=reconcile).conflicts())
         for strategy in ("event", "hierarchical"):
             assert type(RadioWorld(1, strategy=strategy, reconcile=reconcile).brokers[0].core.reconciler) is Strawman
+
+
+@pytest.mark.parametrize(
+    ("config", "tables"),
+    [
+        ({"strategy": "wrapped"}, 2),
+        ({"strategy": "wrapped", "advertisements": "on"}, 4),
+        ({"strategy": "colored", "tree": "colored", "diameter": 2}, 3),
+    ],
+    ids=str,
+)
+def test_the_tables_of_one_node_share_its_capacity(config, tables):
+    routing = RadioWorld(1, **config).brokers[0].routing
+    assert {table.inner.table.quota.limit for table in routing.tables} == {capacity.TABLE_FILTERS.divided(tables)}

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import random
+
 import pytest
 
 from roamcast.node import wire
 from roamcast.node.base import capacity
 from roamcast.node.filters import parse
 from roamcast.node.routing.announcements import announced
+from roamcast.node.routing.damage import Damage
+from roamcast.node.routing.overrides import ALL_FILTERS, REMOTE_FILTERS
 from tests.node.support.reconcile.tree_world import TreeWorld
 
 GRAY = parse('kind = "gray"')
@@ -224,3 +228,123 @@ def test_a_full_table_gives_links_the_wildcard_but_admits_local_clients(monkeypa
     core.clients.subscribe("c", many[-1])
     assert core.routing.table.distinct() == [*many[:20], parse("*"), many[-1]]
     assert [(one["name"], one["limit"]) for one in core.env.of_kind("limit_reached")] == [("wildcard_table_full", 20)]
+
+
+def test_a_late_event_keeps_its_age_crosses_a_blocked_link_and_is_recorded_as_late():
+    core, links = star()
+    for link in (links[2], links[3]):
+        core.receive(link, wire.Sub((GRAY,), None))
+    core.sent.clear()
+    core.routing.blocked_link = links[3]
+    core.receive(links[1], event(1))
+    core.receive(links[1], wire.Late(4000, event(2)))
+    assert core.sent == [((links[2],), event(1, hops=2)), ((links[2], links[3]), wire.Late(4000, event(2, hops=2)))]
+    assert [record.get("late") for record in core.env.of_kind("forwarded")] == [None, True]
+
+
+def test_an_offer_is_answered_with_one_bit_for_each_unseen_event():
+    core, links = star()
+    for sequence in (1, 3):
+        core.receive(links[1], event(sequence))
+    offer = wire.BackfillOffer(tuple((9, 1, sequence, 0.0) for sequence in range(1, 6)))
+    core.receive(links[2], offer)
+    core.receive(links[2]._replace(link_token=99), offer)
+    core.receive(links[2], wire.Late(0, wire.Unsub(())))
+    assert (core.sent, core.drops) == ([((links[2],), wire.EventRequest(0b11010))], ["dead_link", "misplaced"])
+
+
+@pytest.mark.parametrize(("held", "at_once"), [(ALL_FILTERS, []), (REMOTE_FILTERS, ["x = 1"])])
+def test_a_link_that_holds_filters_back_is_synchronized_only_after_the_last_release(held, at_once):
+    core, links = star()
+    core.receive(links[1], wire.Sub((GRAY,), None))
+    core.clients.subscribe("c", "x = 1")
+    core.sent.clear()
+    new = links[3]._replace(link_token=99)
+    core.routing.add_link(new, held)
+    assert [text for _, _, text in texts(core)] == at_once
+    core.routing.release(new, [GRAY.hash])
+    assert [text for _, _, text in texts(core)] == ([] if at_once else ["x = 1"])
+    assert (new in core.routing.synchronized_links(), core.routing.is_reconciling(new)) == (False, True)
+    core.routing.release(new)
+    assert texts(core) == [(3, "SUB", str(GRAY))]
+    assert (new in core.routing.synchronized_links(), core.routing.is_reconciling(new)) == (True, False)
+
+
+def test_an_assumed_entry_survives_an_unsub_and_a_snapshot_until_the_peer_knows_it():
+    core, links = star()
+    core.routing.assume_subscribed(links[1], [GRAY], links[2])
+    core.receive(links[1], wire.Unsub((GRAY.hash,)))
+    core.receive(links[1], wire.Snapshot(0, True, ()))
+    assert (core.routing.table.distinct(), core.routing.is_reconciling(links[1])) == ([GRAY], True)
+    core.routing.confirm_assumed(links[1], links[2])
+    core.receive(links[1], wire.Unsub((GRAY.hash,)))
+    assert (core.routing.table.distinct(), core.routing.is_reconciling(links[1])) == ([], False)
+
+
+@pytest.mark.parametrize("way", ["clear", "snapshot", "reopen"])
+def test_the_wildcard_of_a_full_table_leaves_no_trace_that_would_keep_a_later_one(way, monkeypatch):
+    monkeypatch.setattr(capacity, "TABLE_ENTRIES", 1)
+    core, links = star()
+    core.receive(links[1], wire.Sub((GRAY, parse("x = 1")), None))
+    if way == "clear":
+        core.routing.clear_entries(links[1])
+    elif way == "snapshot":
+        core.receive(links[1], wire.Snapshot(0, True, ()))
+    else:
+        core.routing.remove_link(links[1])
+        core.routing.add_link(links[1])
+    core.receive(links[1], wire.Sub((announced.WILDCARD,), None))
+    core.receive(links[1], wire.Unsub((announced.WILDCARD.hash,)))
+    assert core.routing.table.distinct() == []
+
+
+@pytest.mark.parametrize("what", ["tables", "clients", "flags"])
+def test_a_fault_hits_only_its_kind_of_entries_and_counts_each_difference(what):
+    core, links = star()
+    core.receive(links[1], wire.Sub(tuple(parse(f"x = {number}") for number in range(6)), None))
+    for number in range(4):
+        core.clients.subscribe("c", f"y = {number}")
+    core.sent.clear()
+
+    def entries():
+        return {(hop, key) for hop, filters in core.routing.snapshot().items() for key in filters}
+
+    before = entries()
+    count = core.routing.corrupt(Damage(what, random.Random(1), 1.0))
+    changed = before ^ entries()
+    assert (count, core.sent) == (len(changed), [])
+    assert {hop for hop, _ in changed} == {"tables": set(links.values()), "clients": {"c"}, "flags": set()}[what]
+
+
+def test_a_publication_that_looks_old_is_recorded_unless_a_device_merely_repeats_it():
+    core, _ = star()
+    own = event()._replace(source=0)
+    for publication in (event(9000), event(9000), event(2), own, own):
+        core.routing.publish(publication)
+    assert [(one["event"], one["link"]) for one in core.env.of_kind("duplicate")] == [("9.1.2", None), ("0.1.1", None)]
+
+
+def test_a_flush_rides_only_on_the_subs_of_its_own_reconfiguration():
+    core, links = star()
+    for number, reconfiguration_id in enumerate([links[2], links[3]]):
+        first, second = parse(f"x = {number}"), parse(f"y = {number}")
+        core.routing.begin_piggyback(reconfiguration_id)
+        core.receive(links[1 + number], wire.Sub((first,), None))
+        assert core.routing.end_piggyback() == set(links.values()) - {links[1 + number]}
+        core.receive(links[1], wire.Sub((second,), None))
+        assert [message for _, message in core.sent[-2:]] == [
+            wire.SubFlush((first,), None, reconfiguration_id),
+            wire.Sub((second,), None),
+        ]
+
+
+@pytest.mark.parametrize("forwarding", ["identity", "simple"])
+def test_the_entries_of_one_link_can_be_given_to_another_with_their_owners(forwarding):
+    core, links = star(forwarding)
+    for client in "cd":
+        core.world.cores[1].routing.subscribe(client, GRAY)
+    core.world.settle()
+    for message in core.routing.entries_as_subs(links[1]):
+        core.receive(links[2], message)
+    first, second = (core.routing.table.filters_of(links[node]) for node in (1, 2))
+    assert (first, len(second)) == (second, 2 if forwarding == "simple" else 1)

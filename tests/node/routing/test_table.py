@@ -5,8 +5,9 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
+from roamcast.node.base import capacity
 from roamcast.node.filters import parse
-from roamcast.node.routing.table import SubscriptionTable, batches
+from roamcast.node.routing.table import MAX_BATCH_BYTES, SubscriptionTable, batches
 
 
 def test_batches_fit_a_datagram_and_a_long_filter_goes_alone():
@@ -46,3 +47,21 @@ def test_matching_returns_all_matching_filters(changes):
         table.add(hop, filters[k]) if add else table.remove(hop, filters[k].hash)
         for x in (0, 3, 9):
             assert table.matching({"x": x}) == sorted(key for key, one in table if one.matches({"x": x}))
+
+
+def test_each_batch_is_as_full_as_its_bytes_allow():
+    overhead = len(parse(f"x = '{'x' * 280}'").key) - 280
+    filters = [parse(f"x = '{letter * (MAX_BATCH_BYTES // 3 - overhead)}'") for letter in "abcdefg"]
+    assert list(map(len, batches(filters))) == [3, 3, 1]
+
+
+def test_tables_share_both_limits_and_a_known_filter_needs_only_an_entry(monkeypatch):
+    monkeypatch.setattr(capacity, "TABLE_FILTERS", capacity.FilterLimit(3, 100, 1000))
+    monkeypatch.setattr(capacity, "TABLE_ENTRIES", 6)
+    table = SubscriptionTable()
+    table.share_capacity(3)
+    known = parse("x = 1")
+    table.add("a", known)
+    assert (table.exceeded_by(known), table.exceeded_by(parse("x = 2"))) == (None, ("filters", 1))
+    table.add("b", known)
+    assert table.exceeded_by(known) == ("entries", 2)

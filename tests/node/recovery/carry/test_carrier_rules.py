@@ -144,3 +144,41 @@ def test_a_carrier_offers_as_many_events_after_many_times_its_store():
     assert 0 < len(offers[0]) < 20
     assert offers == [offers[0]] * 4
     assert len(host.carrier._replicas) == len(offers[0])
+
+
+def test_a_holder_of_an_odd_number_of_copies_keeps_the_larger_half_and_then_its_last_one():
+    host = CarrierHost(carry="spray_and_wait")
+    host.carrier.receive(PEER, wire.Carried(0, 5, event(1, source=7)))
+    [record] = host.recorded("event_carried")
+    assert (record["event"], record["received_from"], record["copies"]) == ("7.1.1", PEER.node, 5)
+    offered = batch(host, Peer(3, 1))
+    handed = [message.copies for _ in range(4) for message in host.carrier.hand_over(offered, wire.EventRequest(1))]
+    assert handed == [2, 1, 1, 0]
+    assert host.carrier.summary(Peer(3, 1)) == b""
+
+
+def test_a_last_copy_that_a_subscriber_has_fetched_is_not_requested_again():
+    host = CarrierHost(carry="spray_and_wait")
+    host.carrier.receive(PEER, wire.Carried(0, 0, event(2)))
+    offer = wire.CarryOffer(tuple((1, 1, number, 0.0, 1, {}) for number in (1, 2, 3)))
+    assert (host.carrier.select(offer).wanted, batch(host, Peer(3, 1))) == (0b101, [])
+
+
+def test_each_peer_gets_a_summary_of_the_events_since_its_own_last_one():
+    host = CarrierHost(event(1))
+    host.carrier.summary(PEER)
+    host.carrier.observe(event(2), None)
+    first, second = (replica.hash for replica in batch(host))
+    assert (host.carrier.summary(PEER), host.carrier.summary(Peer(3, 1))) == (second, second + first)
+    assert [replica.hash for replica in host.carrier.next_batch(PEER, 0, {first})[0]] == [second]
+
+
+def test_under_load_a_batch_stops_before_the_first_recent_event_and_the_next_resumes_there():
+    host = CarrierHost(peers=8, base_rate=1e6)
+    host.carrier.observe(event(1, source=9), 40.0)
+    host.carrier.observe(event(2, bytes(9000), source=9), None)
+    cursor = 0
+    for wait, numbers in [(0, [1]), (0, []), (5, [2])]:
+        host.wait(wait)
+        replicas, cursor = host.carrier.next_batch(PEER, cursor)
+        assert [replica.entry.event.sequence for replica in replicas] == numbers

@@ -84,3 +84,21 @@ def test_different_versions_take_precedence_over_ages(version, later_by, replace
     _, _, values = holding(value()._replace(attributes={"retain_version": 7}))
     event = value(source=3)._replace(attributes={"retain_version": version})
     assert (values.update(event, 100 + later_by) is not None) == replaces
+
+
+def test_tombstones_are_listed_apart_and_a_value_supersedes_all_but_itself():
+    tombstone = value(sequence=7, retain="c", clear=True)
+    _, _, values = holding(value(), tombstone)
+    assert [entry.event for entry in values.matching([parse("*")], tombstones=True)] == [tombstone]
+    current = values.get("a")
+    assert [current.supersedes(event) for event in (value(), value(sequence=4))] == [False, True]
+    assert [current.add_recipient(client) for client in "xyx"] == [True, True, False]
+
+
+def test_an_evicted_value_is_remembered_without_its_payload_until_its_key_gets_another():
+    _, _, values = holding()
+    events = [value(sequence=number, retain=key) for number, key in enumerate("abc", 1)]
+    for event in events:
+        values.note_eviction(event._replace(payload=b"large"))
+    values.update(value(sequence=9, retain="b"), 100)
+    assert values.evicted([parse("n = 2"), parse("n = 3")]) == events[2:]

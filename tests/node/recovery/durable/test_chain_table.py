@@ -214,3 +214,23 @@ def test_a_chain_ends_when_its_host_no_longer_names_it_or_has_long_been_silent(g
 @pytest.mark.parametrize("field", ["ff", "80", "8201f6", "8201818120", "820181820120", "81820002", "82820002820103"])
 def test_a_malformed_field_or_that_of_an_earlier_release_has_no_silences(field):
     assert links.decode(bytes.fromhex(field), 9) is links.NO_SILENCES
+
+
+def test_a_heartbeat_tells_the_age_of_the_last_event_and_leaves_out_absent_subscribers():
+    publisher = Publisher()
+    publisher.subscribe(1, "a")
+    publisher.publish("ab", wait=20.0)
+    publisher.subscribe(2, "b")
+    silences = links.decode(publisher.chains.for_heartbeat(2, 0, publisher.time + 5, publisher.time - 1), 2)
+    assert silences.idle == 249, "25 s in ticks, less the drift"
+    assert list(silences.links.values()) == [links.Link(links.filter_tag(filter_for("b")), 2)]
+
+
+def test_no_link_passes_over_a_marker_whether_its_filters_came_before_or_after():
+    publisher = Publisher()
+    early = publisher.subscribe(1, "a")
+    publisher.publish("x")
+    publisher.log.append_marker(2, publisher.time)
+    publisher.chains.match_all(2, publisher.time)
+    publisher.publish("xx")
+    assert [publisher.last_owed(own) for own in (early, publisher.subscribe(2, "b"))] == [2, 2]

@@ -35,3 +35,18 @@ def test_a_rewind_forgets_each_run_beyond_the_end_of_the_log():
 def test_other_text_is_no_cursor(text):
     with pytest.raises(ValueError, match="number|unpack"):
         Cursor.decode(text)
+
+
+def test_a_stored_cursor_keeps_the_runs_beyond_its_position_and_joins_them_when_the_holes_close():
+    cursor = Cursor(7)
+    cursor.advance(LogPosition(5, 3))
+    for run in [(5, 9, 9), (5, 6, 6), (5, 7, 7), (2, 4, 8)]:
+        cursor.mark(*run)
+    cursor.epochs_ahead.append(2)
+    cursor = Cursor.decode(cursor.encode())
+    assert (cursor.publisher, cursor.handled_ahead()) == (7, [(5, 6, 7), (5, 9, 9), (2, 4, 8)])
+    assert [cursor.highest(epoch) for epoch in (5, 2, 9)] == [9, 8, -1]
+    cursor.advance(LogPosition(5, 5))
+    assert (cursor.position, cursor.has_hole()) == ((5, 7), True)
+    cursor.advance(LogPosition(2, 3))
+    assert (cursor.position, cursor.has_hole(), cursor.is_handled(LogPosition(5, 99))) == ((2, 8), False, True)

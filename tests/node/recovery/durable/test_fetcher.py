@@ -193,3 +193,28 @@ def test_a_cursor_that_stays_beyond_the_publishers_heartbeats_returns_to_the_log
     node.answer(position=(1, 3))
     node.receive(4)
     assert node.output == ["1.4"]
+
+
+@pytest.mark.parametrize(("position", "age"), [(None, 11_000), ((1, 4), 0)])
+def test_a_request_states_its_deadline_and_without_a_position_the_subscriptions_age_by_then(position, age):
+    node = fetching(position)
+    [request] = node.requests
+    assert (request.subscriber, request.publisher, request.position) == (0, 7, position)
+    assert (request.deadline, request.age) == (101_000, age)
+
+
+def test_a_request_lists_the_runs_that_were_delivered_beyond_a_hole_and_then_the_held_events():
+    node = LoneSubscriber((1, 2))
+    node.receive(4, 5, 8)
+    node.run(MAX_WAIT)
+    node.receive(11)
+    node.run(REORDER_DELAY)
+    assert node.requests[-1].held == ((1, 4, 5), (1, 8, 8), (1, 11, 11))
+
+
+@pytest.mark.parametrize(("kind", "output"), [(Kind.EXPIRED, []), (Kind.OVERFLOW, ["1.4 late"])])
+def test_an_event_of_a_gap_can_still_arrive_by_another_way_unless_it_has_expired(kind, output):
+    node = fetching((1, 2))
+    node.answer(entry(5, kind=kind))
+    node.receive(4)
+    assert node.output[1:] == output

@@ -4,6 +4,7 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.base.group_commit import Database
+from roamcast.node.recovery.durable import log
 from roamcast.node.recovery.durable.log import MIN_EXPIRING_BYTES, STUB_PREFIX, TRUNCATION_STEPS, PublicationLog
 from roamcast.node.storage import EXPIRY, MAX_KEY
 from roamcast.node.wire.options import EventOptions
@@ -101,3 +102,15 @@ def test_a_stub_that_is_discarded_before_its_commit_frees_only_its_own_size(wait
     publisher.run(1)
     publisher.publish(None)
     assert publisher.rows() == "eee"
+
+
+@pytest.mark.parametrize(
+    ("limit", "recalled"), [(3, [(-2, 100, {}), (-1, 102, {})]), (2, [(-2, 102, None), (-1, 102, {})])]
+)
+def test_a_start_recalls_the_last_events_with_their_times_and_one_item_for_all_before(limit, recalled, monkeypatch):
+    monkeypatch.setattr(log, "MAX_RECALLED", limit)
+    publisher = Publisher()
+    publisher.publish(None, None, None, size=0, wait=2.0)
+    publisher.run(50)
+    publisher.boot()
+    assert [event[:3] for event in publisher.log.previous_events()] == [*recalled, (0, 104, {})]

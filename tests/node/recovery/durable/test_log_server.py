@@ -2,13 +2,15 @@
 
 import pytest
 
+from roamcast.node import wire
 from roamcast.node.filters import parse
 from roamcast.node.recovery.durable.log_server import MAX_BATCH_BYTES, MAX_ENTRIES
 from roamcast.node.recovery.durable.reply_entry import Entry, Kind
 from roamcast.node.storage import ROW_OVERHEAD, TRUNCATION
 from roamcast.node.wire.events import MAX_AGE
+from roamcast.node.wire.options import EventOptions
 from tests.node.support.recovery.lone_publisher import LonePublisher
-from tests.node.support.recovery.lone_subscriber import PUBLISHER, log_request, own_filters
+from tests.node.support.recovery.lone_subscriber import GENERATION, PUBLISHER, log_request, own_filters
 
 A = parse("kind = 'a'")
 
@@ -136,3 +138,36 @@ def test_a_request_that_names_an_unknown_epoch_reveals_a_restore(position, held,
     publisher.publish()
     publisher.boot(epoch=2)
     assert publisher.server.reveals_restore(log_request(5, PUBLISHER, position=position, held=held)) == is_revealed
+
+
+def test_expired_events_in_a_row_share_one_entry_and_each_entry_has_its_own_age():
+    publisher = Publisher()
+    for sequence, lifetime in enumerate([1, 1, 35, 1, None], 1):
+        options = EventOptions(lifetime).encode()
+        publisher.log.append(
+            wire.Event(PUBLISHER, 1, sequence, 0.0, 0, {"kind": "a"}, b"", options=options), publisher.time
+        )
+        publisher.run(10)
+    assert publisher.ask() == [("EXPIRED", 2), ("EVENT", 3), ("EXPIRED", 4), ("EVENT", 5)]
+    assert [entry.age for entry in publisher.entries] == pytest.approx([40_000, 30_000, 20_000, 10_000], abs=6)
+
+
+def test_a_marker_reaches_every_filter_with_the_age_of_its_incarnation():
+    publisher = Publisher()
+    publisher.publish("b", wait=500.0)
+    publisher.boot(epoch=2)
+    publisher.run(7)
+    publisher.log.append_marker(4, publisher.time)
+    publisher.run(1)
+    assert publisher.ask((1, 1)) == [("RESTORED", 4)]
+    assert (publisher.entries[0].epoch, publisher.entries[0].age) == (2, pytest.approx(8000, abs=2))
+
+
+def test_a_request_replaces_a_forged_copy_of_its_filters_and_keeps_the_chain_alive():
+    publisher = Publisher()
+    publisher.publish("ab")
+    publisher.answer(log_request(5, PUBLISHER, own_filters(5, parse("kind = 'b'"), parse("kind = 'c'"))))
+    for _ in range(2):
+        publisher.run(100)
+        assert publisher.ask() == events(1)
+        assert publisher.chains.get((5, GENERATION)).heard_at == publisher.time

@@ -217,3 +217,15 @@ def test_a_request_with_invalid_filters_gets_no_events(fault):
     }[fault]
     reply = publisher.answer(log_request(5, PUBLISHER, own)._replace(filters=data))
     assert (reply.lacks_after, reply.entries) == (0, ())
+
+
+def test_a_filter_that_returns_before_the_next_version_is_announced_with_its_new_start():
+    first, second = filter_for("a"), filter_for("b")
+    own = own_filters(5, first, start=100.0, now=100.0)
+    own.add(second, 150.0)
+    assert (own.first_start(), own.remove(first), own.first_start()) == (100.0, 100.0, 150.0)
+    own.add(first, 170.07)
+    own.issue(200.0)
+    message = changes_message(own.announcement, 1, 200.5)
+    assert (message.issued, message.clock) == (2000, 200_500)
+    assert {change.filter: change.start for change in changes_of(message, 2000)} == {first: 1700, second: 1500}

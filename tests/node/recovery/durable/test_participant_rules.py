@@ -4,6 +4,7 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.recovery.durable.participant import ABSENCE, HEARTBEAT_INTERVAL, LINGER, TRIGGER_DELAY, TRIGGERS
+from roamcast.node.routing.local_clients import StorageUnavailableError
 from tests.node.support.recovery.durable_world import READER, DurableWorld
 from tests.node.support.recovery.lone_subscriber import PUBLISHER, cursor_at, heartbeat, log_request
 
@@ -136,3 +137,68 @@ def test_beyond_its_triggers_a_publisher_greets_a_new_subscriber_only_on_a_quiet
         node.durable.received(SUBSCRIBER_HEARTBEAT._replace(source=source))
         node.run(2 * TRIGGER_DELAY)
     assert len(node.take(wire.Heartbeat)) == (appearances if is_quiet else TRIGGERS.burst)
+
+
+def test_heartbeats_name_the_end_of_both_incarnations_and_last_as_long_as_a_subscriber():
+    node = Node()
+    for _ in range(3):
+        node.publish()
+    node.run(1)
+    previous = node.brokers[0].local.epoch
+    node.crash(0)
+    node.durable = node.boot(0).durable
+    node.durable._send = node._send
+    node.publish()
+    program = node.subscribe(0)
+    versions = ((node.durable.subscriber(READER).filters.announcement.generation, 2),)
+    node.run(TRIGGER_DELAY + HEARTBEAT_INTERVAL)
+    expected = wire.Heartbeat(0, node.brokers[0].local.epoch, 0, versions, 1, (previous, 3), 0, ())
+    assert [one._replace(nonce=0, silences=b"") for one in node.take(wire.Heartbeat)] == [expected] * 2
+    program.kill()
+    node.run(2 * HEARTBEAT_INTERVAL)
+    assert node.take(wire.Heartbeat) == []
+
+
+@pytest.mark.parametrize(("neighbor", "heartbeats"), [(PUBLISHER, 0), (8, 1)])
+def test_only_a_neighbor_whose_heartbeats_were_not_heard_is_greeted(neighbor, heartbeats):
+    node = Node()
+    node.publish()
+    node.durable.received(SUBSCRIBER_HEARTBEAT)
+    node.run(2)
+    node.outgoing.clear()
+    node.durable.neighbor_up(neighbor)
+    node.run(TRIGGER_DELAY)
+    assert len(node.take(wire.Heartbeat)) == heartbeats
+
+
+@pytest.mark.parametrize(("change", "heartbeats"), [({}, 0), ({"epoch": 2}, 1), ({"source": 8}, 1)])
+def test_a_subscriber_is_greeted_again_only_after_its_restart(change, heartbeats):
+    node = Node()
+    node.durable.received(SUBSCRIBER_HEARTBEAT)
+    node.run(2)
+    node.publish()
+    node.run(2)
+    assert len(node.take(wire.Heartbeat)) == 1, "the first event is announced"
+    node.durable.received(SUBSCRIBER_HEARTBEAT._replace(nonce=1, **change))
+    node.run(TRIGGER_DELAY)
+    assert len(node.take(wire.Heartbeat)) == heartbeats
+
+
+def test_a_publication_that_the_disk_refuses_takes_no_number():
+    node = Node()
+    node.fail_commits(0, 0.5)
+    node.publish()
+    node.run(0.1)
+    with pytest.raises(StorageUnavailableError, match=r"\(disk I/O error\); free some space"):
+        node.publish()
+    node.run(30)
+    assert node.publish().endswith(".2")
+
+
+def test_a_probe_is_priced_for_this_node_and_each_present_one_with_subscribers():
+    node = Node()
+    node.durable.received(SUBSCRIBER_HEARTBEAT._replace(source=4))
+    node.run(ABSENCE + 1)
+    for message in (SUBSCRIBER_HEARTBEAT, SUBSCRIBER_HEARTBEAT._replace(source=5), heartbeat(3, source=6)):
+        node.durable.received(message)
+    assert node.durable._subscriber_count() == 3

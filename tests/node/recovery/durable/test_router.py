@@ -7,7 +7,7 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.link.unicast.relay import Relay
 from roamcast.node.link.unicast.source_route import SourceRouter
-from roamcast.node.recovery.durable.router import MAX_ROUTE, SEARCH_DELAY, DurableRouter
+from roamcast.node.recovery.durable.router import MAX_ROUTE, SEARCH_DELAY, SEARCH_INTERVAL, DurableRouter
 from roamcast.node.recovery.durable.scheduler import fetch_airtime
 from tests.node.support.recovery.budget_nodes import BudgetHost, Charges, saturate
 from tests.node.support.recovery.lone_subscriber import heartbeat, log_reply, log_request
@@ -183,3 +183,50 @@ def test_the_copies_of_neighbors_cancel_a_heartbeat_only_on_a_busy_channel(is_bu
         for sender in senders:
             host.receive(sender, heartbeat(0, nonce=nonce, route=(7, sender)))
         assert len(host.router.heartbeats.beacon_messages()) == copies
+
+
+def test_a_reply_arrives_with_the_hops_of_its_route():
+    host = Host()
+    reply = log_reply(request(), (1, 4), hop_count=0)
+    host.routed_message((7, 5, 2, 1), reply)
+    assert host.delivered == [reply._replace(hop_count=3)]
+
+
+@pytest.mark.parametrize(
+    ("sender", "route", "is_taken"), [(2, (7, 2), True), (9, (7, 9), False), (2, (7, 3), False), (2, (7, 1, 2), False)]
+)
+def test_a_heartbeat_counts_once_and_only_if_its_route_leads_back_over_a_neighbor(sender, route, is_taken):
+    host = Host()
+    for _ in range(2):
+        host.receive(sender, heartbeat(4, route=route))
+    assert host.delivered == [heartbeat(4, route=route)] * is_taken
+    assert host.router.send(request()) == is_taken
+
+
+def test_a_second_search_waits_for_the_interval_and_names_only_the_publishers_that_still_lack_a_route():
+    host = Host()
+    host.router.send(request(7))
+    host.wait(SEARCH_DELAY)
+    for publisher in (8, 9):
+        host.router.send(request(publisher))
+    host.routed_message((8, 2, 1), wire.PublisherFound((8,)))
+    host.wait(SEARCH_INTERVAL - 0.1)
+    assert host.searches() == [(7,)]
+    host.wait(0.1)
+    assert host.searches() == [(7,), (9,)]
+
+
+@pytest.mark.parametrize("flaw", ["lossy", "fading"])
+def test_a_later_copy_of_a_search_wins_if_its_link_is_better(flaw):
+    host = Host()
+    if flaw == "lossy":
+        host.neighbors.etx = {2: 2.0, 3: 1.0}.get
+    else:
+        host.neighbors.is_fading = lambda node: node == 2
+    for neighbor in (2, 3):
+        host.receive(neighbor, wire.PublisherSearch(42, (7,), (5, neighbor)))
+        host.wait(0.015)
+    host.wait(0.2)
+    assert host.messages(wire.PublisherSearch) == [wire.PublisherSearch(42, (7,), (5, 3, 1))]
+    host.router.send(request(5))
+    assert host.routed() == [((1, 3, 5), request(5))]

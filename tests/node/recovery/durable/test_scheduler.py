@@ -16,6 +16,7 @@ from roamcast.node.recovery.durable.scheduler import (
     MIN_PAUSE,
     PATIENCE,
     RETRY_DELAYS,
+    TURN_BATCHES,
     TURN_TIME,
 )
 from roamcast.node.recovery.durable.stream import REORDER_DELAY
@@ -176,3 +177,58 @@ def test_on_a_loaded_channel_a_request_leaves_the_routing_more_time_to_fill_a_ho
     node.receive(2)
     node.run(delay)
     assert node.request_times == [delay]
+
+
+def two_backlogs():
+    """Return a subscriber that is not ready yet, and must read the logs of the publishers 8 and 9."""
+    node = LoneSubscriber()
+    node.pause()
+    for publisher in (8, 9):
+        node.subscriber.seek(Cursor.decode(f"[{publisher}, [1, 0], [], []]"))
+    return node
+
+
+def test_a_backlog_keeps_its_turn_for_eight_batches():
+    node = two_backlogs()
+    node.resume()
+    for _ in range(2 * TURN_BATCHES):
+        _, sequence = node.requests[-1].position
+        node.answer(position=(1, sequence + 1), end=(1, 1000))
+        node.run(1.5 * MIN_PAUSE if len(node.requests) == 1 else MIN_PAUSE)
+    assert [request.publisher for request in node.requests] == [8] * TURN_BATCHES + [9] * TURN_BATCHES + [8]
+
+
+def test_a_stream_for_which_events_wait_goes_first():
+    node = two_backlogs()
+    node.receive(5, publisher=9)
+    node.resume()
+    node.run(TURN_TIME)
+    assert [request.publisher for request in node.requests] == [9, 8]
+
+
+def test_beside_a_backlog_a_hole_is_requested_without_waiting_for_the_routing():
+    node = LoneSubscriber()
+    node.subscriber.seek(Cursor.decode("[8, [1, 0], [], []]"))
+    node.subscriber.stream(8).resume()
+    node.run(0)
+    node.answer(position=(1, 1), end=(1, 1000))
+    node.receive(2)
+    node.run(REORDER_DELAY / 2)
+    assert [request.publisher for request in node.requests] == [8, 8, 7]
+
+
+@pytest.mark.parametrize(("retries", "is_repeated"), [(0, False), (1, True)])
+def test_a_heartbeat_repeats_a_request_at_once_if_its_retry_was_in_vain_too(retries, is_repeated):
+    node = LoneSubscriber(must_fetch=True)
+    node.run(0.5 + retries)
+    node.hear(heartbeat(5))
+    assert [request.is_retry for request in node.requests[1 + retries :]] == [False] * is_repeated
+
+
+def test_the_wait_for_a_route_is_no_sign_of_congestion():
+    node = LoneSubscriber()
+    node.has_route = False
+    node.receive(1000)
+    node.run(REORDER_DELAY)
+    assert answer_after(node, 0.8) == pytest.approx(MIN_PAUSE)
+    assert node.requests[-1].max_bytes == 2 * MIN_BATCH_BYTES

@@ -483,3 +483,12 @@ def test_events_that_were_announced_before_the_stream_opened_are_fetched_before_
     node.answer(entry(1))
     node.run(2 * MAX_WAIT)
     assert node.output == ["1.1"]
+
+
+def test_the_held_events_of_several_epochs_leave_from_the_positions_epoch_on_by_their_times():
+    node = LoneSubscriber((5, 1))
+    for epoch in (9, 2, 5):
+        node.receive(3, epoch=epoch)
+        node.run(1)
+    node.run(MAX_WAIT)
+    assert [line.split()[0] for line in node.output[1::2]] == ["5.3", "9.3", "2.3"]

@@ -521,3 +521,91 @@ def test_interval_backs_off_and_resets():
     assert adaptive.next_delay() <= 2 * (1 + JITTER)
     adaptive.back_off()
     assert adaptive.next_delay() >= 2 * BACKOFF_FACTOR * (1 - JITTER)
+
+
+@pytest.mark.parametrize(("size", "counts"), [(0, [8, 10]), (9000, [2, 4])])
+def test_replies_leave_in_batches_of_eight_events_or_sixteen_kibibytes(size, counts):
+    core = RecoveryHarness(Push)
+    for sequence in range(10):
+        core.process(event(sequence)._replace(payload=bytes(size)), 1)
+    core.receive_routed((7, 2, LOCAL), wire.GossipRequest(digest(*range(10))))
+    for wait, count in zip((0.019, 0.002), counts, strict=True):
+        core.run(wait)
+        assert [answer.event.sequence for _, answer in core.relayed] == list(range(count))
+
+
+def test_each_requester_behind_one_neighbor_gets_its_own_reply():
+    core = RecoveryHarness(Push)
+    core.process(event(1), 1)
+    for requester in (7, 8, 7):
+        core.receive_routed((requester, 2, LOCAL), wire.GossipRequest(digest(1)))
+    core.run(0.1)
+    assert [route for route, _ in core.relayed] == [(LOCAL, 2, 7), (LOCAL, 2, 8)]
+
+
+@pytest.mark.parametrize(("is_receiving", "timeout"), [(False, 2.0), (True, 10.0)])
+def test_push_repeats_a_request_after_half_an_interval_or_later_while_fragments_arrive(is_receiving, timeout):
+    core = RecoveryHarness(Push, gossip_interval=4.0).subscribe("c", "a")
+    for core.time, requests in [(100.0, 1), (99.9 + timeout, 0), (100.0 + timeout, 1)]:
+        core.recovery._source_router.last_fragment_at = core.time - (1.9 if is_receiving else 2.1)
+        core.receive(2, wire.PushGossip((2,), A, digest(1)))
+        assert len(core.take_sent()) == requests
+
+
+def test_a_new_subscriber_starts_from_the_numbers_that_have_passed_its_broker():
+    core = RecoveryHarness(SubscriberPull)
+    core.process(tagged(1, [("a", 4)]), 1)
+    core.subscribe("c", "a").recovery.client_subscribed(A)
+    core.process(tagged(4, [("a", 7)]), 1, ["c"])
+    assert core.recovery.lost.of_pattern(A) == [(A, 9, 1, 5), (A, 9, 1, 6)]
+
+
+def test_a_recovered_event_reveals_the_gaps_of_its_other_patterns_and_announces_its_numbers():
+    core = RecoveryHarness(SubscriberPull).subscribe("c", "a", "b").subscribe(3, "b")
+    core.process(tagged(1, [("b", 2)]), 1, ["c"])
+    lose(core, 3)
+    core.run(1.0)
+    core.take_sent()
+    core.receive_routed((2, LOCAL), wire.GossipAnswer(0, tagged(50, [("a", 3), ("b", 4)])))
+    core.run(1.0)
+    assert core.recovery.lost.of_publisher(9, 1) == [(hash_of("b"), 9, 1, 3)]
+    assert core.take_sent() == [((3,), wire.Counters(((hash_of("b"), ((9, 1, 4),)),)))]
+
+
+def test_a_publisher_counts_a_withdrawn_pattern_on_but_tags_no_event_of_a_device():
+    core = RecoveryHarness(SubscriberPull).subscribe(2, "a")
+    assert core.process(event(1), None)[0] == event(1)
+    core.recovery.link_unsubscribed(core.table.remove(link(2), A))
+    assert core.process(event(1, source=LOCAL), None)[0].counters == ((A, 1),)
+
+
+def test_a_forged_number_hides_no_loss_of_later_events():
+    core = RecoveryHarness(SubscriberPull).subscribe("c", "a")
+    core.receive(1, wire.Counters(((A, ((9, 1, 50),)),)))
+    core.run(30)
+    lose(core, 2)
+    assert core.recovery.lost.of_pattern(A) == [(A, 9, 1, 2)]
+
+
+def test_many_counters_take_several_messages_and_none_goes_to_a_link_that_has_unsubscribed():
+    core = RecoveryHarness(SubscriberPull).subscribe(2, "a").subscribe(3, "a")
+    core.run(1.0)
+    core.take_sent()
+    rows = [(source, 1, 2 * source) for source in range(10, 160)]
+    core.receive(1, wire.Counters(((A, tuple(rows)),)))
+    core.table.remove(link(3), A)
+    core.run(0.24)
+    assert not core.sent
+    core.run(0.02)
+    assert {hops for hops, _ in core.sent} == {(2,)}
+    assert [row for _, message in core.sent for row in message.latest[0][1]] == rows
+    assert all(wire.encode_message(message) for _, message in core.sent)
+
+
+def test_publisher_pull_asks_for_the_losses_of_one_incarnation():
+    core = RecoveryHarness(PublisherPull).subscribe("c", "a")
+    for epoch, number in [(4, 1), (4, 3), (6, 7), (6, 10)]:
+        core.process(tagged(number, [("a", number)], route=(9, 1))._replace(epoch=epoch), 1, ["c"])
+    for _ in range(20):
+        core.recovery.start_round()
+    assert {(pull.epoch, pull.lost) for _, pull in core.relayed} == {(4, ((A, (2,)),)), (6, ((A, (9, 8)),))}

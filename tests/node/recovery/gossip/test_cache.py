@@ -110,3 +110,14 @@ def test_memoized_matches_are_complete_and_bounded():
         assert len(cache.matching(parse(f"x = {k}"))) == (k < 50)
     assert len(cache._scans) == caches.MAX_SCANS
     assert len(cache.matching(parse("x < 10"))) == 10
+
+
+def test_a_late_event_is_served_for_the_lifetime_from_its_publication_and_known_from_its_arrival():
+    clock = Clock()
+    clock.time = 1000.0
+    cache = make_cache(9000, 20.0, "fifo", clock, random.Random(1))
+    event_id = EventId(7, 1, 1)
+    cache.add(tagged_event(1, [(A, 4)]), True, published_at=985.0)
+    for clock.time, is_served, published_at in [(1005.0, True, 985.0), (1005.1, False, 985.0), (1020.1, False, None)]:
+        assert cache.matching(parse("*")) == [event_id] * is_served
+        assert (bool(cache.get_by_tag((A, 7, 1, 4))), cache.published_at(event_id)) == (is_served, published_at)

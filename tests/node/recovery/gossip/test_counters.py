@@ -16,6 +16,7 @@ from roamcast.node.recovery.gossip.counters import (
     CounterTable,
     PublisherCounters,
 )
+from roamcast.node.routing.duplicates import STALE_AFTER
 from tests.node.support.recovery.recovery_harness import Clock
 
 A, B = b"a" * 16, b"b" * 16
@@ -140,3 +141,21 @@ def test_a_table_holds_as_many_counters_after_many_times_its_capacity(monkeypatc
         assert list(table.of_pattern(A)) == counters[-8:]
         if removes_patterns:
             table.remove_pattern(A)
+
+
+@pytest.mark.parametrize(("number", "pause", "highest"), [(7, STALE_AFTER, 6), (7, STALE_AFTER - 1, 9), (10, 99, 9)])
+def test_a_counter_that_had_an_events_number_long_before_its_publication_is_rewound(number, pause, highest):
+    clock = Clock()
+    table = CounterTable(clock)
+    for clock.time, value in [(1000.0, 3), (2000.0, 9)]:
+        table.update((A, 7, 1), value)
+    table.rewind_if_forged((A, 7, 1), number, 2000.0 + pause)
+    assert table.get((A, 7, 1)) == highest
+
+
+def test_a_full_table_keeps_the_counter_that_was_heard_last_even_with_an_old_number(monkeypatch):
+    monkeypatch.setattr("roamcast.node.recovery.gossip.counters.MAX_COUNTERS", 2)
+    table = CounterTable(Clock())
+    for source in (1, 2, 1, 3):
+        table.update((A, source, 1), 5)
+    assert [table.get((A, source, 1)) for source in (1, 2, 3)] == [5, None, 5]

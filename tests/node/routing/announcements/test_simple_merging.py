@@ -9,9 +9,11 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.broker.core import RECONCILERS
 from roamcast.node.filters import mergers, parse
+from roamcast.node.reconcile.timed import Timed
 from roamcast.node.routing.table import digest_of
 from tests.node.support.radio_world import RadioWorld
 from tests.node.support.reconcile import histories
+from tests.node.support.reconcile.lone_broker import LoneBroker
 from tests.node.support.reconcile.transient_oracle import exchange
 from tests.node.support.reconcile.tree_world import TreeWorld
 
@@ -137,3 +139,24 @@ def test_the_digest_follows_mergers_that_are_sent_after_a_beacon():
     assert announced.digest == digest_of([])
     announced.take_subscriptions()
     assert announced.digest == digest_of([subscription.hash])
+
+
+def test_only_the_merger_of_the_requested_filter_is_repeated_for_backfill():
+    broker = LoneBroker(Timed, forwarding="merging", backfill_window=60)
+    broker.wait(100)
+    inward = broker.add_link(1)
+    broker.add_link(2)
+    broker.wait(100)
+    broker.core.receive(inward, wire.Sub(tuple(map(parse, ["x = 1", "x = 2", "y = 1"])), None))
+    broker.forget_output()
+    broker.core.receive(inward, wire.Sub((parse("x = 2"),), 500))
+    assert broker.core.take_sent() == [(2, "Sub", wire.Sub((parse("x in [1, 2]"),), 500))]
+
+
+def test_clients_of_one_name_at_two_brokers_are_two_subscribers():
+    world = TreeWorld(3, "simple", edges=[(0, 1), (1, 2)])
+    for core in world.cores[1:]:
+        core.attach("c")
+        core.clients.subscribe("c", "x = 1")
+    world.settle()
+    assert world.cores[0].routing.table.distinct() == [parse("x = 1")] * 2

@@ -79,3 +79,24 @@ def test_a_row_with_impossible_numbers_makes_all_changes_malformed(numbers):
 
     assert changes_of(message(Row((2, MAX_SLOTS - 1, MAX_FILTER_AGE), B)), 0.0)
     assert changes_of(message(Row(numbers, B)), 0.0) is None
+
+
+def test_a_message_states_the_age_of_the_issue_in_ms_and_each_filters_age_before_that():
+    own = announcement()
+    own.tree = b"tree"
+    own.replace({A: 70.0, B: 100.4, C: -1e6})
+    message = own.message(0, 102.5)
+    assert message._replace(changes=b"") == wire.HostFilters(1, 7, 0, 3, 2500, b"", b"tree")
+    assert [change.start for change in changes_of(message, 5000.0)] == [4970.0, 5000.0, 5000.0 - MAX_FILTER_AGE]
+
+
+def test_empty_slots_are_reused_before_new_ones():
+    own = announcement()
+    for filters in ([A, B, C], [B], [B, C]):
+        own.replace(dict.fromkeys(filters, 0.0))
+    assert [change[:3] for change in own.changes_after(0)] == [(2, 1, B), (5, 2, None), (6, 0, C)]
+
+
+def test_a_slot_weighs_by_its_bytes_or_its_values_but_at_least_a_minimum():
+    long, many = parse(f"x = '{'x' * 300}'"), parse(f"x in {list(range(10))}")
+    assert list(map(weight_of, (None, A, long, many))) == [8, 64, len(long.key), 32 * many.value_count]

@@ -208,3 +208,13 @@ def test_the_estimator_gets_the_reported_levels_but_not_at_every_quick_beacon():
     assert node.reported is None
     node.beacons(interval=0.5)
     assert node.reported == [(0.25, 0.5)]
+
+
+def test_a_report_expires_on_its_own_unless_its_neighbor_renews_it():
+    node = Node()
+    for neighbor, levels in [(1, (10, 20)), (2, (30, 40))]:
+        node.hear(ON_TREE, neighbor, levels)
+    node.beacons(3)
+    node.hear(ON_TREE, 1, (50, 75))
+    node.beacons(3, breaks=0.8, losses=0.3)
+    assert (node.reported, node.report) == ([(0.5, 0.75)], (wire.Mode(ON_TREE, 80, 30),))

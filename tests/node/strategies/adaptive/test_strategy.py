@@ -10,6 +10,7 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.routing import message_codec
 from roamcast.node.strategies.mesh.mpl.header import Header
+from roamcast.node.types import Peer
 from tests.node.support.client_world import subscriber
 from tests.node.support.radio_world import RadioWorld
 from tests.node.support.roaming_world import World
@@ -329,3 +330,24 @@ def test_an_event_that_is_routed_to_a_node_on_the_tree_waits_and_ages_until_that
     assert world.numbers(0) == []
     leave_tree(broker)
     assert world.numbers(0) == [2]
+
+
+def test_only_a_node_on_the_tree_tracks_its_links_and_one_that_has_left_says_so_first_in_each_beacon():
+    world = RadioWorld(1)
+    routing = world.brokers[0].routing
+    assert (routing.tracks_links(), routing.beacon_status()) == (True, ())
+    world.brokers[0].hop_handlers[wire.Mode](Peer(4, 1), wire.Mode(2, 0, 0))
+    report, *status = routing.beacon_status()
+    assert (routing.tracks_links(), report) == (False, wire.Mode(2, 0, 0))
+    assert list(map(type, status)) == [wire.Neighbors, wire.MplSummary, wire.Distances]
+    assert world.of_kind("mode_changed") == [
+        {"t": 0.0, "node": 0, "kind": "mode_changed", "mode": "broadcast", "cause": "losses", "neighbor": 4}
+    ]
+
+
+def test_a_signal_counts_as_weak_within_twenty_decibels_of_the_setting_and_an_unknown_one_does_not():
+    broker = RadioWorld(1, weak_signal=-80.0).brokers[0]
+    for node, signal in [(1, -61.0), (2, -59.0), (3, None)]:
+        hello = wire.Hello(1, 500, (), 0, node, 0, False, ())
+        broker.datagram_received(wire.encode(Peer(node, 1), 1, [hello]), signal)
+    assert [broker.routing._has_weak_signal(node) for node in (1, 2, 3)] == [True, False, False]

@@ -93,3 +93,10 @@ def test_a_workload_needs_events_and_filters_that_name_the_first_group():
     assert "condition on `to`" in why("to > 1 and to < 3", to=3)
     assert "condition on `to`" in why("kind = 'a'", kind="a", to=3)
     assert "needs a group" in why("n = 1", n=1)
+
+
+def test_a_subscriber_to_everything_is_in_each_group_and_replies_after_the_flood_has_moved_on(node):
+    node.broker.subscribe("app", "*")
+    query_id = query(node, SOURCE, kind="b")
+    assert [sent for _, sent in node.take(0.006)] == [query_id.sequence]
+    assert [replies(node, 0.006), replies(node, 0.001)] == [[], [{query_id: SOURCE}]]

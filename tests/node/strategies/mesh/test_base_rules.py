@@ -4,6 +4,7 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.filters import Filter, parse
+from roamcast.node.routing.duplicates import WINDOW
 from roamcast.node.routing.message_codec import MAX_BYTES
 from roamcast.node.routing.strategy import MAX_HOPS
 from roamcast.node.strategies.mesh import forwarding
@@ -82,3 +83,28 @@ def test_too_many_subscriptions_are_announced_as_a_wildcard(monkeypatch):
     assert node.strategy.subscriptions == (parse("a = 1"),)
     node.broker.subscribe("app", "a = 2")
     assert (node.strategy.subscriptions, node.limits()) == ((Filter(),), ["subscription_bytes"])
+
+
+def test_an_event_that_came_in_fragments_is_from_its_last_hop_and_counts_as_seen():
+    node = MeshNode("flood")
+    node.broker.routed_message((5, 3, 0), wire.StrategyEvent(b"", 0, event(4, source=7)))
+    assert [record["sender"] for record in node.of_kind("event_received")] == [3]
+    assert [node.strategy.has_seen(event_id) for event_id in [(7, 1, 4), (7, 1, 3), (7, 4, 1)]] == [True, False, False]
+
+
+def test_only_a_duplicate_that_is_rejected_for_its_age_leaves_a_record():
+    node = MeshNode("flood")
+    for number in (2 * WINDOW, 2 * WINDOW, 5):
+        node.receive_event(2, number)
+    assert [(record["event"], record["link"]) for record in node.of_kind("duplicate")] == [("1.1.5", None)]
+
+
+def test_the_changes_of_one_instant_are_reported_once():
+    node = MeshNode("flood")
+    reports = []
+    node.strategy.on_subscriptions_changed = lambda: reports.append(len(node.strategy.subscriptions))
+    for request in (node.broker.subscribe, node.broker.unsubscribe):
+        for text in ("a = 1", "a = 2"):
+            request("app", text)
+        node.run(1)
+    assert reports == [2, 0]

@@ -11,10 +11,12 @@ from hypothesis import strategies as st
 from roamcast import topologies
 from roamcast.emulation.observe import observe
 from roamcast.node import wire
+from roamcast.node.link.airtime import broadcast_cost
 from roamcast.node.link.unicast import one_hop
 from roamcast.node.schema.config import FLOODING_STRATEGIES
 from roamcast.node.strategies.mesh.mpr import select_relays
 from roamcast.node.types import Peer
+from tests.node.support.lossy_air import event
 from tests.node.support.radio_world import RadioWorld
 from tests.node.support.strategies.mesh_node import MeshNode
 
@@ -172,3 +174,11 @@ def test_the_flood_rate_allows_a_burst_of_two_seconds():
         node.receive_event(2, number)
     node.run(1)
     assert (len(node.sent), node.drops()) == (4, {"not_repeated": 1})
+
+
+def test_counter_flooding_waits_for_up_to_forty_airtimes_of_the_frame():
+    node = MeshNode("counter_flood", base_rate=1e6)
+    node.receive_event(2, payload=bytes(500))
+    node.run(1)
+    airtime = broadcast_cost(len(wire.encode_message(event(1, bytes(500)))), 1e6)
+    assert [time for time, _ in node.sent] == [pytest.approx(40 * airtime / 2)]

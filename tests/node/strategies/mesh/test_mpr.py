@@ -1,5 +1,7 @@
 """Which neighbors' events a multipoint relay repeats."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from roamcast.node import wire
@@ -27,3 +29,12 @@ def test_a_returning_neighbor_must_select_its_relay_again():
     node.receive_event(2)
     node.run(1)
     assert not node.sent
+
+
+def test_a_beacon_names_the_relays_that_reach_most_among_the_present_neighbors():
+    node = MeshNode("mpr_flood", [2, 3, 4])
+    for neighbor, heard in {2: [0, 3, 4, 10], 3: [0, 10, 11, 12], 4: [11, 12]}.items():
+        node.strategy.hello_received(neighbor, SimpleNamespace(heard=[(other, 255) for other in heard]))
+    assert node.strategy.beacon_messages() == (wire.Mprs((3,)),)
+    del node.broker.neighbors.two_way[3]
+    assert node.strategy.beacon_messages() == (wire.Mprs((2, 4)),)

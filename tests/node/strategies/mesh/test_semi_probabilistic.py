@@ -71,3 +71,12 @@ def test_announcements_are_batched_to_fit_a_datagram(size, lengths):
     filters = (parse(f'a = "{"x" * (size - overhead)}"'),)
     node = knowing(*(ROUTE._replace(subscriber=10 + n, filters=filters) for n in range(4)))
     assert [len(batch.announcements) for batch in node.strategy.on_beacon()] == lengths
+
+
+def test_the_share_of_random_links_leaves_out_the_sender_and_the_source():
+    node = MeshNode("semi_probabilistic", range(1, 8), link_fraction=0.8)
+    for number in range(1, 9):
+        node.records.clear()
+        node.receive_event(2, number)
+        recipients = {record["recipient"] for record in node.of_kind("event_sent")}
+        assert (len(recipients), recipients & {1, 2}) == (4, set())

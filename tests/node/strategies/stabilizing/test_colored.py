@@ -23,7 +23,9 @@ from roamcast.node.base import capacity
 from roamcast.node.broker.faults import Injection
 from roamcast.node.config import NodeConfig
 from roamcast.node.overlay.colored.proposals import MAX_EXCHANGES
+from roamcast.node.strategies.stabilizing.colored import OrderingQueue
 from roamcast.node.types import LinkId, Peer, tree_path
+from tests.node.support.lone_node import LoneNode
 from tests.node.support.radio_world import RadioWorld
 
 
@@ -483,3 +485,15 @@ def test_an_event_on_a_link_that_breaks_is_recorded_as_dropped():
     event = world.brokers[0].publish(CLIENT, {"x": 0})
     world.run(3)
     assert [one["event"] for one in world.of_kind("event_dropped")] == [str(event)]
+
+
+@pytest.mark.parametrize(("size", "delay"), [(2048, 3.0), (2049, 0.0)])
+def test_an_ordering_queue_keeps_the_order_and_waits_only_once_and_within_its_bytes(size, delay):
+    node = LoneNode(channel_queue=4096)
+    start, sent = node.time, []
+    queue = OrderingQueue(node, 3.0)
+    for number, wait in enumerate([0, 0, 5]):
+        node.run(wait)
+        queue.add(size, lambda number=number: sent.append((number, node.time - start)))
+    assert sent == [(0, delay), (1, delay), (2, 5.0)]
+    assert node.limits == ([] if delay else ["ordering_queue_bytes"])

@@ -331,3 +331,24 @@ def test_tables_heal_after_a_flood_of_switches():
     world.run(2)
     world.run(world.bound)
     assert world.delivers_all(2)
+
+
+def test_a_restored_entry_stays_in_its_table_and_only_a_new_one_enters_the_newer():
+    world = chain()
+    routing = world.brokers[0].routing
+    kept, dropped, recent, added = (parse(f"x = {number}") for number in range(4))
+    routing.subscribe_all("a", [kept, dropped])
+    until(world, world.config.lease + MS)
+    routing.subscribe_all("a", [recent])
+    assert set(routing.snapshot()["a"].values()) == {kept, dropped, recent}
+    routing.restore("a", {one.hash: one for one in (kept, recent, added)})
+    assert [set(table.inner.snapshot()["a"].values()) for table in routing.tables] == [{kept}, {recent, added}]
+
+
+@pytest.mark.parametrize(("share", "changes"), [(0.0, 0), (1.0, 2 * 2 + 1)])
+def test_corrupt_flags_are_the_tags_of_both_tables_on_each_link_and_the_order_of_the_tables(share, changes):
+    routing = chain().brokers[1].routing
+    older, newer = routing.tables
+    assert routing.corrupt(Damage("flags", random.Random(1), share)) == changes
+    assert routing.tables == ((newer, older) if changes else (older, newer))
+    assert len({*older.tags.values(), *newer.tags.values()}) == (4 if changes else 2)

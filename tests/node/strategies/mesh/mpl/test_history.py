@@ -24,3 +24,14 @@ def test_a_full_history_forgets_its_oldest_event():
         history.add(node.event(number), now=number)
     assert [tag_of(node.event(number)) in history.by_tag for number in (0, 1)] == [False, True]
     assert [entry.id.sequence for entry in history.received_since(MAX_ENTRIES - 1)] == [MAX_ENTRIES, MAX_ENTRIES - 1]
+
+
+def test_the_mean_size_follows_the_latest_events_that_fit_a_datagram():
+    node = LoneNode()
+    history = History()
+    events = [node.event(1, 300), node.event(2, 700), node.event(3, 2000)]
+    assert [history.add(event, 0.0).is_large for event in events] == [False, False, True]
+    assert history.mean_size == wire_size(node.event(1, 500))
+    for number in range(4, 104):
+        history.add(node.event(number, 900), 0.0)
+    assert history.mean_size == pytest.approx(wire_size(node.event(100, 900)), abs=1)

@@ -65,3 +65,15 @@ def test_a_publisher_repeats_its_event_only_with_room(has_room, transmissions):
     node.floods.first_copy(event._replace(message=event.message._replace(hop_count=0)), 1, None)
     node.run(2)
     assert node.sent_hops == [0] * transmissions
+
+
+@pytest.mark.parametrize(("sender", "times"), [(None, [0.0, 0.03, 0.06]), (1, [0.015, 0.12, 0.24])])
+def test_a_repeat_follows_all_turns_of_the_relays_and_is_speculation_of_each_neighbor(sender, times):
+    node = Relay(has_room=True)
+    start, sent, charges = node.time, [], []
+    node.transmitter._broadcast = lambda events, is_repair: sent.append(node.time - start)
+    node.charge_speculative = charges.append
+    node.floods.first_copy(node.event(1), MAX_HOPS, sender)
+    node.run(2)
+    assert sent == pytest.approx(times, abs=1e-9)
+    assert charges == pytest.approx([11 * 0.001] * 2)

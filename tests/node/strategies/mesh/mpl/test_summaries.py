@@ -192,3 +192,11 @@ def test_offers_after_an_outage_wait_for_room_but_other_offers_do_not():
     node.run(5)
     node.summaries.for_beacon()
     assert node.offers() == [[9, 8, 7, 6, 5, 4]]
+
+
+def test_a_summary_covers_four_seconds_for_each_beacon_of_its_interval():
+    node = Node()
+    for _ in range(10):
+        node.receive(wait=3.0)
+    spans = [summary.span for _ in range(7) for summary in node.summaries.for_beacon()]
+    assert spans == [6000, 9000, 18_000], "each reaches back to the first event beyond 4, 8 and 16 s"

@@ -3,6 +3,8 @@
 import pytest
 
 from roamcast.node import wire
+from roamcast.node.strategies.mesh.mpl.requests import Listing
+from roamcast.node.strategies.mesh.mpl.summary_comparison import Summary, SummaryComparison
 from tests.node.support.strategies.mesh_world import MeshWorld
 
 
@@ -33,3 +35,13 @@ def test_events_that_all_neighbors_have_are_not_fetched():
     world.boot(1)
     world.run(10)
     assert not world.sent(wire.MplRequest)
+
+
+@pytest.mark.parametrize("order", [(2, 3), (3, 2)])
+def test_an_event_is_fetched_from_its_holder_if_another_summary_covers_its_time_and_lacks_it(order):
+    times = {b"old": 49.0, b"gap": 50.0, b"had": 60.0}
+    skipped = {tag: Listing(time, False) for tag, time in times.items()}
+    summaries = {2: Summary(40.0, frozenset(skipped), skipped), 3: Summary(50.0, frozenset([b"had"]), {})}
+    comparison = SummaryComparison()
+    found = [list(comparison.add(neighbor, summaries[neighbor])) for neighbor in order]
+    assert found == [[], [(2, b"gap", skipped[b"gap"])]]

@@ -114,3 +114,13 @@ def test_a_vector_lists_only_the_hosts_for_which_it_has_a_distance():
     assert [table.is_known_to(1, host) for host in (1, 8, 9)] == [True, True, False]
     assert not table.is_known_to(2, 8)
     assert table.beacon(after=1.0) == {0: 0, 1: 2, 8: 3}
+
+
+def test_the_neighbor_that_serves_most_targets_goes_first_and_among_equals_the_nearer():
+    table = Table()
+    table.hear(1, {7: 2.5, 8: 2.25})
+    table.hear(2, {7: 2, 8: 2})
+    table.hear(3, {8: 2.5, 9: 2.5, 10: 2.5})
+    costs = dict.fromkeys([1, 2, 3], 1.0)
+    assert select_branches(table, costs, [7, 8]) == ({2: [7, 8]}, [])
+    assert select_branches(table, costs, [7, 8, 9, 10, 11]) == ({3: [8, 9, 10], 2: [7]}, [11])

@@ -612,3 +612,36 @@ def test_as_many_events_are_held_after_many_times_the_limit(monkeypatch):
         assert sorted(number for number in world.delivered[1] if number >= first) == list(range(first + 6, first + 10))
         world.unlink(0, 1)
         world.run(10)
+
+
+def test_held_events_leave_latest_first_and_as_late_ones():
+    world = MeshWorld(2, (0, 1), subscribers={1: A}, settle=3.0)
+    world.unlink(0, 1)
+    world.run(6)
+    saturate(world.brokers[0].load)  # rules out a fallback flood
+    for _ in range(3):
+        world.publish(0, wait=0.0)
+    world.link(0, 1)
+    while len(world.delivered[1]) < 3:
+        assert world.advance(20)
+    assert [record["event"] for record in world.of_kind("event_sent")] == ["0.1.3", "0.1.2", "0.1.1"]
+    assert [record["recovered"] for record in world.of_kind("delivered")] == [True] * 3
+
+
+@pytest.mark.parametrize(("reason", "next_hop"), [("silent", 1), ("restarted", None)])
+def test_a_restarted_neighbor_is_no_next_hop_until_its_next_vector(reason, next_hop):
+    world = MeshWorld(2, (0, 1), settle=2.0)
+    routing = world.brokers[0].routing
+    routing.neighbor_down(Peer(1, 1), reason)
+    assert routing.neighbor_towards(1) == next_hop
+
+
+def test_an_event_without_an_acknowledgement_is_sent_again_if_its_subscriber_had_just_left():
+    world = MeshWorld(2, (0, 1), subscribers={1: A}, settle=3.0)
+    saturate(world.brokers[0].load)
+    world.unlink(0, 1)
+    world.publish(0, wait=8.0)
+    assert world.hops() == [(0, 1)]
+    world.link(0, 1)
+    world.run(5)
+    assert world.delivered[1] == [0]

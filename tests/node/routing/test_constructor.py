@@ -1,0 +1,20 @@
+"""Which plug-ins get the context as an argument."""
+
+import pytest
+
+from roamcast.node.routing.constructor import takes_context
+
+
+@pytest.mark.parametrize(
+    ("initializer", "expected"),
+    [
+        pytest.param(lambda self: None, False, id="plain"),
+        pytest.param(lambda self, limit=3: None, False, id="optional"),
+        pytest.param(lambda self, **options: None, False, id="keywords"),
+        pytest.param(lambda self, context: None, True, id="required"),
+        pytest.param(lambda self, *arguments: None, True, id="passed on"),
+        pytest.param(lambda self, ctx=None: None, True, id="optional context"),
+    ],
+)
+def test_an_initializer_gets_the_context_if_it_needs_an_argument_or_names_it(initializer, expected):
+    assert takes_context(type("Plugin", (), {"__init__": initializer})) == expected
