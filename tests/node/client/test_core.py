@@ -337,3 +337,27 @@ def test_numpy_values_become_plain_ones():
     }
     plain = {"temp": 21.1, "count": 3, "open": True, "imu": {"gyro": [[0.1, 0.2]], "axes": [2, "z"]}}
     assert repr(publication(reading, b"")["attributes"]) == repr(plain)
+
+
+def test_an_update_keeps_its_options_and_both_kinds_of_events_age_from_when_the_node_sent_them(monkeypatch):
+    monkeypatch.setattr("roamcast.node.client.inbox.monotonic", lambda: 7004.0)
+    session = Session("node.sock", True, None, Checkpoint())
+    line = {"event": "4.5.6", "attributes": {"raw": {"bytes": "aGk="}}, "payload": "", "hops": 2, "published": 3.0}
+    flags = {"retain": "key", "clear": True, "radius": 7.5, "max_hops": 3, "late": True}
+    feed(session, GREETING)
+    feed(session, line | flags | {"publisher": 4, "cursor": "a", "age": 1.5, "sent": 7000.0})
+    feed(session, line | {"sent": 7003.0})
+    feed(session, line | {"age": 2.0})
+    event = Received("4.5.6", {"raw": b"hi"}, b"", 2, 3.0)
+    expected = [event._replace(age=5.5, **flags), event._replace(age=1.0), event._replace(age=2.0)]
+    assert list(iter(session.next_event, None)) == expected
+
+
+def test_a_withdrawn_advertisement_is_not_restored_but_a_subscription_with_the_same_filter_is(session):
+    subscription = {"do": "subscribe", "filter": "a = 1", "area": [0, 0, 5, 5], "cleared": True}
+    for request in (subscription, {"do": "advertise", "filter": "a = 1"}, {"do": "unadvertise", "filter": "a=1"}):
+        session.submit(request)
+    answer_all(session)
+    session.connection_lost()
+    feed(session, GREETING)
+    assert answer_all(session) == [subscription]

@@ -8,6 +8,7 @@ from roamcast.node.client.checkpoint import Checkpoint
 from roamcast.node.client.inbox import MAX_QUEUED_EVENTS, Inbox
 from roamcast.node.client.received import Received
 from roamcast.node.recovery.durable.credit import UPDATE_COST, WINDOW
+from roamcast.node.recovery.durable.gap import Gap
 
 
 def inbox_with(checkpoint: Checkpoint, *events: str) -> Inbox:
@@ -104,3 +105,12 @@ def test_each_confirmation_covers_its_event_and_the_cursors_that_follow_it():
         assert checkpoint.cursors == {1: batch + "2"}
         inbox.confirm(second)
         assert checkpoint.cursors == {1: batch + "3"}
+
+
+@pytest.mark.parametrize(("confirm_gaps", "cursors"), [(True, {1: "gap"}), (False, {1: "skipped"})])
+def test_a_gap_waits_for_a_program_that_confirms_by_itself_but_a_bare_cursor_does_not(confirm_gaps, cursors):
+    checkpoint = Checkpoint()
+    inbox = Inbox(checkpoint, print)
+    inbox.put_update(None, 1, "skipped")
+    inbox.put_update(Gap(1, None, "1.1.5", "expired"), 1, "gap")
+    assert (inbox.take(confirm_gaps), checkpoint.cursors) == (None, cursors)

@@ -9,6 +9,7 @@ import trio
 
 from roamcast import AsyncClient, Client, ClientError
 from roamcast.node.client.checkpoint import Checkpoint
+from roamcast.node.client.core import Session
 from tests.node.support.host.served_world import served_world
 
 WAIT = 30.0  # s
@@ -167,3 +168,31 @@ def test_settling_takes_the_neighbors_acknowledgement(serve, connect):
     world.call(world.unlink, 0, 1)
     client.subscribe("n > 0")
     assert not client.settle(0)
+
+
+def test_the_waits_that_a_program_chooses_reach_the_node_and_it_may_confirm_by_itself(serve, connect, monkeypatch):
+    def note(session, reply):
+        requests.append(session._in_flight.fields)
+        on_reply(session, reply)
+
+    requests = []
+    on_reply = Session._on_reply
+    monkeypatch.setattr(Session, "_on_reply", note)
+    serve()
+    checkpoint = Checkpoint()
+    client = connect(catch_up=checkpoint, max_wait=2.5)
+    client.subscribe("n > 0")
+    client.settle(0)
+    client.publish({"n": 1}, synced=False)
+    client.publish({"n": 2})
+    client.sync()
+    assert requests[0] == {"do": "resume", "name": checkpoint.name, "max_wait": 2.5}
+    assert requests[-3:] == [
+        {"do": "publish", "attributes": {"n": 1}, "synced": False},
+        {"do": "publish", "attributes": {"n": 2}},
+        {"do": "sync"},
+    ]
+    client.receive(WAIT, confirm=False)
+    cursors = dict(checkpoint.cursors)
+    client.receive(WAIT, confirm=False)
+    assert checkpoint.cursors == cursors

@@ -10,6 +10,7 @@ import os
 import signal
 import threading
 import time
+from contextlib import closing
 
 import pytest
 
@@ -17,13 +18,17 @@ from roamcast.emulation import addresses
 from roamcast.emulation.linux import kernel, netlink
 from roamcast.node import wire
 from roamcast.node.client import ClientError
+from roamcast.node.client.checkpoint import Checkpoint
 from roamcast.node.client.received import Received
 from roamcast.node.client.roaming import RoamingClient, _load_token
 from roamcast.node.config import NodeConfig
 from roamcast.node.host import DaemonError
 from roamcast.node.host.files import file_lock
+from roamcast.node.host.keys import keyfile
 from roamcast.node.host.network.udp import SAMPLE
-from tests.node.support.host.field_hosts import as_root
+from roamcast.node.recovery.durable.gap import Gap
+from roamcast.node.recovery.durable.subscriber import Update
+from tests.node.support.host.field_hosts import PATIENCE, as_root, own_port
 from tests.support.namespace import in_new_namespace
 
 
@@ -195,3 +200,51 @@ def test_a_device_has_the_options_and_areas_of_a_local_client():
         os.close(tap)
 
     assert in_new_namespace(walk) == ""
+
+
+def test_a_restarted_device_keeps_its_filters_and_continues_after_its_confirmed_event(tmp_path):
+    def connect():
+        files = {"state": tmp_path / "state", "keys": tmp_path / "keys"}
+        return closing(RoamingClient("lo", id=7, port=own_port(), catch_up=checkpoint, **files))
+
+    _, keys = keyfile.add(tmp_path / "keys")
+    checkpoint = Checkpoint()
+    with connect() as client:
+        assert [client.subscribe(text) for text in ("n>0", "m>0")] == ["n > 0", "m > 0"]
+        client.unsubscribe("m>0")
+        sent = [client.publish({"n": n}, synced=n == 3) for n in (1, 2, 3)]
+        events = [client.receive(PATIENCE, confirm=False) for _ in sent]
+        client.confirm(events[0])
+        assert (client.broker, client.unsent, client._device.endpoint.keys) == (None, 3, keys)
+    assert list(checkpoint.subscriptions) == ["n > 0"]
+    with connect() as client:
+        assert [client.receive(PATIENCE).id for _ in range(2)] == sent[1:]
+        assert [(lag.publisher, lag.events) for lag in client.lag()] == [(7, 0)]
+
+
+def test_a_device_without_a_state_reports_each_gap_but_the_loss_of_its_own_log():
+    gaps = [Gap(7, None, "7.1.1", "log_lost"), Gap(8, None, "8.1.1", "log_lost"), Gap(7, None, "7.1.2", "expired")]
+    event = wire.Event(4, 5, 6, 10.5, 2, {"n": 1}, b"hi")
+    reported = []
+    with RoamingClient("lo", id=7, port=own_port(), catch_up=True, on_gap=reported.append) as client:
+        for gap in gaps:
+            client._on_update(Update(gap.publisher, "cursor", gap=gap))
+        client._on_update(Update(4, "cursor", event, recovered=True, late=True, age=1000.0))
+        received = client.receive(0)
+    assert reported == gaps[1:]
+    assert received._replace(age=0.0) == Received("4.5.6", {"n": 1}, b"hi", 2, 10.5, recovered=True, late=True)
+    assert received.age >= 1000
+
+
+@pytest.mark.parametrize(
+    ("given", "reported"),
+    [
+        ({"address": "127.0.0.1"}, "give only one of the two"),
+        ({"signing_key": "key"}, "signing_key belongs to one device"),
+        ({"config": NodeConfig(advertisements="on")}, 'use "off" everywhere'),
+        ({"config": NodeConfig(tree="fixed")}, 'use "maodv" everywhere'),
+    ],
+)
+def test_settings_with_which_no_broker_would_serve_the_device_are_refused(given, reported):
+    with pytest.raises(ClientError, match=reported):
+        RoamingClient("nosuch0", **given)

@@ -16,6 +16,7 @@ from trio.testing import MockClock
 from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.host.network.udp import UdpTransport
 from roamcast.node.host.settings import Settings
+from tests.support.trio_tests import trio_test
 
 
 @pytest.mark.parametrize("stalled", range(5))
@@ -133,3 +134,22 @@ def warnings_about(capsys, *records):
 )
 def test_a_repeated_record_warns_once_unless_each_case_is_news(capsys, kind, fields, text, lines):
     assert [text in line for line in warnings_about(capsys, (kind, fields), (kind, fields))] == [True] * lines
+
+
+@trio_test()
+async def test_a_timer_counts_from_its_input_and_the_machines_clock_has_the_nodes_start(monkeypatch):
+    clock = SimpleNamespace(monotonic=lambda: 7010.0, time=lambda: 1.8e9)
+    monkeypatch.setattr("roamcast.node.host.environment.time", clock)
+    records, due, lateness = [], [], []
+    log = SimpleNamespace(append=lambda *record: records.append(record))
+    env = HostEnvironment(Settings(1, port=7000), None, 1, log, origin=7000.0)
+    env.callbacks = SimpleNamespace(call_at=lambda at, action: due.append(at))
+    env.on_timer = lateness.append
+    with trio.move_on_after(0):
+        await env.watch_clock()
+    clock.monotonic = lambda: 7013.0  # the input takes time
+    env.call_later(2.0, print)
+    env._before_timer(*due)
+    assert (due, lateness, env.totals.port) == ([7012], [1], 7000)
+    (_, _, machine), wall = records[:2]
+    assert (machine["monotonic_start"], wall) == (7000, (10, "clock", {"unix_time": 1.8e9}))

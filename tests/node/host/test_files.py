@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from functools import partial
+from pathlib import Path
 
 import pytest
 
-from roamcast.node.host import DaemonError
+from roamcast.node.host import DaemonError, identity
+from roamcast.node.host.files import atomic_write, file_lock, lock_files
 from roamcast.node.host.identity import claim_state
 from roamcast.node.host.recording.log_compaction import compact
 from roamcast.node.host.recording.logs import JournalFile, RecordLog
@@ -64,3 +66,34 @@ def test_the_state_file_tells_whether_the_node_has_run_before(tmp_path):
     with pytest.raises(DaemonError, match="not a node's state"):
         claim_state(state, 3)
     assert state.read_text() == "mine"
+
+
+def test_a_write_that_fails_keeps_the_old_file_and_leaves_no_other(tmp_path):
+    with atomic_write(tmp_path / "file", 0o600) as file:
+        file.write(b"old")
+    with pytest.raises(ZeroDivisionError), atomic_write(tmp_path / "file") as file:
+        file.write(bytes(1 // 0))
+    [path] = tmp_path.iterdir()
+    assert (path.read_bytes(), path.stat().st_mode & 0o777) == (b"old", 0o600)
+
+
+def test_a_node_gets_all_of_its_locks_or_none(tmp_path):
+    files = {"journal": None, "output": Path("/dev/null"), "records": tmp_path / "a", "state": tmp_path / "b"}
+    with file_lock(tmp_path / "b"):
+        with pytest.raises(DaemonError, match="another running node .* `state=`"):
+            lock_files(files)
+        assert [path.name for path in tmp_path.iterdir()] == ["b.lock"]
+    with lock_files(files):
+        assert sorted(path.name for path in tmp_path.iterdir()) == ["a.lock", "b.lock"]
+    assert not list(tmp_path.iterdir())
+
+
+@pytest.mark.parametrize(
+    ("user", "variable", "folder"),
+    [(0, "/state", "/var/lib"), (1000, "/state", "/state"), (1000, "relative", "/home/pi/.local/state")],
+)
+def test_each_id_has_its_own_state_in_its_users_folder(monkeypatch, user, variable, folder):
+    monkeypatch.setattr("os.geteuid", lambda: user)
+    monkeypatch.setenv("HOME", "/home/pi")
+    monkeypatch.setenv("XDG_STATE_HOME", variable)
+    assert identity.default_state(7) == Path(folder, "roamcast/node-7.json")

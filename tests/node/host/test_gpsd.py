@@ -2,21 +2,26 @@
 
 from __future__ import annotations
 
+import io
 import json
 import os
 import socket
 import subprocess
 import sys
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
+from types import SimpleNamespace
 
 import pytest
+import trio
+import trio.testing
 
-from roamcast.node.host import checks, settings
+from roamcast.node.host import checks, gpsd, settings
 from roamcast.node.host.gpsd import parse_fix
 from roamcast.node.host.recording.journal_replay import replay
 from tests.node.support.host.field_hosts import environment, until
 from tests.support.command import here
 from tests.support.gpsd import START, gpsfake, write_nmea
+from tests.support.trio_tests import trio_test
 
 
 @pytest.mark.parametrize(
@@ -133,3 +138,66 @@ def test_a_fix_has_meters_east_and_north_of_the_origin_and_the_receivers_time():
     fix = parse_fix(json.dumps(report).encode(), (60.0, 10.0))
     assert fix[:2] == pytest.approx((-55.7, 111.3), abs=0.2)
     assert fix[2:] == (60.001, 9.999, 1_800_000_000.5)
+
+
+def report(latitude, mode=3):
+    return json.dumps({"class": "TPV", "mode": mode, "lat": latitude, "lon": 11.0}).encode() + b"\n"
+
+
+def test_an_address_has_gpsds_own_port_by_default():
+    texts = "phone", "10.0.0.7:3000", "[::1]:3000", "phone/gps", ":3000"
+    assert list(map(gpsd.parse_address, texts)) == [("phone", 2947), ("10.0.0.7", 3000), ("::1", 3000), None, None]
+
+
+@pytest.mark.parametrize(
+    ("paths", "reports", "are_heard", "have_fix"),
+    [
+        ([], [report(48)], False, False),
+        (["/dev/a", "/dev/b"], [], False, False),
+        (["/dev/a"], [b'{"class": "SKY"}\n'], True, False),
+        (["/dev/a"], [report(48, mode=1), report(48), b'{"class": "SKY"}\n'], True, True),
+    ],
+)
+def test_a_probe_watches_until_the_first_fix(monkeypatch, paths, reports, are_heard, have_fix):
+    class Silent(io.BytesIO):
+        def readline(self, limit):
+            if line := super().readline(limit):
+                return line
+            raise TimeoutError
+
+    devices = json.dumps({"class": "DEVICES", "devices": [{"path": path} for path in paths]}).encode()
+    sent = []
+    stream = Silent(b"".join([b'{"class": "VERSION"}\n', devices, b"\n", *reports]))
+    connection = nullcontext(SimpleNamespace(makefile=lambda mode: stream, sendall=sent.append))
+    monkeypatch.setattr(gpsd, "socket", SimpleNamespace(create_connection=lambda address, timeout: connection))
+    monkeypatch.setattr(gpsd, "time", SimpleNamespace(monotonic=lambda: 5000.0))
+    assert gpsd.probe("localhost", 2947) == (paths, are_heard, have_fix)
+    assert sent == [b'?WATCH={"enable":true,"json":true};\n']
+
+
+@trio_test(virtual_time=True)
+async def test_the_node_gets_the_latest_fix_about_once_a_second_and_reconnects_after_a_silence(monkeypatch, capsys):
+    async def connect(host, port):
+        connections.append((trio.current_time(), host, port))
+        own, far = trio.testing.memory_stream_pair()
+        nursery.start_soon(serve, far)
+        return own
+
+    async def serve(stream):
+        assert (await stream.receive_some()).startswith(b"?WATCH")
+        for chunk in (report(48) + report(49), report(50) + report(51)[:9], report(51)[9:]):
+            await stream.send_all(chunk)
+            await trio.sleep(0.5)
+
+    def on_fix(fix):
+        fixes.append((trio.current_time(), fix.latitude, fix.x))
+
+    connections, fixes = [], []
+    monkeypatch.setattr(trio, "open_tcp_stream", connect)
+    with trio.move_on_after(40):
+        async with trio.open_nursery() as nursery:
+            await gpsd.GpsdClient("localhost:3000", (48.0, 11.0), on_fix).run()
+    assert connections == [(0, "localhost", 3000), (1 + 30 + 2, "localhost", 3000)]
+    assert fixes == [(0, 49, 0), (1, 51, 0), (33, 49, 0), (34, 51, 0)]
+    said = [line.split(": ")[2].partition(";")[0] for line in capsys.readouterr().err.splitlines()]
+    assert said == ["receiving positions", "no reports", "receiving positions"]

@@ -80,3 +80,21 @@ def test_the_radio_table_configures_the_wireless_network(tmp_path):
     path.write_text('[radio]\nibss = "web"\nchannel = 6\ncountry = "Germany"\n')
     with pytest.raises(SettingsError, match="two capital letters"):
         read(path)
+
+
+def test_a_radio_keeps_its_bssid_and_seeds_may_be_a_list():
+    radio = {"ibss": "walk", "channel": 6, "bssid": "02:ca:fe:00:00:01"}
+    node = {"tree": "fixed", "seeds": ["10.0.0.1:4710", "10.0.0.2:7000"]}
+    file = settings.parse(Path("node.toml"), {"radio": radio, "node": node, "origin": [-90, 180]})
+    assert (file.network.bssid, file.network.country, file.keys) == ("02:ca:fe:00:00:01", None, {"origin": [-90, 180]})
+    assert (file.given, file.scenario) == (("tree", "seeds"), False)
+    assert all(seed in file.config.seeds for seed in node["seeds"])
+
+
+def test_a_scenarios_root_must_be_an_id():
+    node = {"strategy": "colored", "tree": "colored", "diameter": 3, "root": 2}
+    document = {"hosts": {"numbers": "ids"}, "node": node}
+    file = settings.parse(Path("s.toml"), document)
+    assert (file.config.root, file.given, file.scenario) == (2, tuple(node), True)
+    with pytest.raises(SettingsError, match="a node reads it as an id"):
+        settings.parse(Path("s.toml"), document | {"hosts": {"numbers": "names"}})

@@ -10,6 +10,7 @@ import trio
 from roamcast.migrations import node_log
 from roamcast.node.host import boot, sqlite_storage
 from roamcast.node.host.reactor import CallbackGroup
+from roamcast.node.host.set_aside import take_back
 from roamcast.node.storage import CARRIED, HEADER, LOG, MAX_KEY, ROW_OVERHEAD, Delete, Put, Row
 from tests.support.trio_tests import trio_test
 
@@ -79,3 +80,19 @@ async def test_each_damaged_or_missing_file_is_reported_once_and_none_is_overwri
             path.unlink()
         assert [reopen(path, should_exist=True)[0].was_damaged for _ in range(2)] == [True, False]
     assert [kept.read_bytes()[:5] for kept in sorted(path.parent.glob("db.damaged*"))] == [b"first", b"secon"]
+
+
+@trio_test()
+async def test_a_node_takes_back_the_latest_of_its_own_logs_and_keeps_the_one_in_its_place(path):
+    def owners():
+        names = "db", "db.foreign", "db.foreign.2", "db.foreign.3", "db.foreign.4"
+        return [node_log.read_owner(path.with_name(name)) for name in names]
+
+    for node, row in zip((7, 7, 8), ROWS):
+        reopen(path, [Put(HEADER, Row(1, 0.0, node_log.header(node))), Put(LOG, row)])
+        sqlite_storage.set_aside(path, "foreign")
+    reopen(path, [Put(HEADER, Row(1, 0.0, node_log.header(9)))])
+    for _ in range(2):
+        take_back(path, 7)
+        assert owners() == [7, 7, None, 8, 9]
+    assert reopen(path)[1] == [ROWS[1]]

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.node.host import systemd
+from roamcast.node.host import settings, systemd
 from tests.node.support.host.field_hosts import (
     environment,
 )
@@ -103,3 +103,19 @@ def test_systemd_accepts_the_unit(tmp_path):
     complaints = [line for line in done.stderr.splitlines() if "roamcast" in line]
     assert done.returncode == 0, done.stderr
     assert not complaints, done.stderr
+
+
+def test_the_unit_opens_only_the_folders_that_the_node_writes_to_outside_its_own():
+    keys = {"records": "runs/1.jsonl", "control": "/run/roamcast/a/c", "journal": "/mnt/card/j", "keys": "/etc/r/k"}
+    file = settings.parse(Path("node.toml"), keys)
+    assert systemd.writable_folders(file) == {Path("/var/lib/roamcast"), Path("/mnt/card")}
+    assert sorted(systemd.node_files(file)) == [Path("/etc/r/k"), Path("/mnt/card/j")]
+
+
+def test_systemd_gets_each_path_literally():
+    lines = systemd.unit(Path("/opt/$a%h/run"), Path("/etc/$b 50%"), [Path("/z"), Path("/my card")]).splitlines()
+    assert 'ExecStart=/opt/$a%%h/run node --config "/etc/$$b 50%%"' in lines
+    assert {'ReadWritePaths="/my card" /z', "User=roamcast", "ProtectSystem=strict"} <= set(lines)
+    for name in ('a"b', "a'b", "a\\b", "a\nb"):
+        with pytest.raises(settings.SettingsError, match="without quotes"):
+            systemd.unit(Path("/run"), Path(name), [])

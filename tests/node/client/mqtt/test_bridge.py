@@ -11,11 +11,13 @@ from roamcast.node.client.errors import CheckpointError
 from roamcast.node.client.mqtt import bridge, outbox, presence
 from roamcast.node.client.mqtt.connection import BrokerAddress
 from roamcast.node.client.mqtt.message import BEST_EFFORT_LIFETIME
+from roamcast.node.client.mqtt.session import SESSION, SessionRecord
+from roamcast.node.host import DaemonError
 from roamcast.node.host.control import paths
 from roamcast.node.host.control.protocol import MAX_PAYLOAD
 from roamcast.node.recovery.durable.stream import MAX_WAIT
 from roamcast.node.storage import StorageError, memory
-from tests.node.support.host.mqtt_world import LATENCY, NodeClient, mesh
+from tests.node.support.host.mqtt_world import LATENCY, ModelConnection, NodeClient, mesh
 from tests.support.trio_tests import trio_test
 
 virtual_time = trio_test(virtual_time=True)
@@ -533,3 +535,62 @@ async def test_each_site_adds_its_prefix_towards_the_mesh_and_takes_only_its_own
         assert [message.topic for message in farm.broker.seen] == ["pump", "valve"]
         assert farm.seen() == ["on", "north/valve"]
         assert office.broker.seen[-1].topic == "north/pump"
+
+
+@virtual_time
+async def test_a_bridge_that_finishes_repeats_nothing_and_leaves_later_messages_to_the_next():
+    with patch.object(bridge.Bridge, "serve", autospec=True, side_effect=bridge.Bridge.serve) as serve:
+        async with mesh(1) as [site]:
+            await NodeClient(site).publish({"topic": "t"}, b"in")
+            await trio.sleep(1.5 * LATENCY)  # the acknowledgement is under way
+            await serve.call_args.args[0].finish()
+            assert site.checkpoint.cursors
+            site.write("t", "out", retain=False)
+            await NodeClient(site).publish({"topic": "t"}, b"later")
+            await trio.sleep(1)
+            assert (site.seen(), len(site.broker.queue)) == (["in", "out"], 1)
+            site.stop_bridge()
+            site.start()
+            await trio.sleep(1)
+            assert (site.seen(), len(site.broker.queue)) == (["in", "out", "later"], 0)
+
+
+@virtual_time
+async def test_a_bridge_with_other_topics_keeps_its_session_and_ends_only_the_patterns_that_are_gone():
+    records = []
+    async with mesh(1, bridged=False) as [site]:
+        with patch.object(ModelConnection, "unsubscribe") as unsubscribe:
+            for patterns in (["a", "b"], ["b", "c"], ["b"]):
+                site.start_bridge(patterns[:1], patterns[1:])
+                await trio.sleep(0.5)
+                records.append(SessionRecord.decode(site.broker.stored[SESSION]))
+                site.stop_bridge()
+                await trio.sleep(0.1)
+    assert records == [(records[0].client_id, patterns) for patterns in (["a", "b"], ["", "b", "c"], ["", "b", ""])]
+    assert [call.args for call in unsubscribe.call_args_list] == [(["a"],), (["c"],)]
+    assert not site.logged("lost the bridge's session")
+
+
+@virtual_time
+async def test_a_second_bridge_on_one_broker_is_refused():
+    with patch.object(ModelConnection, "hears_bridge", return_value=True), pytest.raises(ExceptionGroup) as caught:
+        async with mesh(1):
+            pass
+    assert caught.group_contains(DaemonError, match="another bridge uses this MQTT broker")
+
+
+@pytest.mark.parametrize(("values", "is_cut", "warnings"), [(3, True, 1), (2, True, 0), (3, False, 0)])
+@virtual_time
+async def test_a_large_snapshot_without_its_end_gets_a_warning(monkeypatch, values, is_cut, warnings):
+    async def read_without_the_end(connection, patterns):
+        return await read(connection, patterns[:-1] if is_cut else patterns)
+
+    read = ModelConnection.read
+    monkeypatch.setattr(ModelConnection, "read", read_without_the_end)
+    monkeypatch.setattr(bridge, "BROKER_QUEUE", 3)
+    async with mesh(1, bridged=False) as [site]:
+        for number in range(values):
+            site.write(f"t/{number}", "x")
+        site.start_bridge([], ["t/#"])
+        await trio.sleep(0.5)
+    assert site.logged("raise its max_queued_messages") == warnings

@@ -6,7 +6,7 @@ from unittest.mock import ANY
 import pytest
 import trio
 
-from roamcast.node.client.mqtt.connection import BrokerAddress, Connection, Session
+from roamcast.node.client.mqtt.connection import WATERMARK, BrokerAddress, Connection, Session
 from roamcast.node.client.mqtt.message import Message
 from roamcast.node.host import DaemonError
 from tests.support.trio_tests import trio_test
@@ -76,7 +76,8 @@ async def connected(has_session=True):
         async with listener, trio.open_nursery() as nursery:
             nursery.start_soon(broker.run_client)
             async with await listener.accept() as broker.stream:
-                assert (await broker.expect(CONNECT)).endswith(b"user\0\x08password")
+                broker.connect_packet = await broker.expect(CONNECT)
+                assert broker.connect_packet.endswith(b"user\0\x08password")
                 yield broker
 
 
@@ -222,3 +223,45 @@ async def test_an_unanswered_request_is_repeated_and_at_last_given_up(monkeypatc
         with pytest.raises(TimeoutError):
             await broker.connection.barrier()
         assert await broker.upcalls.receive() == "closed"  # for the publication
+
+
+@pytest.mark.parametrize(("has_session", "flags", "days"), [(True, 0b11101100, 7), (False, 0b11000010, 0)])
+@trio_test()
+async def test_only_a_session_outlasts_its_connection_and_leaves_a_retained_will(has_session, flags, days):
+    """The flags are those of MQTT 5.0, section 3.1.2.3."""
+    async with connected(has_session) as broker:
+        packet = broker.connect_packet
+    assert packet.startswith(b"\0\4MQTT\5" + bytes([flags, 0, 15]))
+    assert b"\x11" + (days * 86400).to_bytes(4) in packet  # Session Expiry Interval
+    assert (b"\0\2id\0\0\5state\0\x010" in packet) == has_session
+
+
+@pytest.mark.parametrize("topic", [WATERMARK, "other"])
+@trio_test()
+async def test_a_watermark_that_is_not_its_own_reveals_another_bridge(monkeypatch, topic):
+    async def answer():
+        assert (await broker.expect(SUBSCRIBE)).endswith(WATERMARK.encode() + b"\4")  # not local
+        assert WATERMARK.encode() in await broker.expect(PUBLISH)
+        for _ in range(2):
+            packet_id = (await broker.expect(UNSUBSCRIBE))[:2]
+            await broker.send(PUBLISH, len(topic).to_bytes(2) + topic.encode() + b"\0")
+            await broker.send(UNSUBACK, packet_id + b"\0\0")
+
+    monkeypatch.setattr("roamcast.node.client.mqtt.connection.LISTEN_TIME", 0)
+    async with connected(has_session=False) as broker, trio.open_nursery() as nursery:
+        await broker.send(CONNACK, b"\0\0\0")
+        while not broker.connection._accepted:
+            await trio.sleep(0)
+        nursery.start_soon(answer)
+        assert await broker.connection.hears_bridge() == (topic == WATERMARK)
+
+
+@trio_test()
+async def test_a_second_copy_is_acknowledged_at_once_and_a_late_mark_is_not_passed_on():
+    async with connected() as broker:
+        await broker.accept()
+        await broker.send(PUBLISH | QOS_1, b"\0\1a\0\7\2\x0b\2copy")
+        assert await broker.expect(PUBACK) == b"\0\7"
+        broker.connection.publish(Message("a", b"x", True, "77", late=True), qos=0)
+        await broker.send(PUBLISH | RETAIN, await broker.expect(PUBLISH | RETAIN))
+        assert await broker.upcalls.receive() == (Message("a", b"x", True, "77", queued_at=ANY), None)

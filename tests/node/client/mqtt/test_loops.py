@@ -7,10 +7,10 @@ import pytest
 import trio
 
 from roamcast.node.client.mqtt import bridge
-from roamcast.node.client.mqtt.loops import PauseTest
+from roamcast.node.client.mqtt.loops import Echoes, PauseTest
 from roamcast.node.client.mqtt.message import Message
 from roamcast.node.host import DaemonError
-from tests.node.support.host.mqtt_world import mesh
+from tests.node.support.host.mqtt_world import NodeClient, mesh
 from tests.support.trio_tests import trio_test
 
 TOGGLE = Message("farm/valve", b"toggle", retain=False)
@@ -92,3 +92,45 @@ async def test_two_sites_may_send_the_same_messages():
             await trio.sleep(0.015)
         await trio.sleep(5)
     assert [len(site.seen()) for site in sites] == [800, 800]
+
+
+def test_an_echo_equals_a_message_that_was_delivered_in_the_last_five_seconds():
+    echoes = Echoes()
+    for now in (100, 200):
+        echoes.on_delivery(TOGGLE, now)
+        for message in (TOGGLE, TOGGLE._replace(topic="other"), TOGGLE._replace(payload=b"other")):
+            for delay in (1, 5, 5.1):
+                echoes.on_message(message, now + delay)
+        assert (echoes.take_count(), echoes.topic) == (2, "farm/valve")
+
+
+def test_the_first_pause_waits_until_the_outbox_is_short():
+    test = PauseTest()
+    pauses = [test.on_message(TOGGLE, 1e6 + count / 4, can_pause=count >= 12) for count in range(13)]
+    assert pauses == [0] * 12 + [0.2]
+
+
+@pytest.mark.parametrize("has_uplink", [True, False])
+@trio_test(virtual_time=True)
+async def test_a_message_that_returns_after_each_pause_stops_only_a_bridge_whose_broker_has_an_uplink(
+    monkeypatch, has_uplink
+):
+    async def come_back():
+        await trio.sleep(0.2)
+        sites[0].write("farm/valve", "toggle", retain=False)
+
+    async def publish(client, attributes, *arguments, **options):
+        if "topic" in attributes:
+            sites[0]._nursery.start_soon(come_back)
+
+    monkeypatch.setattr(NodeClient, "publish", publish)
+    errors = []
+    try:
+        async with mesh(1) as sites:
+            if has_uplink:
+                share_a_server(sites)
+            await come_back()
+            await trio.sleep(8)
+    except* DaemonError as group:
+        errors.append(str(bridge._first(group)).partition(": messages")[0])
+    assert errors == ["farm/valve: stopped a loop"] * has_uplink

@@ -9,7 +9,7 @@ import trio
 
 from roamcast.node.client.errors import ClientError, NotStoredError
 from roamcast.node.client.mqtt import outbox
-from roamcast.node.client.mqtt.message import BEST_EFFORT_LIFETIME, DROPPED, Message
+from roamcast.node.client.mqtt.message import BEST_EFFORT_LIFETIME, DROPPED, PREDECESSOR, TIMESTAMP, Message
 from roamcast.node.wire.options import MAX_LIFETIME
 from tests.node.support.host.mqtt_world import NodeClient, mesh
 from tests.support.trio_tests import trio_test
@@ -142,3 +142,22 @@ async def test_a_refused_message_holds_up_no_others_even_if_its_placeholder_is_r
             await trio.sleep(1)
         sender.put("b")
     assert (sender.events, sender.warnings) == (["b"], ["a: dropped a message: not advertised"])
+
+
+@virtual_time
+async def test_a_paused_message_with_qos_0_is_dated_by_the_uptime_at_which_the_broker_got_it():
+    async with running_sender() as sender:
+        with patch.object(NodeClient, "publish") as publish:
+            now = trio.current_time()
+            sender.outbox.pause(1)
+            sender.outbox.put(Message("a/1", bytes(12_500), False, stale_at=now + 2.5, queued_at=now - 0.5))
+            sender.outbox.put(Message("a/2", b"", True, queued_at=now - 0.5))
+            await trio.sleep(0.9)
+            assert not publish.called
+            await trio.sleep(0.2)
+    first, deletion = publish.call_args_list
+    timestamp = (70_000 + now - 0.5) * 1e6
+    assert (first.args[0][TIMESTAMP], deletion.args[0][TIMESTAMP]) == (timestamp, timestamp + 1)
+    assert deletion.args[0][PREDECESSOR] == [timestamp, 1500, "a/1"]
+    assert first.kwargs == {"synced": False, "retain": False, "clear": False, "lifetime": 1.5}
+    assert deletion.kwargs == {"synced": False, "retain": True, "clear": True, "lifetime": None}

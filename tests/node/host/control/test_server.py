@@ -8,6 +8,7 @@ import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
+from types import SimpleNamespace
 
 import pytest
 import trio
@@ -16,11 +17,13 @@ import trio.testing
 from roamcast.node import wire
 from roamcast.node.client import Client, ClientError
 from roamcast.node.client.asynchronous import AsyncClient
+from roamcast.node.host import DaemonError
 from roamcast.node.host.control import protocol
 from roamcast.node.host.control.server import ControlServer
 from tests.node.support.host.field_hosts import (
     environment,
 )
+from tests.node.support.radio_world import RadioWorld
 from tests.node.support.roaming_world import World
 from tests.support.command import here
 from tests.support.trio_tests import trio_test
@@ -280,3 +283,39 @@ async def test_an_unexpected_error_in_a_request_ends_only_that_connection(tmp_pa
                     assert (await bystander.receive()).id == published
             nursery.cancel_scope.cancel()
     assert capsys.readouterr().err.count("Traceback") == 1
+
+
+@trio_test()
+async def test_a_node_replaces_only_a_stale_socket_and_opens_it_to_its_group(tmp_path):
+    broker = RadioWorld(1).brokers[0]
+    path = tmp_path / "node.sock"
+    path.write_text("mine")
+    with pytest.raises(DaemonError, match="not a socket"):
+        ControlServer(path, broker, print)
+    path.unlink()
+    with socket.create_server(str(path), family=socket.AF_UNIX), pytest.raises(DaemonError, match="in use"):
+        ControlServer(path, broker, print)
+    with closing(ControlServer(path, broker, print)):
+        assert path.stat().st_mode & 0o777 == 0o660
+        with pytest.raises(DaemonError, match="a node already listens here"):
+            ControlServer(path, broker, print)
+    assert not list(tmp_path.iterdir())
+
+
+@trio_test()
+async def test_a_connection_beyond_the_limit_gets_an_error_in_place_of_the_greeting(tmp_path, monkeypatch):
+    monkeypatch.setattr("roamcast.node.host.control.server.MAX_CONNECTIONS", 2)
+    world = RadioWorld(1)
+    records = SimpleNamespace(lost=7, flush=lambda: True)
+    path = tmp_path / "node.sock"
+    with closing(ControlServer(path, world.brokers[0], lambda: None, records)) as control, trio.fail_after(60):
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(control.serve)
+            async with AsyncClient(path) as first, AsyncClient(path):
+                with pytest.raises(ClientError, match="allows 2 connections"):
+                    await AsyncClient(path).connect()
+                status = await first.status()
+            nursery.cancel_scope.cancel()
+    assert [client["client"] for client in status["clients"]] == ["local-1", "local-2"]
+    assert status["counters"]["records_lost"] == 7
+    assert [record["name"] for record in world.of_kind("limit_reached")] == ["control_connections"]

@@ -5,7 +5,8 @@ import json
 import pytest
 
 from roamcast.cli.commands.status import format_status
-from roamcast.node.host.control.status import Totals, node_status
+from roamcast.node.host.control.status import MAX_LISTED_CHARACTERS, Totals, node_status
+from roamcast.node.host.network.problems import Problem
 from tests.node.support.radio_world import RadioWorld
 from tests.node.support.recovery.durable_world import subscribed_chain
 from tests.node.support.roaming_world import APP, World
@@ -174,3 +175,39 @@ def test_status_gives_seconds_of_the_hosts_own_clock_at_any_time_scale(time_scal
     [earlier], [later] = before["neighbors"], after["neighbors"]
     assert later["last_heard"] - earlier["last_heard"] == pytest.approx(0.1 * time_scale, abs=0.002)
     assert later["signal"] == -66
+
+
+def test_status_has_the_hosts_own_facts_the_log_and_a_waiting_queue():
+    world = RadioWorld(2, strategy="subscription", time_scale=2.0, log_bytes=2_000_000)
+    world.link(0, 1)
+    for broker in world.brokers.values():
+        broker.attach(APP, lambda event: None)
+    for host, text in [(0, "n > 0"), (1, "n < 0"), (1, "n < -5")]:
+        world.brokers[host].subscribe(APP, text)
+    world.run(10)
+    world.unlink(0, 1)
+    for _ in range(3):
+        world.brokers[1].publish(APP, {"n": 1}, bytes(100))
+    world.run(0.1)
+    totals = Totals(1, 7000)
+    totals.problems = [Problem("firewall", "closed", "open it")]
+    for kind in ("event_rejected", "event_evicted", "event_evicted"):
+        totals.add(0.0, kind, {})
+    status = node_status(world.brokers[1], totals, 0)
+    assert [status[key] for key in ("node", "epoch", "role", "port", "depth")] == [1, 1, "broker", 7000, 1]
+    assert status["problems"] == [{"name": "firewall", "found": "closed", "fix": "open it"}]
+    assert status["drops"]["events"] == {"signature": 1, "full_store": 2}
+    assert sorted(row["filter"] for row in status["subscriptions"]) == ["n < -5", "n < 0"]
+    assert (300 < status["log"]["bytes"] < 1000, status["log"]["max_bytes"]) == (True, 2_000_000)
+    [queue] = status["queues"]
+    assert (queue["neighbor"], queue["messages"], queue["filters"]) == (0, 3, 1)
+
+
+def test_long_filters_share_the_room_in_the_status_and_a_short_one_stays_whole():
+    broker = RadioWorld(1).brokers[0]
+    long = f'a = "{"x" * 1000}" and b = "{"y" * 1000}"'
+    for number, text in enumerate(["n < 0", *[long] * 139]):
+        broker.attach(f"app{number}", lambda event: None)
+        broker.subscribe(f"app{number}", text)
+    listed = {row["filter"] for row in node_status(broker, Totals(0), 0)["subscriptions"]}
+    assert listed == {"n < 0", long[: MAX_LISTED_CHARACTERS // 140] + "..."}

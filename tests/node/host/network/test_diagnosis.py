@@ -1,9 +1,11 @@
 """What a node concludes from its transport's evidence, in virtual time. test_addressing.py has real networks."""
 
+import socket
 from types import SimpleNamespace
 
 import trio
 
+from roamcast.node.host.network import diagnosis, probes
 from roamcast.node.host.network.diagnosis import InterfaceDiagnosis
 from roamcast.node.host.network.interface import ALL_NODES, InterfaceState
 from tests.support.trio_tests import trio_test
@@ -46,3 +48,53 @@ async def test_an_address_is_shared_only_if_its_id_changes_back_and_only_until_t
         assert "node 6" in found
     await trio.sleep(1)
     assert check() == []
+
+
+class Announcements:
+    """Stands for the socket. `sent` has the time of each announcement, its bytes and its destination."""
+
+    def __init__(self):
+        self.waiting = []
+        self.sent = []
+
+    def recv(self, size):
+        if not self.waiting:
+            raise BlockingIOError
+        return self.waiting.pop(0)
+
+    def sendto(self, datagram, destination):
+        self.sent.append((trio.current_time(), datagram, destination))
+
+    def close(self):
+        pass
+
+
+def announcement(node, address):
+    return b"RCA1" + node.to_bytes(4) + socket.inet_aton(address)
+
+
+@trio_test(virtual_time=True)
+async def test_a_node_announces_while_it_is_alone_or_finds_fault_and_logs_each_problem_once(monkeypatch, capsys):
+    def open_socket(self, interface):
+        self._socket = air
+
+    air = Announcements()
+    monkeypatch.setattr(InterfaceDiagnosis, "_open", open_socket)
+    monkeypatch.setattr(probes, "is_source_refused", lambda state, address: address == "10.9.0.6")
+    transport, _ = diagnosed()
+    transport.state = InterfaceState(3, True, "10.0.0.1", "255.255.255.255")
+    reports = []
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(diagnosis.watch, [transport], 1, lambda: trio.current_time() > 7, reports.append)
+        await trio.sleep(19.5)
+        air.waiting = [announcement(5, "10.0.0.1"), announcement(6, "10.9.0.6"), announcement(7, "10.0.0.7"), b"RCA1"]
+        await trio.sleep(2)
+        air.waiting = [announcement(5, "10.0.0.5")]
+        await trio.sleep(30)
+        nursery.cancel_scope.cancel()
+    assert air.sent == [(t, announcement(1, "10.0.0.1"), (ALL_NODES, 9, 0, 3)) for t in (0, 5, 20, 25, 30, 35)]
+    names = [[problem.name for problem in reports[t]] for t in (19, 21, 22, 37, 38)]
+    assert names == [[], ["rp_filter", "shared address"], ["rp_filter"], ["rp_filter"], []]
+    refused, shared = capsys.readouterr().err.splitlines()
+    assert "node 6, because it has no route to 10.9.0.6 on wlan0" in refused
+    assert "this host and that of node 5 both have the address 10.0.0.1" in shared

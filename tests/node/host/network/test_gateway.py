@@ -79,3 +79,10 @@ def test_each_copy_has_a_mac_for_the_address_of_its_own_interface(transport):
     for interface, count in zip(transport.transports, (1, 2), strict=True):
         errors = [world.brokers[1].endpoint.mac_error(datagram, interface.source()) for _, datagram in interface.sent]
         assert errors == [None] * count
+
+
+def test_each_interface_keeps_records_but_only_the_first_samples_the_sent_datagrams(transport):
+    transport.record = print
+    assert [interface.record for interface in transport.transports] == [print, print]
+    assert [getattr(interface, "samples_sent", True) for interface in transport.transports] == [True, False]
+    assert transport.source() == b"radio"

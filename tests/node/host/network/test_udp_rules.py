@@ -1,5 +1,6 @@
 """The addresses and records of the UDP transport. The peers are sockets on other loopback addresses."""
 
+import errno
 import select
 import socket
 from contextlib import ExitStack, closing
@@ -9,6 +10,7 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.host.network import udp
+from roamcast.node.host.network.interface import Connection
 from roamcast.node.host.settings import Settings
 from roamcast.node.types import Peer
 from tests.node.support.host.field_hosts import PATIENCE, own_port
@@ -113,3 +115,61 @@ def test_each_change_of_the_interface_is_recorded_once_and_the_last_address_stay
     ]
     said = "is down", "is up again", "now has the address", "has no IPv4 address", "has vanished"
     assert all(text in line for text, line in zip(said, capsys.readouterr().err.splitlines(), strict=True))
+
+
+def test_the_mac_covers_the_address_and_both_ports():
+    assert udp.source("10.0.0.7", 0x1234, 0x5678) == bytes.fromhex("0a000007 1234 5678")
+    assert udp.source("fe80::7%wlan0", 1, 2) == bytes.fromhex("fe80" + "00" * 13 + "07 0001 0002")
+
+
+def test_the_diagnosis_learns_of_unanswered_and_forbidden_broadcasts_and_of_accepted_senders(host, monkeypatch):
+    def broadcast(error=None):
+        monkeypatch.setattr(transport, "_send", lambda datagram, address: error)
+        transport.broadcast(datagram(1))
+        return transport.first_unanswered, transport.is_broadcast_forbidden
+
+    transport = host.transport
+    accepted = []
+    transport.on_accepted = lambda *sender: accepted.append(sender)
+    assert [broadcast(), broadcast()] == [(1, False), (1, False)]
+    host.hear("127.0.0.2", 5)
+    host.hear("127.0.0.3", 6, handle=lambda: False)
+    assert [broadcast(errno.EPERM), broadcast(errno.ENETDOWN), broadcast()] == [(0, True), (0, False), (3, False)]
+    assert accepted == [(5, "127.0.0.2")]
+
+
+def test_a_roaming_client_is_told_of_each_new_connection_once(host, monkeypatch):
+    first = Connection(1, "127.0.0.1", 4, b"a")
+    current = first
+    monkeypatch.setattr(udp, "connection", lambda name, family: current)
+    reported = []
+    host.transport.watch_connection(lambda: reported.append(current))
+    roamed = first._replace(cell=b"b")
+    for current in (first, None, first, first, roamed, roamed):  # noqa: B007
+        host.transport.refresh(CLOCK.tick)
+    assert reported == [first, roamed]
+
+
+def test_a_replugged_interface_gets_a_new_socket_that_the_node_reads(host, monkeypatch):
+    watched = {}
+    callbacks = SimpleNamespace(watch=lambda fd, *_: watched.setdefault(fd), unwatch=watched.pop)
+    transport = host.transport
+    transport.listen(SimpleNamespace(callbacks=callbacks), host)
+    old, new = transport._socket, socket.socket(type=socket.SOCK_DGRAM)
+    replugged = transport.state._replace(number=77, address="127.0.0.9")
+    monkeypatch.setattr(transport, "_open", lambda: new)
+    monkeypatch.setattr(udp, "interface_state", lambda *arguments: replugged)
+    transport.refresh(CLOCK.tick)
+    assert (old.fileno(), list(watched), transport.address) == (-1, [new.fileno()], "127.0.0.9")
+
+
+@pytest.mark.parametrize("is_managed", [False, True])
+def test_a_radio_records_its_cell_and_the_signals_by_node_unless_an_access_point_relays(host, monkeypatch, is_managed):
+    for node in (5, 6):
+        host.hear(f"127.0.0.{node}", node)
+    monkeypatch.setattr(udp.nl80211, "cell", lambda number: SimpleNamespace(bssid="02:ab"))
+    monkeypatch.setattr(udp, "is_managed", lambda name: is_managed)
+    monitor = SimpleNamespace(sample=lambda number, addresses, max_idle: dict(zip(addresses, (-50, -70))))
+    host.transport._record_radio(monitor, CLOCK.tick)
+    signals = [] if is_managed else [{"peer": 5, "signal": -50}, {"peer": 6, "signal": -70}]
+    assert host.records == [("wifi_state", "lo", "02:ab", signals)]

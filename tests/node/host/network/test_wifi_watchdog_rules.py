@@ -83,3 +83,26 @@ def test_a_radio_that_keeps_returning_waits_for_its_cell_to_empty_ever_more_rare
         assert radio.watchdog.check(expects_traffic=False).endswith(f"hears the cell {LOW.bssid}")
         radio.watchdog.join()
     assert radio.commands == [*3 * [LOW.bssid], "leave", *12 * [LOW.bssid], "leave", LOW.bssid]
+
+
+def test_only_a_radio_without_packets_leaves_the_lowest_cell(radio):
+    radio.cell = LOW
+    radio.heard = [LOW, HIGH]
+    radio.watchdog._received_packets = lambda: packets
+    found = []
+    for packets in (3, 5, 5):  # noqa: B007
+        radio.wait(41)
+        found.append((radio.watchdog.check() is not None, radio.watchdog.has_traffic))
+    assert found == [(False, True), (False, True), (True, False)]
+
+
+def test_a_move_is_verified_at_once_and_joins_as_the_first_join_did(radio, monkeypatch):
+    joins = []
+    monkeypatch.setattr(wifi_watchdog.wifi_control, "up", lambda *arguments, take: joins.append((*arguments, take)))
+    watchdog = wifi_watchdog.Watchdog("nosuch0", MANET, 2e6, take=True)
+    radio.heard = [LOW, HIGH]
+    assert watchdog.check(expects_traffic=False) is None
+    radio.wait(41)
+    while watchdog.check(expects_traffic=False):
+        watchdog.join()
+    assert [(network.bssid, rate, take) for _, network, rate, take in joins] == [(LOW.bssid, 2e6, True)] * 4

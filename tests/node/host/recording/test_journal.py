@@ -401,3 +401,37 @@ def test_a_replay_repeats_each_kind_of_input_with_its_arguments(tmp_path):
     assert replayed == originals(world, 0)
     assert {"undelivered", "position", "retained", "table_watched", "planned_stop"} <= {row["kind"] for row in replayed}
     assert any(update.event for update in updates)
+
+
+def test_a_replay_repeats_signals_junk_advertisements_and_a_change_of_keys(tmp_path):
+    class SignalWorld(RadioWorld):
+        def arrive(self, sender, receiver, datagram):
+            self.brokers[receiver].datagram_received(datagram, -60 - sender, self.source(sender))
+
+    def make(node, *arguments):
+        return Broker(node, *arguments, keys=old) if node else JournaledBroker(file, node, *arguments, keys=old)
+
+    keys = Key(0, bytes(32)), Key(3, b"k" * 32)
+    old, new = Keyring(keys[:1], 0), Keyring(keys, 3)
+    with open_journal(tmp_path / "journal") as file:
+        world = SignalWorld(2, make=make, secret="emulated", strategy="subscription", advertisements="on")
+        world.link(0, 1)
+        broker = world.brokers[0]
+        broker.attach("c", lambda event: None)
+        broker.advertise("c", "n > 0")
+        world.run(2)
+        for each in world.brokers.values():
+            each.rekey(new)
+        for _ in range(3):
+            broker.datagram_received(b"noise")
+        assert broker.qualities.last_signal(1) == -61
+        broker.unadvertise("c", "n > 0")
+        world.run(1)
+        broker.flush_records()
+    lines = list(map(json.loads, (tmp_path / "journal").read_text().splitlines()))
+    assert {line["signal"] for line in lines if line.get("in") == "datagram"} == {-61}
+    assert [sum(line["dropped"].values()) for line in lines if line.get("in") == "junk"] == [3]
+    warnings = []
+    replayed = json.loads(json.dumps(list(replay(tmp_path / "journal", warnings.append, new))))
+    assert (replayed, warnings) == (originals(world, 0), [])
+    assert (tmp_path / "journal").stat().st_mode & 0o777 == 0o600

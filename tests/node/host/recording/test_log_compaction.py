@@ -36,3 +36,11 @@ def test_the_header_and_damaged_lines_stay_and_so_do_the_clock_samples_of_neighb
     ]
     lines = [*kept[:2], line(5.5, "forwarded"), *kept[2:], line(7.0, "datagram_heard", peer=8)]
     assert compacted(tmp_path, lines) == [*kept, line(7.0, "records_thinned", records=2)]
+
+
+def test_all_that_the_delivery_analysis_and_a_replay_of_the_walk_need_stays(tmp_path):
+    clients = "subscribed unsubscribed advertised unadvertised published delivered undelivered gap storage_failed"
+    links = "link_gained link_lost tree_state contact_up beacons_heard contact_down position schedule_loaded"
+    host = "clock machine_clock datagram_sent settings records_lost records_thinned node_stopped"
+    lines = [line(1.0, kind) for kind in f"node_started {clients} {links} {host}".split()]
+    assert compacted(tmp_path, [*lines, line(2.0, "checksum", crc=0)]) == lines

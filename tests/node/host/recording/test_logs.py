@@ -18,6 +18,7 @@ from roamcast.node.host.recording import log_compaction, logs
 from roamcast.node.host.recording.journal import JournaledBroker
 from roamcast.node.host.recording.journal_replay import replay
 from roamcast.node.host.recording.logs import FieldRecordLog, JournalFile, RecordLog, rotated_files
+from roamcast.node.host.recording.record_kinds import is_host_record
 from tests.node.support.radio_world import RadioWorld
 from tests.support.inputs.field_logs import lines
 
@@ -331,3 +332,58 @@ def test_a_full_disk_only_loses_records(capsys):
     records.close()
     assert records.lost == 2
     assert capsys.readouterr().err.count("records are lost") == 1
+
+
+def test_a_new_segment_repeats_the_latest_state_of_each_item_that_has_not_ended(tmp_path):
+    kept = [
+        ("node_started", {"epoch": 7}),
+        *((kind, {}) for kind in ("settings", "machine_clock", "schedule_loaded", "tree_state")),
+        ("interface", {"name": "wlan0"}),
+    ]
+    ended = []
+    for opening, closing, items in [
+        ("subscribed", "unsubscribed", [{"client": client, "hash": text} for client, text in ("ax", "ay", "bx")]),
+        ("advertised", "unadvertised", [{"client": client, "hash": text} for client, text in ("ax", "ay", "bx")]),
+        ("link_gained", "link_lost", [{"link": "a"}, {"link": "b"}]),
+        ("neighbor_up", "neighbor_down", [{"neighbor": 4}, {"neighbor": 5}]),
+        ("contact_up", "contact_down", [{"peer": 4}, {"peer": 5}]),
+    ]:
+        kept += [(opening, item) for item in items[1:]]
+        ended += [(opening, items[0]), (closing, items[0])]
+    clocks = [("clock", {"unix_time": wall}) for wall in (1.7e9, 1.8e9)]
+    records = FieldRecordLog(tmp_path / "3.jsonl", 3, 8000, None)
+    for t, (kind, fields) in enumerate([clocks[0], *kept, *ended, clocks[1]]):
+        records.append(t, kind, fields)
+    commit_log(records)
+    records.close()
+    first, *state, _ = map(json.loads, (tmp_path / "3.jsonl").read_text().splitlines())
+    assert (first["kind"], first["segment"], first["repeated_lines"]) == ("segment_started", 2, len(kept) + 1)
+    assert [(one["kind"], dict(list(one.items())[3:])) for one in state] == [*kept, clocks[1]]
+
+
+def test_each_gap_in_the_records_is_counted_once_before_the_first_record_after_it(tmp_path, monkeypatch):
+    def fail(lines):
+        raise OSError(28, "No space left on device")
+
+    records = FieldRecordLog(tmp_path / "3.jsonl", 3, None, None)
+    for t, failures in ((1.0, 2), (2.0, 3)):
+        with monkeypatch.context() as patch:
+            patch.setattr(records, "_append_lines", fail)
+            for _ in range(failures):
+                records.append(t - 0.5, "forwarded", {})
+                assert not records.flush()
+        records.append(t, "forwarded", {})
+        assert records.flush()
+    records.close()
+    *found, _ = map(json.loads, (tmp_path / "3.jsonl").read_text().splitlines())
+    assert [(one["t"], one.get("records")) for one in found] == [(1, 2), (1, None), (2, 3), (2, None)]
+    assert records.lost == 5
+
+
+def test_a_journal_check_passes_over_the_records_of_the_host_alone():
+    of_the_log = "segment_started checksum records_lost records_thinned slow_sync"
+    of_the_radio = "interface wifi_state datagram_sent datagram_heard contact_up beacons_heard contact_down"
+    kinds = f"clock machine_clock settings schedule_loaded {of_the_log} {of_the_radio}".split()
+    assert [kind for kind in [*kinds, "position"] if not is_host_record({"kind": kind})] == ["position"]
+    limits = "receive_queue", "control_connections", "client_queue_bytes", "neighbors"
+    assert [is_host_record({"kind": "limit_reached", "name": name}) for name in limits] == [True, True, True, False]
