@@ -20,8 +20,10 @@ from tests.support.command import here
 from tests.support.inputs import field_logs
 from tests.support.inputs.field_logs import (
     WALK,
+    delivery,
     node_records,
     record,
+    with_records,
     write,
     written,
 )
@@ -403,3 +405,56 @@ def test_an_isolated_host_with_a_wrong_clock_is_left_out(tmp_path, wall):
     assert manifest["notes"][0].startswith("node 2, epoch 100 is left out: it exchanged no datagram")
     assert result.nodes == manifest["nodes"] == sorted(field_logs.written(result.path)) == [0, 1]
     assert result.duration == pytest.approx(75.0, abs=0.1)
+
+
+def short_walk(node: int, **options) -> list[dict]:
+    return node_records(node, 1 - node, until=10, **options)
+
+
+def test_a_later_walk_is_selected_by_its_number_and_names_the_other(tmp_path):
+    before_midnight = WALK + 86400 + 6390.5
+    logs = {
+        f"n{node}": short_walk(node, wall=WALK + 0.5) + node_records(node, 1 - node, 7, before_midnight, until=5)
+        for node in range(2)
+    }
+    cards = write(tmp_path / "in", **logs)
+    result = collect([cards], tmp_path / "run", NodeConfig(), 2)
+    assert (set(result.clocks), result.period) == ({(0, 7), (1, 7)}, "2023-11-15 23:59:50 to 2023-11-16 00:00:10 UTC")
+    assert result.notes[0] == (
+        "this is walk 2 of 2; `roamcast fleet collect --walk` selects another: "
+        "1 (2023-11-14 22:13:20 to 22:13:45 UTC; nodes 0, 1)"
+    )
+    with pytest.raises(CollectError, match="--walk 3: no such walk"):
+        collect([cards], tmp_path / "none", NodeConfig(), 3)
+
+
+def test_the_latest_wall_clock_dates_the_walk_and_no_event_arrives_before_its_publication(tmp_path):
+    lagging = with_records(short_walk(0, wall=WALK - 3600), delivery(4.5, "1.100.5", 5.0) | {"client": "b"})
+    cards = write(tmp_path / "in", n0=lagging, n1=short_walk(1))
+    result = collect([cards], tmp_path / "run", NodeConfig(signatures=True), names={0: "pi", 1: "pi"}, notes=["mine"])
+    manifest = json.loads((result.path / "manifest.json").read_text())
+    assert manifest["epoch"] == pytest.approx(WALK, abs=0.01)
+    assert (manifest["names"], manifest["notes"][0]) == ({"0": "0", "1": "1"}, "mine")
+    assert 'secret = "emulated"' in (result.path / "scenario.toml").read_text()
+    [early] = (one for one in written(result.path)[0] if one.get("client") == "b")
+    assert early["t"] == early["published"] == pytest.approx(5, abs=0.01)
+
+
+def test_each_kind_of_witness_reveals_a_missing_log_and_a_reused_id_is_named(tmp_path):
+    zero = with_records(
+        short_walk(0),
+        record(1.5, 0, "neighbor_up", neighbor=2, epoch=100),
+        record(1.5, 0, "datagram_heard", peer=1, epoch=99, counter=32),
+        record(1.5, 0, "session_suspended", device=4, reason="channel", events=3),
+        record(1.5, 0, "device_detached", broker=5, attach_sequence=1, reason="silent", announced=False),
+        delivery(6.5, "1.100.3", 6.0),
+    )
+    one = with_records(short_walk(1), record(2.5, 1, "datagram_heard", peer=2, epoch=100, counter=32))
+    result = collect([write(tmp_path / "in", n0=zero, n1=one)], tmp_path / "run", NodeConfig())
+    assert [note.partition(", but")[0].partition(": a delivered")[0] for note in result.notes] == [
+        "node 1: heard by node 0",
+        "node 2: heard by nodes 0, 1",
+        "node 4: heard by node 0",
+        "node 5: heard by node 0",
+        "conflicting event ids (1.100.3)",
+    ]

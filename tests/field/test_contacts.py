@@ -90,3 +90,36 @@ def test_a_node_that_stopped_in_order_has_lost_no_records():
     stopped = History(0, 0.0, 50.0)
     stopped.add(record(50, 0, "node_stopped"))
     assert changes(observe([stopped, heard(1, 0, 10, 53)], NodeConfig(), 100.0), 1, 0) == []
+
+
+SLOW_BEACONS = NodeConfig(hello_interval=1.5, time_scale=2.0)  # 3 s apart
+
+
+def rows_of(contacts):
+    return sorted((sender, receiver, t, ratio) for t, sender, receiver, ratio, _ in contacts.table.rows.tolist())
+
+
+@pytest.mark.parametrize(("first", "last", "up", "down"), [(13, 57, 9, 61), (14, 56, 13, 57)])
+def test_a_link_outlasts_its_beacons_by_a_third_of_their_interval_and_close_edges_are_one(first, last, up, down):
+    contacts = observe([heard(0, 1, 10, 60), heard(1, 0, first, last)], SLOW_BEACONS, 100.0)
+    assert rows_of(contacts) == [(0, 1, up, 1), (0, 1, down, 0), (1, 0, 9, 1), (1, 0, 61, 0)]
+
+
+def test_a_node_without_a_log_is_up_and_hears_as_well_as_it_was_heard_in_each_contact():
+    records = [(5, "contact_up", {"peer": peer}) for peer in (0, 10_000)]  # no host of a replay has these ids
+    for start, received in ((0.5, 3), (50, 0)):
+        records += [
+            (start, "contact_up", {"peer": 7}),
+            (start + 12, "beacons_heard", {"peer": 7, "received": received, "sent": 4}),
+            (start + 12, "contact_down", {"peer": 7, "seconds": 2}),
+        ]
+    contacts = observe([history(0, *records)], SLOW_BEACONS, 100.0)
+    steps = [(0, 0.75), (11.5, 0), (49, 0.2), (61, 0)]
+    assert rows_of(contacts) == [(*link, *step) for link in ((0, 7), (7, 0)) for step in steps]
+    assert contacts.world_records()[0] == {"t": 0, "node": -1, "kind": "host_up", "host": 7, "epoch": 1}
+
+
+def test_a_record_of_a_link_names_its_sender_first():
+    contacts = observe([heard(0, 1, 10, 60), history(1)], SLOW_BEACONS, 100.0)
+    link = {"node": -1, "from": 1, "to": 0}
+    assert contacts.world_records() == [{"t": 9, "kind": "radio_up", **link}, {"t": 61, "kind": "radio_down", **link}]

@@ -9,6 +9,7 @@ import pytest
 
 from roamcast.analysis.io.run import read
 from roamcast.analysis.pipeline.driver import analyse_run
+from roamcast.analysis.report.map import read_trajectories
 from roamcast.cli.main import main
 from roamcast.emulation.field.desk import DeskError
 from roamcast.emulation.field.desk import schedules as schedules_of
@@ -97,3 +98,41 @@ def test_drift_counts_although_the_nodes_started_together():
     result = desk.evaluate(loaded, clocks, dict.fromkeys(clocks, Observations(0.0, 3600.0)))
     assert result.skew == pytest.approx(0.15)
     assert result.invalid_because
+
+
+def test_the_median_start_counts_and_the_two_worst_clocks_give_the_uncertainty():
+    starts = {3: 110.0, 5: 110.02, 8: 110.05, 9: 110.02}  # in run time
+    errors = {3: 0.004, 5: 0.001, 8: 0.002, 9: math.nan}
+    clocks = {(node, 1): Clock((0.0,), (-100.0 * node,), DATAGRAMS, error) for node, error in errors.items()}
+    loaded = {
+        (node, 1): {"start": start + 100 * node, "duration": 40.0, "scenario_host": host}
+        for host, (node, start) in enumerate(starts.items())
+    }
+    result = desk.evaluate(loaded, clocks, dict.fromkeys(clocks, Observations(0.0, 2000.0)))
+    assert (result.span.offset, result.span.duration) == pytest.approx((110.02, 40))
+    assert result.hosts == {3: 0, 5: 1, 8: 2, 9: 3}
+    assert result.fidelity() == {
+        "desk": {"skew_ms": 50, "uncertainty_ms": 6, "limit_ms": 100},
+        "valid": False,
+        "invalid_because": ["too few datagrams of node 9 were heard to measure the skew"],
+    }
+    with pytest.raises(DeskError, match="did not run during their contact schedule"):
+        desk.evaluate(loaded, clocks, dict.fromkeys(clocks, Observations(0.0, 300.0)))
+
+
+def test_the_uncertainty_counts_towards_the_limit_of_the_skew():
+    clocks = {(node, 1): Clock((0.0,), (0.09 * node,), DATAGRAMS, 0.006) for node in (0, 1)}
+    loaded = {name: {"start": 5.0, "duration": 40.0, "scenario_host": name[0]} for name in clocks}
+    result = desk.evaluate(loaded, clocks, dict.fromkeys(clocks, Observations(0.0, 60.0)))
+    assert result.invalid_because == ["node 1 followed the trace 90 ± 12 ms behind node 0, and the limit is 100 ms"]
+
+
+def test_each_node_is_on_the_map_where_its_host_of_the_scenario_was(tmp_path):
+    def log(node):
+        loaded = record(2, node, "schedule_loaded", start=3.0, duration=20.0, scenario_host=2 - node)
+        return with_records(node_records(node, 1 - node, until=10), loaded)
+
+    scenario = walks.scenario(tmp_path, text="[run]\nduration = 20\n[mobility]\npositions = [[0, 0], [50, 20], [7, 9]]")
+    result = collect([write(tmp_path / "logs", n0=log(0), n1=log(1))], tmp_path / "desk", scenario=scenario)
+    paths, _ = read_trajectories(read(result.path))
+    assert (result.located, [tuple(path.held(5))[:2] for path in paths]) == ([0, 1], [(7, 9), (50, 20)])

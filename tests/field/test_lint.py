@@ -10,7 +10,10 @@ import pytest
 
 from roamcast.analysis.io import run as runs
 from roamcast.analysis.pipeline.driver import analyse_run
+from roamcast.field import lint
+from roamcast.field.clocks.alignment import Walk
 from roamcast.field.collect import collect
+from roamcast.field.logs import Incarnation, NodeLog
 from roamcast.node.config import NodeConfig
 from roamcast.node.schema.config import shared_settings
 from tests.support.command import here
@@ -223,3 +226,43 @@ def test_a_walk_without_the_root_of_its_colored_tree_is_noted(tmp_path, root, no
         incarnation.insert(1, {"t": 0, "node": node, "kind": "settings", "shared": shared})
 
     assert ("node.root was 0, but" in notes(tmp_path, **incarnations)) == noted
+
+
+def log_of(node: int, *incarnations: dict) -> NodeLog:
+    """Return the index of a log whose epochs count from 1. Each incarnation is given by its other fields."""
+    indexed = [Incarnation((node, epoch), 0, False, **fields) for epoch, fields in enumerate(incarnations, 1)]
+    return NodeLog(node, Path(f"{node}.jsonl"), indexed)
+
+
+def test_only_the_settings_of_the_walks_own_incarnations_must_agree():
+    none, push, pull = ({"settings": {"recovery": value}} for value in ("none", "push", "pull"))
+    logs = [log_of(0, pull, none), log_of(1, push), log_of(2, none)]
+    [note] = lint.check_settings(logs, dict.fromkeys([(0, 2), (1, 1), (2, 1)]), NodeConfig())
+    assert note.startswith("node.recovery was none at nodes 0, 2, but push at node 1, so events may have been lost")
+
+
+@pytest.mark.parametrize(
+    ("config", "silence"),
+    [
+        (NodeConfig(carry="none", hello_interval=3, time_scale=2, traffic_interval=1), 17),
+        (NodeConfig(carry="none", traffic_interval=10), 25),
+        (NodeConfig(carry="retained", traffic_interval=1), 13),
+    ],
+)
+def test_a_log_ends_early_only_after_a_sync_and_two_of_its_slowest_intervals(config, silence):
+    logs = [log_of(0, {}), log_of(1, {}), log_of(2, {"stopped": True}, {}, {})]
+    ends = {(0, 1): 100, (1, 1): 100 - silence, (2, 1): 5, (2, 2): 99 - silence}
+    expected = f"host 2's records end at {99 - silence}.0 s of 100.0 s, so it counts as down"
+    assert list(lint.check_ends(logs, ends, config)) == [expected]
+
+
+def test_a_walk_must_outlast_its_warm_up_and_its_deadline():
+    assert list(lint.check_duration(14.1, 10, 4)) == []
+    [note] = lint.check_duration(14, 10, 4)
+    assert "the records cover 14.0 s and the deadline is 4 s after a warm-up of 10 s" in note
+
+
+def test_an_undated_walk_has_its_duration_and_at_most_six_nodes():
+    walks = [Walk(number, [(node, 1) for node in range(number)], None, 1234.4) for number in (6, 8)]
+    period = "1,234 s at an unknown time (no wall clock can be trusted); nodes 0, 1, 2, 3, 4, 5"
+    assert lint.format_walks(walks) == f"6 ({period}), 8 ({period} and 2 more)"

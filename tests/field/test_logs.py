@@ -220,3 +220,36 @@ def test_a_second_incarnation_with_the_same_epoch_is_not_a_duplicate(tmp_path):
 
 def test_the_deduplicated_record_kinds_are_in_the_schema():
     assert schema.records().keys() >= UNIQUE_KINDS | DELIVERY_KINDS
+
+
+def test_each_impossible_value_costs_its_own_line_and_the_largest_possible_ones_stay(tmp_path):
+    published = record(5, 0, "published", client="a", event="0.100.1", bytes=0, attributes=[])
+    heard = record(5, 0, "datagram_heard", peer=1, epoch=100, counter=1)
+    link = record(5, 0, "link_gained", link="3-7.00000001", neighbor=1)
+    arrived = delivery(5, "1.100.1", 4.0)
+    valid = [published, heard, link, arrived, arrived | {"event": f"{2**32 - 1}.{2**32 - 1}.{2**53 - 1}"}]
+    invalid = [
+        *(published | {"t": t} for t in (-2e8, 2e8, True, None)),
+        *(published | {"node": node} for node in (-1, 2**32, 0.0)),
+        *(published | change for change in ({"client": "\ud800"}, {"bytes": -1}, {"bytes": "1"}, {"kind": 7})),
+        published | {"attributes": [{"name": "a", "value": {"x": "AB"}}]},
+        *(arrived | {"event": event} for event in ("1.100", "1.0.1", f"{2**32}.1.1", f"1.1.{2**53}", "01.1.1")),
+        arrived | {"published": float("inf")},
+        heard | {"epoch": 0},
+        heard | {"counter": -1},
+        link | {"link": "7-3.00000001"},
+        b"[1]\n",
+    ]
+    lost = [record(5, 0, "records_lost", records=count) for count in (2, 3)]
+    (tmp_path / "0.jsonl").write_bytes(b"".join(map(line_of, [STATE[0], *invalid, *valid, *lost])))
+    log = scan(tmp_path / "0.jsonl", 0)
+    assert log.skipped == dict.fromkeys(range(1, len(invalid) + 1), "not a valid record")
+    assert ([one for _, one in log.records()], log.lost_records) == ([STATE[0], *valid, *lost], 5)
+
+
+def test_a_few_records_beyond_an_hours_gap_at_either_end_have_wrong_times(tmp_path):
+    times = [-4000, *range(20), 3600, 7300, 7301]
+    lines = [STATE[0] | {"t": -4001}, *(record(t, 0, "clock", unix_time=WALK + t) for t in times)]
+    (tmp_path / "0.jsonl").write_bytes(b"".join(map(line_of, lines)))
+    log = scan(tmp_path / "0.jsonl", 0)
+    assert log.skipped == dict.fromkeys([0, 1, 23, 24], "out of order")

@@ -5,11 +5,14 @@ from __future__ import annotations
 import math
 from datetime import UTC, datetime
 
+import numpy as np
 import pytest
 
 from roamcast.analysis.io.run import read
 from roamcast.analysis.report.map import bounding_box, read_trajectories
+from roamcast.field import positions
 from roamcast.field.collect import CollectError, collect
+from roamcast.field.history import History
 from tests.support.inputs.field_logs import WALK, node_records, record, with_records, write
 
 NORTH = 1 / 111_190  # degrees per m, at 48° N
@@ -71,3 +74,37 @@ def test_a_track_of_another_node_or_day_is_refused(tmp_path, name, start, messag
     with pytest.raises(CollectError, match=f"{name}.*{message}"):
         walk(tmp_path, tracks=[gpx(tmp_path / name, start)])
     assert not (tmp_path / "walk").exists()
+
+
+def history(node, *fixes):
+    result = History(node, fixes[0][0], fixes[-1][0])
+    for t, fields in fixes:
+        result.add(record(t, node, "position", **fix(**fields)))
+    return result
+
+
+def test_the_median_receiver_dates_the_walk_without_the_fixes_from_before_its_start():
+    fixes = [(t, {"unix_time": WALK + t + offset}) for t, offset in [(0, -50), (0, -40), (10, 9), (20, 1), (30, 2)]]
+    assert positions.gps_start([history(1, *fixes[:3], (15, {})), history(2, *fixes[3:])]) == WALK + 2
+
+
+def test_a_path_joins_a_nodes_incarnations_and_a_track_replaces_its_fixes():
+    def meters(x, y):
+        return {"x": x, "y": y, "latitude": None, "longitude": None}
+
+    histories = [
+        history(1, (20, meters(5, 6))),
+        history(1, (2, meters(1, 2)), (4, meters(3, 4))),
+        history(2, (3, {"x": 500.0, "y": 20.0})),
+    ]
+    paths = positions.locate(histories, {2: np.array([[7, 48 + 30 * NORTH, 11]])}).paths
+    assert (paths[1].times.tolist(), paths[1].points.tolist()) == ([2, 4, 20], [[1, 2], [3, 4], [5, 6]])
+    assert (paths[2].times.tolist(), paths[2].points[0].tolist()) == ([7], pytest.approx([500, 50], abs=0.1))
+
+
+def test_a_track_belongs_to_the_host_of_its_name_before_that_of_its_number_and_may_have_parts(tmp_path):
+    for name, start in (("roam-4.gpx", WALK), ("morning-4.gpx", WALK + 5), ("later-04.GPX", WALK + 6)):
+        gpx(tmp_path / name, start)
+    tracks = positions.read_tracks([tmp_path], {1: "roam-4.local", 4: "ann"}, WALK, 60.0)
+    times = {node: rows[:3, 0].tolist() for node, rows in tracks.items()}
+    assert times == {1: [-100, -90, -80], 4: [-95, -94, -85]}

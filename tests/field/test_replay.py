@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import json
+import tomllib
+
 import pytest
 
 from roamcast import topologies
@@ -9,8 +12,11 @@ from roamcast.analysis import load
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.emulation import runner
 from roamcast.emulation.workload.plan import all_events
+from roamcast.field import replay
 from roamcast.field.collect import collect
+from roamcast.field.history import History
 from roamcast.node.config import NodeConfig
+from roamcast.node.filters.location.attributes import AREA, RADIUS
 from tests.support import runs
 from tests.support.guest import require_mininet, roamcast
 from tests.support.inputs import walks
@@ -163,3 +169,48 @@ def test_a_walk_on_fading_radios_replays_in_mininet(tmp_path):
     walk, replay = analyse_run(path).numbers, analyse_run(tmp_path / "replay").numbers
     assert replay["expected"] == walk["expected"]
     assert replay["ratio"] == pytest.approx(walk["ratio"], abs=0.05)  # the weaker direction costs a little
+
+
+def history(start, end, *records):
+    result = History(3, start, end)
+    for t, kind, fields in records:
+        result.add(record(t, 3, kind, **fields))
+    return result
+
+
+def test_a_host_stops_or_crashes_as_its_node_did_and_is_down_between_incarnations_that_overlap():
+    incarnations = [history(2, 10, (10, "node_stopped", {})), history(9.9, 20), history(30, 60)]
+    faults = [(fault["host"], fault["action"], fault["at"]) for fault in replay._outages(1, incarnations, 60)]
+    assert faults == [(1, "start", 2), (1, "stop", 10), (1, "start", 10.001), (1, "crash", 20.005), (1, "start", 30)]
+
+
+def test_only_a_durable_subscription_that_its_node_interrupted_lasts_through_the_downtime():
+    clients = {"plain": "a", "durable": "resuming-a", "ended": "resuming-a"}
+    fields = {text: {"client": client, "hash": text, "filter": text} for text, client in clients.items()}
+    first, second = ([(t, "subscribed", one) for one in fields.values()] for t in (1, 21))
+    incarnations = [
+        history(0, 10, *first, (4, "unsubscribed", fields["ended"]), (10, "node_stopped", {})),
+        history(20, 30, *second, (30, "node_stopped", {})),
+    ]
+    found = sorted((table["filter"], table["at"], table["until"]) for table in replay._subscriptions(1, incarnations))
+    assert found == [("durable", 1, 30), ("ended", 1, 4), ("ended", 21, 30), ("plain", 1, 10), ("plain", 21, 30)]
+
+
+def test_events_to_an_area_or_a_radius_are_counted_in_a_note():
+    published = [(1, "published", {"attributes": [{"name": name}]}) for name in (AREA, "kind", RADIUS)]
+    [note] = replay.check([history(0, 10, *published)])
+    assert note.startswith("2 events were sent to an area")
+
+
+def test_a_replay_has_the_nodes_rates_and_all_publications_in_order_with_their_deletions(tmp_path):
+    cleared = record(2, 3, "retained", event="3.100.2", key="door", clear=True)
+    first = with_records(node_records(3, 17, until=2), record(1, 3, "contact_up", peer=17), cleared)
+    logs = write(tmp_path / "logs", n3=first, n17=node_records(17, 3, until=3))
+    path = collect([logs], tmp_path / "walk", NodeConfig(base_rate=12e6, data_rate=24e6)).path
+    radio = tomllib.loads((path / "scenario.toml").read_text())["radio"]
+    assert (radio["base_rate"], radio["data_rate"]) == (12e6, 24e6)
+    lines = list(map(json.loads, (path / "publications.jsonl").read_text().splitlines()))
+    assert [round(line["time"]) for line in lines] == [1, 1, 2, 2, 3]
+    assert [(line["host"], line["retain"], line["clear"]) for line in lines if "retain" in line] == [
+        ("3", "door", True)
+    ]

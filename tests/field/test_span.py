@@ -5,8 +5,11 @@ import tomllib
 
 import pytest
 
+from roamcast.field import span
+from roamcast.field.clocks.alignment import Clock, Observations
 from roamcast.field.collect import collect
 from roamcast.field.span import ScenarioStart, ScenarioTimes
+from tests.support.inputs import walks
 from tests.support.inputs.field_logs import WALK, node_records, record, with_records, with_traffic, write, written
 
 BEGINS = WALK + 500  # The Unix time of the scenario's time 0 by the laptop's clock, which is ahead of the devices'.
@@ -81,3 +84,28 @@ def test_the_walk_with_most_of_the_scenario_counts_and_the_laptop_dates_only_the
 
     result = collected(tmp_path, log, starts(25) | starts(-switched_off, epoch=7, is_resumed=True), walk=walk)
     assert (result.duration, date(result)) == pytest.approx((duration, start), abs=0.1)
+
+
+@pytest.mark.parametrize(("known_starts", "duration", "window"), [(starts(5), 15, [5, 11]), ({}, 20, [2, 16])])
+def test_the_run_has_the_scenarios_settings_but_its_window_only_in_its_time(tmp_path, known_starts, duration, window):
+    settings = {"seed": 7, "warm_up": 2, "deadline": 4, "grace": 3}
+    keys = {f"run.{key}": value for key, value in settings.items()}
+    scenario = walks.scenario(tmp_path, keys | {"run.window": [5, 40], "node.leader_interval": 3})
+    result = collected(tmp_path, lambda node: incarnation(node, 20), known_starts, scenario=scenario)
+    tables = tomllib.loads((result.path / "scenario.toml").read_text())
+    assert {key: tables["run"][key] for key in settings} == settings
+    assert (tables["run"]["duration"], tables["run"]["window"]) == (duration, window)
+    assert tables["node"]["leader_interval"] == 3
+
+
+def test_the_median_device_gives_the_start_and_only_the_incarnations_of_that_time_count():
+    lives = {(0, 1): (0, 500), (1, 1): (5, 30), (2, 1): (8, 10), (3, 1): (90, 10)}  # start and uptime
+    clocks = {name: Clock((0.0,), (start,), "", 0.0) for name, (start, _) in lives.items()}
+    network = {name: Observations(0, uptime, machine="a", zero=1000 * name[0]) for name, (_, uptime) in lives.items()}
+    known = {(node, 1): ScenarioStart(1000 * node + local, False) for node, local in [(0, 29), (1, 15), (2, 11)]}
+    found = span.of_scenario(ScenarioTimes(BEGINS, 60.0, known), clocks, network)
+    assert found[1:] == (20, 60, False)
+    assert {name: clock.run_time(0) for name, clock in found.clocks.items()} == {(0, 1): -20, (1, 1): -15}
+    records = [((0, 1), record(t, 0, kind)) for t, kind in [(0, "traffic"), (0, "a"), (60, "b"), (61, "c"), (62, "d")]]
+    trimmed = [one for _, one in found.trim(records)]
+    assert trimmed == [record(0, 0, "a"), record(60, 0, "b"), record(60, 0, "node_stopped", epoch=1)]

@@ -12,7 +12,17 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcast.field import lint
-from roamcast.field.clocks.alignment import DATAGRAMS, MACHINE, ONE_WAY, REFERENCE, WALL, Observations, align
+from roamcast.field.clocks.alignment import (
+    DATAGRAMS,
+    MACHINE,
+    ONE_WAY,
+    REFERENCE,
+    WALL,
+    Clock,
+    NoSuchWalk,
+    Observations,
+    align,
+)
 from roamcast.field.clocks.suspend import Suspensions
 from tests.support.inputs.clocks import WALL_CLOCK, A, B, C, Field, field_of, meet, random_walk
 
@@ -491,3 +501,26 @@ def test_a_whole_group_is_excluded_if_its_wall_clock_is_disproved():
 
 def test_consistent_walks_get_notes_only_for_alignment_by_events_alone():
     assert [note for seed in range(20) for note in notes(random_walk(seed)[0]) if "events alone" not in note] == []
+
+
+def test_a_clock_is_linear_between_its_points_and_constant_beyond_them():
+    clock = Clock((10.0, 20.0, 60.0), (1.0, 3.0, 1.0), DATAGRAMS, 0.0)
+    assert [clock.run_time(t) for t in (0, 10, 12.5, 30, 60, 99)] == [1, 11, 14, 32.5, 61, 100]
+
+
+def test_walks_are_numbered_by_their_start_with_undated_ones_last_and_the_largest_is_the_default():
+    network = {}
+    for epoch, nodes, wall in [(1, 2, []), (2, 3, [WALL_CLOCK + 86400]), (3, 2, [WALL_CLOCK]), (4, 1, [])]:
+        for node in range(nodes):  # each starts 10 s before the previous one
+            zero = 1e4 * epoch - 10 * node
+            network[node, epoch] = Observations(0, 60 - node, wall * (node == 0), machine="one", zero=zero)
+    result = align(network)
+    assert [(walk.number, walk.members[0][1], walk.start, walk.seconds) for walk in result.walks] == [
+        (1, 3, WALL_CLOCK - 10, 70),
+        (2, 2, WALL_CLOCK + 86400 - 20, 80),
+        (3, 1, None, 70),
+    ]
+    assert (result.walk, set(align(network, 3).clocks)) == (2, {(0, 1), (1, 1)})
+    for number in (0, 4):
+        with pytest.raises(NoSuchWalk):
+            align(network, number)

@@ -8,6 +8,7 @@ import random
 import pytest
 
 from roamcast.field.clocks.alignment import DATAGRAMS, align
+from roamcast.field.clocks.outliers import first_and_last, informative_windows, reject_outliers
 from tests.support.inputs.clocks import A, B, C, Field, field_of, meet, random_walk
 
 
@@ -137,3 +138,23 @@ def test_one_wrong_record_among_many_true_ones_costs_no_accuracy():
 
 def test_consistent_walks_have_no_conflicts():
     assert not any(align(random_walk(seed)[0]).conflicts for seed in range(20))
+
+
+def test_a_counter_keeps_its_first_reception_and_a_much_later_last_one():
+    heard = [(1, 50.0), (1, 10.0), (1, 30.0), (2, 20.1), (2, 20.0), (3, 5.0)]
+    assert first_and_last(heard) == [(1, 10.0), (1, 50.0), (2, 20.0), (3, 5.0)]
+
+
+def test_a_window_counts_unless_a_neighbor_on_either_side_implies_tighter_bounds():
+    tops = {0: 0.1, 1: 0.001, 2: 0.1, 3: 0.6, 4: 0.0, 50: 0.53}
+    floors = {0: -0.1, 1: -0.001, 2: -0.1, 3: 0.5, 50: 0.4}
+    assert informative_windows(tops, floors, 60.0, rate_error=1e-5) == [1, 3, 50]
+
+
+def test_a_queued_event_and_a_stall_in_the_middle_give_no_bound_in_either_direction():
+    def samples(delay):
+        return [(0, delay), (10, delay + 5), (20, delay), (30, delay + 5)], [(1, delay + 0.5), (21, delay + 3)]
+
+    upper, lower, rejected, uncertainty = reject_outliers(samples(7.25), samples(-6.75))
+    assert upper == [(0, 7.25), (1, 7.75), (20, 7.25), (30, 12.25)]  # the clock may have jumped at the end
+    assert (lower, rejected, uncertainty) == ([(0, 6.75), (1, 6.25), (20, 6.75), (30, 1.75)], [], 0)

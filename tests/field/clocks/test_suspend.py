@@ -228,3 +228,15 @@ def test_a_compacted_segment_is_not_mistaken_for_a_truncated_one(tmp_path):
     write(cards, n0=[record(30, 0, "segment_started", segment=2, repeated_lines=1), before[0], stop])
     list(compact(segment))
     assert collect([cards], tmp_path / "run", NodeConfig()).notes == []
+
+
+def test_each_time_gains_the_sleeps_of_its_own_clock_so_far():
+    sleeps = Suspensions({}, {})
+    sleeps.confirmed.update({(0, 1): [Jump(10, 100), Jump(20, 1000)], (1, 1): [Jump(5, 7)]})
+    observed = Observations(0, 30, [WALK, WALK + 1100], {1: 9, 2: 10, 3: 25})
+    observed.heard[1, 1] = [(4, 9), (5, 15)]
+    observed.deliveries[1, 1] = [(4, 15), (6, 25)]
+    sleeps.correct((0, 1), observed)
+    assert observed == Observations(
+        0, 1130, [WALK], {1: 9, 2: 110, 3: 1125}, {(1, 1): [(4, 9), (5, 115)]}, {(1, 1): [(4, 115), (13, 1125)]}
+    )

@@ -9,6 +9,7 @@ import pytest
 from roamcast.field.fleet import FleetError, bundle, units
 from roamcast.field.fleet.device import agent
 from roamcast.node.host.keys import keyfile, roster
+from roamcast.node.host.schedule import ContactSchedule
 from roamcast.node.link.auth import signing
 from tests.support.inputs.fleet_file import small
 
@@ -108,3 +109,17 @@ def test_a_device_in_an_emulated_run_has_the_keys_of_its_emulated_host(fleet, tm
     assert roster.read_private_key(tmp_path / "run.2.keys") == signing.emulated_key(2)
     public = [f"{host} {signing.public_key(signing.emulated_key(host)).hex()}" for host in range(3)]
     assert (tmp_path / "run.roster").read_text().splitlines()[1:] == public
+
+
+def test_a_device_of_a_desk_replay_gets_its_own_schedule(fleet):
+    desk = replace(fleet, schedules={node: ContactSchedule(node, 20.0, {3 - node: [node]}) for node in (1, 2)})
+    expected = {"scenario_host": 2, "duration": 20, "changes": {"1": [2]}}
+    assert json.loads(bundle.setup(desk, desk.devices[1]).schedule) == expected
+    assert tomllib.loads(files_by_name(desk, "/r")["node.toml"].decode())["schedule"] == "/r/etc/roamcast/schedule.json"
+
+
+def test_the_manager_of_a_large_fleet_polls_less_often_and_starts_the_services_below_its_root(fleet):
+    config = bundle.manager(replace(fleet, devices=fleet.devices * 10), fleet.devices[1], "/r")
+    assert (config["poll_interval"], config["services"]) == (10, bundle.commands(fleet.devices[1], "/r"))
+    assert "RuntimeDirectory=roamcast-manager" in config["units"][agent.MANAGER_UNIT].splitlines()
+    assert "RuntimeDirectory=roamcast-executor" in config["units"][agent.EXECUTOR_UNIT].splitlines()

@@ -125,3 +125,23 @@ def test_a_fleet_catches_up_and_sends_beacons_unless_its_scenario_says_otherwise
 def test_a_fleet_has_no_roaming_clients(tmp_path):
     with pytest.raises(ScenarioError, match="a fleet runs only brokers"):
         small(tmp_path, scenario="[workload]\nroam = [2]\ncatch_up = false")
+
+
+def test_a_device_has_its_own_login_and_topics_and_files_lie_beside_the_fleet_file(tmp_path):
+    (tmp_path / "walk.toml").write_text("[run]\nduration = 20\n[hosts]\ncount = 4")
+    (tmp_path / "park.toml").write_text(
+        'scenario = "walk.toml"\nuser = "pi"\nssh_port = 22\nssh_config = "ssh"\nmqtt = ["a/#"]\nwheelhouse = "w"\n'
+        "management = false\ndevices = [\n"
+        '{ id = 0, host = "ann@one", mqtt = [], address = "10.0.0.1" },\n'
+        '{ id = 1, host = "two" }, { id = 2, host = "two", ssh_port = 2222, mqtt = ["b"] },\n'
+        '{ id = 3, host = "three" }, { id = 3, host = "spare" }]'
+    )
+    fleet = config.load(tmp_path / "park.toml")
+    file = "-F", str(tmp_path / "ssh")
+    assert [(one.id, one.ssh_options, one.mqtt, one.node_file, one.radio) for one in fleet.devices] == [
+        (0, ("-p", "22", *file), (), {"address": "10.0.0.1"}, None),
+        (1, ("-l", "pi", "-p", "22", *file), ("a/#",), {"interface": "wlan0"}, None),
+        (2, ("-l", "pi", "-p", "2222", *file), ("b",), {"interface": "wlan0"}, None),
+    ]
+    assert ["three (id 3) and spare (id 3) have the same id" in line for line in fleet.conflicts] == [True]
+    assert (fleet.keys, fleet.wheelhouse, fleet.management) == (tmp_path / "park.keys", tmp_path / "w", False)

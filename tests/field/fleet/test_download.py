@@ -83,3 +83,9 @@ def test_only_an_earlier_collection_of_the_same_run_is_replaced_and_even_that_is
     (out / download.MARKER).write_text("20270101-000000")
     with pytest.raises(FleetError, match="does not hold run"):
         merge(session, out)
+
+
+def test_a_merge_passes_on_the_tracks_and_the_names_by_which_they_are_found(fleet, tmp_path):
+    copy(fleet, {"1/1.jsonl": "a"})
+    options = download.merge(ScriptedSession(fleet), RUN_ID, tmp_path / "out", [Path("1.gpx")], None, None).options
+    assert (options["tracks"], options["names"], options["times"]) == ([Path("1.gpx")], {0: "0", 1: "1", 2: "2"}, None)

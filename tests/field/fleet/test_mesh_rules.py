@@ -2,6 +2,7 @@
 
 import base64
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
@@ -154,3 +155,41 @@ def test_a_confirmation_waits_while_the_command_is_executed(fleet, laptop):
     session = ScriptedSession(fleet, {"poll_reports": lambda is_urgent: next(answers)})
     assert mesh.confirm(session, 5, fleet.devices[1:2]) == [fleet.devices[1]]
     assert laptop.now == 5000 + 3 * mesh.ASK_INTERVAL
+
+
+def test_the_live_map_asks_the_mesh_after_three_silent_seconds_and_ages_what_it_has(fleet, laptop):
+    def poll(device, rounds):
+        """Run a device's thread for some rounds, and return its delays."""
+
+        def wait(delay):
+            laptop.sleep(delay)
+            delays.append(delay)
+            return len(delays) > rounds
+
+        delays = []
+        monitor._closed = SimpleNamespace(wait=wait)
+        monitor._poll(fleet.devices[device])
+        return delays
+
+    def latest():
+        return [(one.age, one.hops, one.error and one.error[:18]) for one in monitor.latest()]
+
+    monitor = status.Monitor(fleet)
+    monitor._session = ScriptedSession(fleet, gateway(polled(0), polled(1, age=0.5, hops=2)))
+    assert poll(0, 4) == [0, 1, 1, 1, 1]
+    assert latest() == [(1, None, None), (None, None, "connecting"), (None, None, "connecting")]
+    poll(0, 1)
+    assert latest() == [(1, None, None), (1.5, 2, None), (None, None, "connecting")]
+    assert poll(2, 2) == [0, 5, 5]
+    laptop.sleep(2)
+    assert latest() == [(13, None, None), (13.5, 2, "unreachable by SSH"), (None, None, "unreachable")]
+
+
+def test_the_status_of_the_fleet_names_a_split_cell_and_an_isolated_node(fleet):
+    other_cell = node_status(1, neighbors=[], interfaces=[{"name": "wlan0", "state": "up", "cell": "b"}])
+    nodes = node_status(0), other_cell, node_status(2, neighbors=[])
+    healthy, split, isolated = status.query_all(
+        ScriptedSession(fleet, *(gateway() | {"node_status": node} for node in nodes))
+    )
+    assert (healthy.error, isolated.error[:14]) == (None, "it is isolated")
+    assert split.error.startswith("its radio is in the cell b, but others are in a")

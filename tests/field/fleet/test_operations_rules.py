@@ -7,8 +7,11 @@ from dataclasses import replace
 
 import pytest
 
-from roamcast.field.fleet import bundle, download, operations, start_plan
+from roamcast.field.fleet import FleetError, bundle, download, mesh, operations, start_plan
+from roamcast.field.fleet.management import command, report
 from roamcast.field.fleet.ssh import Connection
+from roamcast.node.host.schedule import ContactSchedule
+from roamcast.node.link.auth import signing
 from tests.field.fleet.scripted import (
     RUN_ID,
     LaptopTime,
@@ -17,7 +20,7 @@ from tests.field.fleet.scripted import (
     device_state,
     node_status,
 )
-from tests.support.inputs.fleet_file import load
+from tests.support.inputs.fleet_file import load, small
 
 
 @pytest.fixture(scope="module")
@@ -125,3 +128,59 @@ def test_the_deployment_changes_with_what_a_command_cannot_carry(fleet):
     assert bundle.deployment_digest(fleet, replace(device, mqtt=("a/#",))) != digest
     assert bundle.deployment_digest(fleet, replace(device, node_file={"port": 9})) != digest
     assert bundle.deployment_digest(replace(fleet, schedules={0: None}), device) != digest
+
+
+def test_a_device_behind_a_gateway_is_stopped_and_started_by_commands_unless_its_deployment_has_changed(
+    tmp_path, laptop, monkeypatch
+):
+    def session(**more):
+        polled = {"device": 2, "age": 0, "hops": 1, "report": report.encode(1, None, device_state(), None).hex()}
+        return ScriptedSession(fleet, answers(run=None) | {"poll_reports": [polled]} | more)
+
+    def commands(session):
+        submitted = session.scripts[gateway].arguments_of("submit_command")
+        key = signing.public_key(bundle.command_key(fleet))
+        return [command.verify(base64.b64decode(signed), key)[1:] for signed, _ in submitted]
+
+    monkeypatch.setattr(mesh, "time", laptop)
+    fleet = small(tmp_path)
+    bundle.prepare_keys(fleet, create=True)
+    gateway, remote = fleet.devices
+    started = operations.start(starting := session())
+    assert (started.outcomes[remote], starting.errors) == ("started, over the mesh", {})
+    run = command.Run(started.run, started.begins, 20.0)
+    assert commands(starting) == [(None, {2: None}), (run, {2: bundle.setup(fleet, remote)})]
+    steps = ["stop", "submit_command", "start_node", "submit_command", "set_start_time"]
+    assert [call[0] for call in starting.scripts[gateway].calls if call[0] in steps] == steps
+    outcomes = operations.stop(stopping := session(stop=True))
+    assert outcomes == {gateway: "stopped", remote: "stopped, over the mesh"}
+    assert commands(stopping) == [(None, {2: None})]
+    with pytest.raises(FleetError, match="nothing was started"):
+        operations.start(session(deployment_digest="other"))
+
+
+def test_each_device_at_home_gets_its_turn_to_leave_its_schedule_and_its_warnings(fleet, laptop, tmp_path):
+    schedules = {node: ContactSchedule(node, 1800.0, {}) for node in (0, 1)}
+    at_home = answers(run=None, radio={"network": "home", "error": None})
+    checks = [{"name": name, "level": "problem", "found": "a", "fix": "b"} for name in ("mode", "disk")]
+    desk = replace(fleet, schedules=schedules, path=tmp_path / "fleet.toml")
+    session = ScriptedSession(desk, at_home, at_home | {"doctor": checks})
+    started = operations.start(session)
+    given = [script.arguments_of("set_start_time")[0] for script in session.scripts.values()]
+    assert [(times["join_delay"], schedule["scenario_host"]) for times, schedule in given] == [(3, 0), (15, 1)]
+    assert (started.begins - laptop.time(), started.warnings) == (8 + 30, [f"{fleet.devices[1]}: disk: a; b"])
+    assert all(outcome.endswith("it leaves your Wi-Fi until the run ends") for outcome in started.outcomes.values())
+
+
+@pytest.mark.parametrize(
+    ("files", "run", "outcome"),
+    [
+        ({"0.jsonl": 1}, RUN_ID, "are new; still running"),
+        ({"0.jsonl": 1}, "20270101-000000", "are new"),
+        ({"0.jsonl": 0, "1.jsonl": 1}, RUN_ID, "under this id"),
+    ],
+)
+def test_a_download_says_whether_its_run_goes_on_or_has_no_records(fleet, tmp_path, files, run, outcome):
+    chunk = base64.b64encode(zlib.compress(b"a"))
+    connection = ScriptedConnection(fleet.devices[0], state=device_state(), list_files=files, read=chunk)
+    assert download.download_device(tmp_path / run, connection).endswith(outcome)

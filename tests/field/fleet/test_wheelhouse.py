@@ -68,3 +68,10 @@ def test_the_wheels_follow_the_python_of_the_device(tmp_path, monkeypatch):
     assert result.returncode == 0, result.stderr
     found = [path.name.removesuffix("-py3-none-any.whl") for path in tmp_path.glob("wheelhouse/*/*")]
     assert sorted(found) == ["anyio-1.0", "back_port-1.0", "shared-1.0"]
+
+
+def test_a_device_gets_the_code_with_the_nodes_data_files_and_nothing_else():
+    names = {name.removeprefix("roamcast/") for name in wheelhouse._sources()}
+    needed = "toml_file.py migrations/fleet.py cli/main.py field/fleet/device/player.py emulation/linux/kernel.py"
+    assert {*needed.split(), "node/schema/messages.toml", "node/host/roamcast.service"} <= names
+    assert {name.partition("/")[0] for name in names if not name.endswith(".py")} == {"node"}

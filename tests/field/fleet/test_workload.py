@@ -11,6 +11,7 @@ from roamcast.emulation.workload.plan import all_events
 from roamcast.field.fleet import workload
 from roamcast.field.fleet.device import agent, player
 from tests.field.fleet.scripted import LaptopTime
+from tests.support.inputs import walks
 from tests.support.runs import LIBRARY
 
 
@@ -99,3 +100,15 @@ def test_the_progress_is_saved_every_two_seconds_to_spare_the_card(tmp_path, mon
         saved.append(json.loads(path.read_text())["time"])
         device.sleep(1)
     assert saved == [100, 100, 102, 102, 104]
+
+
+def test_a_device_keeps_the_options_of_its_events_and_takes_its_position_only_from_a_movement_it_follows(tmp_path):
+    text = "[run]\nduration = 20\n[mobility]\npositions = [[0, 0], [50, 20]]\n"
+    text += "[[workload.publish]]\nat = 12\nevent = { kind = 'door' }\nlifetime = 60\nretain = 'door'\n"
+    text += "[[workload.subscribe]]\nfilter = 'kind exists'\narea = [0, 0, 90, 90]\nuntil = 15\n"
+    scenario = walks.scenario(tmp_path, text=text)
+    for follows_movement, position in ((False, None), (True, {"x": 50, "y": 20})):
+        (tmp_path / "calls").write_bytes(workload.encode(scenario, 1, follows_movement))
+        calls = {method: given for _, method, given in player.read_calls(tmp_path / "calls")}
+        assert (calls["publish"]["lifetime"], calls["publish"]["retain"]) == (60, "door")
+        assert (calls.get("set_position"), calls["unsubscribe"]) == (position, calls["subscribe"])

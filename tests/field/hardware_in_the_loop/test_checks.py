@@ -54,3 +54,8 @@ def test_a_log_is_summarized_without_the_deliveries_of_own_events(tmp_path):
     records += [delivery(4, event, 2) for event in ("0.1.1", "3.1.1", "3.1.2")]
     (tmp_path / "log").write_bytes(b"".join(map(line_of, records)))
     assert read(tmp_path / "log") == ([(1, 16, 32, 1, 10), (3, 16, 32, 1, 10)], 1, 2, 4)
+
+
+def test_a_fallback_needs_six_records_with_two_copies_for_five_acknowledgements():
+    cases = [[2] * 6, [2] * 5, [1] * 9]
+    assert [fallback_start(seconds([0] * 20 + copies, acknowledgements=5)) for copies in cases] == [21, None, None]

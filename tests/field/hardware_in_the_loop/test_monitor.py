@@ -1,10 +1,15 @@
 """The comparisons over SSH give a node's clock."""
 
 import random
+import threading
+from types import SimpleNamespace
 
 import pytest
 
+from roamcast.field.fleet import Unreachable
+from roamcast.field.hardware_in_the_loop import monitor
 from roamcast.field.hardware_in_the_loop.monitor import Sample, node_clock
+from tests.field.fleet.scripted import LaptopTime
 
 BEGAN = 500.0  # s on the laptop's clock
 
@@ -47,3 +52,19 @@ def test_a_single_comparison_leaves_room_for_drift():
     clock = node_clock([Sample(BEGAN, 7000.0, 0.001)], 7000 + BEGAN - 4, BEGAN)
     assert clock.run_time(4.0) == pytest.approx(0.0, abs=1e-9)
     assert 0.001 < clock.error < 0.002
+
+
+def test_the_monotonic_clocks_are_compared_until_the_connection_is_lost(monkeypatch):
+    def clock_offset(own_clock):
+        laptop.sleep(1)
+        if laptop.now > 5003:
+            raise Unreachable("gone")
+        return 12_000 - own_clock(), 0.001
+
+    laptop = LaptopTime()
+    monkeypatch.setattr(monitor, "time", laptop)
+    monkeypatch.setattr(monitor, "INTERVAL", 0)
+    lost = threading.Event()
+    watching = monitor.Monitor(SimpleNamespace(clock_offset=clock_offset), lost.set)
+    assert lost.wait(60)
+    assert watching.samples == [(5001, 6999, 0.001), (5002, 6998, 0.001), (5003, 6997, 0.001)]

@@ -4,6 +4,7 @@ import signal
 from queue import SimpleQueue
 from types import SimpleNamespace
 
+from roamcast.emulation.devices import device_key
 from roamcast.field.hardware_in_the_loop import relay
 from tests.field.fleet.scripted import LaptopTime, ScriptedConnection
 from tests.support.plans import chain_plan
@@ -34,3 +35,11 @@ def test_each_incarnation_gets_its_planned_times_and_a_late_request_is_measured(
         {"signal": signal.SIGTERM},
     ]
     assert (device.longest_delay, device.longest_delay_at) == (99.5, 0.5)
+
+
+def test_a_roaming_device_gets_the_session_token_of_its_twin(tmp_path):
+    plan = chain_plan(tmp_path, {"workload.roam": [2], "run.seed": 7})
+    plan.poll.close()
+    device = relay.Relay(ScriptedConnection(SimpleNamespace(id=2)), plan.scenario, plan.churn)
+    device.close()
+    assert device._incarnation(0.5)["token"] == device_key(7, 2).hex()

@@ -175,3 +175,15 @@ def test_the_records_are_collected_even_if_the_emulation_fails(bench, tmp_path):
     with pytest.raises(WorldError):
         bench.run()
     assert written_records(tmp_path).keys() == {0, 1, 2}
+
+
+@pytest.mark.parametrize(
+    ("loss", "down_at", "key"), [(0.0, None, "invalid_because"), (0.1, None, "notes"), (0.0, 30.0, None)]
+)
+def test_lost_unicasts_are_the_devices_fault_only_in_a_lossless_medium(bench, monkeypatch, loss, down_at, key):
+    monkeypatch.setattr(world.checks, "fallback_start", lambda traffic: 12.0)
+    bench = bench({"radio.loss": loss})
+    bench.emulated.ports["2"] = {"interface": "eth2", "down_at": down_at, "last_heard": 60, "frames_to_device": 0}
+    fidelity = bench.run()["fidelity"]
+    found = {name: lines[0].partition(" to the end")[0] for name, lines in fidelity.items() if type(lines) is list}
+    assert found == ({key: "host 2's device pi2: its node fell back to broadcasts from 12 s"} if key else {})

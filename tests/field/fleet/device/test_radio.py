@@ -1,10 +1,12 @@
 """When a radio is at home, and when in the cell. These cases take too long for test_wifi_tutorial.py's real radios."""
 
 import json
+from types import SimpleNamespace
 
 import pytest
 
 from roamcast.field.fleet.device import agent, player, radio
+from roamcast.node.host.network.interface import InterfaceState
 from roamcast.node.host.network.nl80211 import Bss
 from roamcast.node.host.network.wifi_setup import Network, WirelessError
 
@@ -193,3 +195,26 @@ def test_in_the_field_a_failing_radio_keeps_trying(device, profiles):
     device.can_join = True
     assert device.visits(200) == ["cell"]
     assert device.service.error is None
+
+
+def test_the_watchdog_expects_traffic_only_during_a_run_and_its_problem_makes_the_radio_join_again(device):
+    def check(expects_traffic):
+        expectations.append(expects_traffic)
+        return "it has left" if len(expectations) == 1 else None
+
+    expectations = []
+    device.check = check
+    device.start(5)
+    assert device.visits(9) == ["cell"]
+    assert (expectations, device.joins) == ([True, True, False, False], 2)
+
+
+def test_a_radio_is_at_home_if_it_is_up_with_an_address_and_in_no_cell(monkeypatch):
+    def is_at_home(state, cell=None):
+        monkeypatch.setattr(radio, "interface_state", lambda name, family: state)
+        monkeypatch.setattr(radio.nl80211, "cell", lambda number: cell)
+        return radio.RadioService._is_at_home(SimpleNamespace(setup=SETUP))
+
+    up = InterfaceState(3, True, "192.0.2.3", "")
+    states = up, None, up._replace(up=False), up._replace(address=None)
+    assert [*map(is_at_home, states), is_at_home(up, "walk")] == [True, False, False, False, False]

@@ -335,3 +335,41 @@ async def test_a_device_takes_the_scenarios_time_from_the_middle_of_its_fastest_
         nursery.cancel_scope.deadline = 10
         await device.download()
     assert store.current().anchor["monotonic"] == pytest.approx(7000 - 500, abs=1e-6)
+
+
+@on_a_chain
+async def test_the_offer_of_a_rejected_command_is_ignored_for_half_a_minute(chain):
+    requests = []
+    for pause in (0, 19, 2):  # each offer takes 5 s
+        await trio.sleep(pause)
+        await chain.offer(b"short")
+        requests.append(len(chain.air))
+    assert requests == [1, 1, 2]
+
+
+@on_a_chain
+async def test_advertisements_slow_down_until_a_neighbor_turns_out_to_be_behind(chain):
+    await chain.submit(start(5, size=1))
+    chain.air.clear()
+    await trio.sleep(30)
+    assert 4 * 2 <= len(chain.air) <= 4 * 4
+    chain.air.clear()
+    chain.devices[1].dissemination.on_advertisement(Advertisement(4, 100), "0")
+    await trio.sleep(1)
+    assert [sender for sender, _ in chain.air].count(1) == 2
+
+
+@trio_test()
+async def test_an_endpoint_counts_its_traffic_by_purpose_and_ignores_its_own_echo():
+    sent = []
+    own = Endpoint(1, KEYS, lambda datagram, address: sent.append(datagram))
+    for message in (endpoint.Poll(1, b"n"), endpoint.Status(b"n", 1, 1, b"report"), Advertisement(4, 100)):
+        own.send(message)
+    assert [own.decode(datagram, "1") for datagram in (sent[0], b"")] == [None, None]
+    assert own.counters == {
+        "status_datagrams": 2,
+        "status_bytes": len(sent[0] + sent[1]),
+        "command_datagrams": 1,
+        "command_bytes": len(sent[2]),
+        "rejected": 1,
+    }
