@@ -267,9 +267,11 @@ class RunDirectory:
             raise
 
 
-def _creation_error(path: Path, error: Exception) -> RunDirError:
+def _creation_error(path: Path, error: OSError | DiskFull) -> RunDirError:
     reason = getattr(error, "strerror", None) or error
-    return RunDirError(f"{path}: cannot be created: {reason}; choose a folder you may write to with `out=`")
+    full = isinstance(error, DiskFull) or is_disk_full(error)
+    remedy = "free some space, or choose another disk" if full else "choose a folder you may write to"
+    return RunDirError(f"{path}: cannot be created: {reason}; {remedy} with `out=`")
 
 
 def _utc_now() -> str:

@@ -256,7 +256,7 @@ def test_an_explicitly_given_subfolder_is_not_reported_as_unread(tmp_path):
 @pytest.mark.usefixtures("no_bytecode")
 def test_a_full_disk_leaves_no_directory(tmp_path):
     cards = write(tmp_path / "in", n0=node_records(0, 1)[:-1], n1=node_records(1, 0))
-    longest = 24_000  # file size limit in bytes: only the manifest fits
+    longest = 64_000  # file size limit in bytes: only the manifest and the schema fit
     with (cards / "0.jsonl").open("ab") as file:
         while file.tell() < 4 * longest:
             file.write(b'{"t":1e4,"node":0,"kind":"clock","unix_time":%d}\n' % (1.7e9 - file.tell()))

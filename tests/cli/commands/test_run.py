@@ -162,7 +162,7 @@ def test_the_file_size_limit_ends_the_run_in_the_same_way(tmp_path):
 
 
 @pytest.mark.expensive
-@pytest.mark.parametrize("limit", [1_000, 20_000])
+@pytest.mark.parametrize("limit", [1_000, 64_000])
 @pytest.mark.usefixtures("no_bytecode")
 def test_a_disk_too_full_for_the_run_directory_leaves_nothing_behind(tmp_path, limit):
     import resource
@@ -177,7 +177,7 @@ def test_a_disk_too_full_for_the_run_directory_leaves_nothing_behind(tmp_path, l
     )
     if limit == 1_000:
         assert shown.returncode == 2
-        assert "cannot be created: manifest.json: File too large" in shown.stderr
+        assert "cannot be created: manifest.json: File too large; free some space" in shown.stderr
         assert list((tmp_path / "runs").iterdir()) == []
     else:
         assert shown.returncode == 1, shown.stderr
