@@ -44,7 +44,7 @@ STATE_RECORDS = {
     "contact_up": ("peer",),
     "schedule_loaded": (),
     "tree_state": (),
-    "interface": (),
+    "interface": ("name",),
     "clock": (),
     "machine_clock": (),
     "settings": (),

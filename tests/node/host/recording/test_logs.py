@@ -339,6 +339,7 @@ def test_a_new_segment_repeats_the_latest_state_of_each_item_that_has_not_ended(
         ("node_started", {"epoch": 7}),
         *((kind, {}) for kind in ("settings", "machine_clock", "schedule_loaded", "tree_state")),
         ("interface", {"name": "wlan0"}),
+        ("interface", {"name": "eth0"}),
     ]
     ended = []
     for opening, closing, items in [
