@@ -31,6 +31,7 @@ FREE_TEXT = "*"  # as the last heading, it takes any number of cells
 _HOST_ROLES = ("node", "host", "sender", "receiver", "a", "b")
 _MAX_LISTED = 4  # unused columns in the summary
 _VALUE = re.compile(r"^[-+.]?\d|\d:\d\d|^POINT\b")
+_ZONE = re.compile(r"(?i)(utc|gmt) ?[-+][\d:]+")  # a heading may state one, as in `time (UTC+5:30)`
 _TOTALS = re.compile(r'(?i)\W*(grand total|totals?|sum|summe|gesamt)\b:?"?[,;\t|]')
 _DAY = re.compile(r"\d{1,4}([-/.])\d\d?\1\d{1,4}")
 _CLOCK = re.compile(r"\d\d?:\d\d")
@@ -114,7 +115,7 @@ class Table:
 
 def is_value(cell: str) -> bool:
     """Return whether a cell looks like a number, a time or a point, and therefore not like a heading."""
-    return bool(_VALUE.search(cell))
+    return bool(_VALUE.search(_ZONE.sub("", cell)))
 
 
 def value_rows(head: Head) -> list[list[str]]:

@@ -211,3 +211,9 @@ def test_a_character_or_a_row_that_the_head_of_a_file_cuts_does_not_hide_its_for
     start = "node,time (µs),x,y\nZoë,0,1,2\n#"
     text = start + "x" * (HEAD_BYTES - len(start.encode()) - 4) + "\nZoë,9,3,4\n"
     assert read(tmp_path, text).names == ["Zoë"]
+
+
+@pytest.mark.parametrize("zone", ["UTC-3:30", "GMT+05:30"])
+def test_a_heading_with_a_zone_is_no_row_of_values(tmp_path, zone):
+    text = f"who,when ({zone}),east,north\nann,2026-05-01 10:00:00,0,0\nann,2026-05-01 10:00:20,30,40\n"
+    assert times_by_host(read(tmp_path, text, columns="node,time,x,y")) == {"ann": [0, 20]}
