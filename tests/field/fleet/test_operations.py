@@ -44,7 +44,8 @@ def fleet(bed, verb, *options):
 
 def only_error(bed, verb) -> str:
     result = fleet(bed, verb)
-    [line] = result.stderr.splitlines()
+    # No gpsd runs before a walk, so `start` warns of that for the healthy device.
+    [line] = [line for line in result.stderr.splitlines() if "gps: no gpsd answers" not in line]
     assert result.returncode == 1
     assert FAULTY in line
     assert "roam-0.local" in result.stdout
