@@ -87,7 +87,7 @@ def check(histories: Sequence[History]) -> Iterator[str]:
     if durable and plain:
         yield (
             f"{durable} of {durable + plain} hosts subscribed durably, but in a replay all do or none does; "
-            "choose with --set workload.catch_up=true or false"
+            "set workload.catch_up to true or false to choose"
         )
     count = 0
     for history in histories:

@@ -26,6 +26,7 @@ COMMAND_ONLY = (
     "node/host/checks.py",
     "node/host/daemon.py",
     "node/host/recording/journal_replay.py",
+    "node/host/network/wifi_control.py",
     "node/host/network/wifi_setup.py",
     "node/host/startup.py",
     "node/host/systemd.py",
