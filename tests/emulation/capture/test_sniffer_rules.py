@@ -86,3 +86,19 @@ def test_a_capture_outlasts_its_interface_but_not_a_change_to_monitor_mode(socke
     with pytest.raises(sniffer.SnifferError, match="ends after 2 frames"):
         capture.run(steps().__next__)
     assert ([frame for _, frame in pcap.read(tmp_path / "all.pcap")], capture.interruptions) == ([b"a", b"b"], 1)
+
+
+def test_frames_drops_and_interruptions_add_up_over_several_outages(sockets, tmp_path):
+    def steps():
+        for drops in (400, 20, 1):
+            sockets[-1].release(b"a", b"b")
+            sockets[-1].drops = drops
+            sockets[-1].error = 100
+            sockets[-1].name = ""
+            yield True  # the ring is closed
+            yield True  # and another one is opened
+        yield False
+
+    capture = sniffer.Sniffer("wlan0", tmp_path / "all.pcap")
+    capture.run(steps().__next__)
+    assert (capture.frames, capture.dropped, capture.interruptions) == (6, 421, 3)

@@ -46,6 +46,18 @@ def test_dotted_keys_share_their_tables_and_their_values_are_copied():
     assert tables["mobility"]["speed"] is not keys["mobility.speed"]
 
 
+def test_a_measurement_leaves_out_the_lost_links_and_the_events_of_the_warm_up():
+    overrides = {
+        "run": {"duration": 8, "warm_up": 4.5, "deadline": 0.2, "grace": 0},
+        "node.strategy": "subscription",
+        "faults": [{"at": 2, "action": "cut", "link": [0, 1]}, {"at": 5, "action": "cut", "link": [1, 2]}],
+        "workload.subscribe": [{"hosts": [2], "filter": "a = 1"}],
+        "workload.publish": [{"hosts": [1], "at": at, "event": {"a": 1}} for at in (1.5, 4.6)],
+    }
+    result = backends.measure_scenario(chain(overrides))
+    assert (len(result["involved"]), result["numbers"]["expected"]) == (1, 1)
+
+
 @pytest.fixture
 def attempts(monkeypatch):
     """The manifests with which the next runs end, in place of running."""

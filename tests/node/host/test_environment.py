@@ -70,11 +70,15 @@ def test_time_is_monotonic_if_the_run_starts_in_the_future():
         trio.run(incarnation, radio)
 
 
-@pytest.mark.parametrize("asleep", [0, 300])
-def test_the_first_record_after_a_suspend_is_a_clock_record(tmp_path, monkeypatch, asleep):
+@pytest.mark.parametrize("sign", [1, -1])
+@pytest.mark.parametrize(("size", "is_recorded"), [(0, False), (0.03125, False), (0.0625, True), (300, True)])
+def test_the_first_record_after_a_suspend_or_a_step_either_way_is_a_clock_record(
+    tmp_path, monkeypatch, sign, size, is_recorded
+):
+    step = sign * size
     clock = trio.testing.MockClock()
-    slept = []
-    machine = SimpleNamespace(time=lambda: clock.current_time() + sum(slept), monotonic=clock.current_time)
+    steps = []
+    machine = SimpleNamespace(time=lambda: clock.current_time() + sum(steps), monotonic=clock.current_time)
     monkeypatch.setattr("roamcast.node.host.environment.time", machine)  # a test cannot put the machine to sleep
 
     async def incarnation(radio):
@@ -82,7 +86,7 @@ def test_the_first_record_after_a_suspend_is_a_clock_record(tmp_path, monkeypatc
         async with trio.open_nursery() as nursery:
             nursery.start_soon(port.watch_clock)
             await trio.testing.wait_all_tasks_blocked()
-            slept.append(asleep)
+            steps.append(step)
             for counter in (1, 2):
                 clock.jump(0.25)
                 port.tick()
@@ -95,7 +99,7 @@ def test_the_first_record_after_a_suspend_is_a_clock_record(tmp_path, monkeypatc
     records = map(json.loads, (tmp_path / "r").read_text().splitlines())
     assert [(one["t"], one.get("unix_time")) for one in records if one["kind"] != "machine_clock"] == [
         (0, 0),
-        *[(0.25, 300.25)] * bool(asleep),
+        *[(0.25, 0.25 + step)] * is_recorded,
         (0.25, None),
         (0.5, None),
     ]

@@ -194,6 +194,38 @@ def test_a_flood_needs_its_airtime_beside_the_overheard_ones():
     assert [host.budget.may_flood(left + margin) for margin in (-1e-6, 1e-6)] == [True, False]
 
 
+@pytest.mark.parametrize(("fresh", "share"), [(0.0, 1 / 12), (0.375, 1 / 48), (0.6, 1 / 300)])
+def test_overheard_floods_are_paid_off_at_the_share_that_the_load_leaves(fresh, share):
+    host = BudgetHost()
+    host.add_neighbors(1, report(fresh=fresh))
+    airtime = host.load.broadcast_airtime(100)
+    count = round(3 * share / airtime)
+    for _ in range(count):
+        host.budget.overheard(100)
+    debt = count * airtime / share - 2  # s, beyond the savings
+    host.wait(debt - 0.02)
+    assert not host.budget.may_flood(0.0)
+    host.wait(0.04)
+    assert host.budget.may_flood(0.0)
+
+
+@pytest.mark.parametrize(
+    "has_room",
+    [
+        lambda budget: budget.has_spare_room(),
+        lambda budget: budget.may_flood(0.05),
+        lambda budget: budget.can_afford(0.5),
+    ],
+    ids=["has_spare_room", "may_flood", "can_afford"],
+)
+def test_the_first_question_after_a_change_of_the_load_gets_an_answer_for_the_new_load(has_room):
+    host = BudgetHost()
+    assert has_room(host.budget)
+    host.add_neighbors(1, report(fresh=0.375))
+    host.wait(0.25)
+    assert not has_room(host.budget)
+
+
 def test_an_idle_channel_has_room_for_a_flood_that_exceeds_all_savings():
     assert BudgetHost().budget.may_flood(1.0)
 

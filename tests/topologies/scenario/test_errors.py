@@ -4,8 +4,10 @@ from pathlib import Path
 
 import pytest
 
+from roamcast import topologies
 from roamcast.mobility import TraceError
 from roamcast.topologies import Scenario, ScenarioError
+from roamcast.topologies.scenario import study
 from roamcast.topologies.scenario.errors import InputError, describe_key, suggest
 from tests.support.inputs.scenarios import chain, flow
 
@@ -17,6 +19,18 @@ from tests.support.inputs.scenarios import chain, flow
 def test_the_message_shows_twenty_problems_and_counts_the_rest(count, more, last):
     lines = str(ScenarioError((f"p{k}" for k in range(count)), more)).splitlines()
     assert (lines[:20], lines[-1]) == ([f"p{k}" for k in range(20)], last)
+
+
+@pytest.mark.parametrize("count", [22, 40, 41, 70])
+@pytest.mark.parametrize("kind", ["scenario", "study"])
+def test_each_mistake_of_a_file_is_either_shown_or_counted(tmp_path, kind, count):
+    mistakes = "".join(f"q{k} = 1\n" for k in range(count))
+    (tmp_path / "scenario.toml").write_text(f"mobility.positions = [[0, 0]]\n[run]\nduration = 60\n{mistakes}")
+    (tmp_path / "study.toml").write_text(f'base = "scenario.toml"\nseeds = "1"\n{mistakes}')
+    load = topologies.load if kind == "scenario" else study.load
+    with pytest.raises(ScenarioError) as caught:
+        load(tmp_path / f"{kind}.toml")
+    assert str(caught.value).splitlines()[20:] == [f"and {count - 20} more problems; fix these first"]
 
 
 @pytest.mark.parametrize(

@@ -15,6 +15,7 @@ from roamcast.node.routing.damage import Damage
 from roamcast.node.schema import stabilization
 from roamcast.node.schema.stabilization import Timing
 from roamcast.node.strategies.stabilizing.renewals import Renewals
+from roamcast.node.util.workqueue import SLICE_INTERVAL
 from tests.node.support.reconcile import lease_oracle
 from tests.node.support.reconcile.lease_histories import ONE, untouched_history
 from tests.node.support.reconcile.lease_oracle import ALGORITHMS, EPSILON, FAST, REFRESH, SLOW, World
@@ -215,6 +216,23 @@ def test_messages_of_a_lost_link_are_counted_and_change_nothing():
     broker.receive(link, wire.Unsub((ONE.hash,)))
     assert broker.drops == ["dead_link"] * 2
     assert not len(broker.routing.table)
+
+
+@pytest.mark.parametrize("forwarding", ["simple", "identity", "covering"])
+def test_changes_leave_as_soon_as_the_channel_has_room_after_each_congestion(monkeypatch, forwarding):
+    congested = set()
+    monkeypatch.setattr(lease_oracle.Broker, "accepts_control", lambda self, link: link not in congested)
+    world = chain(2, forwarding=forwarding, refresh=1000)  # so that no round sends the changes
+    near, far = world.brokers
+    near.routing.rounds.set(0)
+    for entries, subscription in enumerate((ONE, TWO)):
+        congested.add(near.neighbors[1])
+        near.routing.subscribe("a", subscription)
+        world.run(1)
+        assert len(far.routing.table) == entries
+        congested.clear()
+        world.run(SLICE_INTERVAL + SLOW + EPSILON)
+        assert len(far.routing.table) == entries + 1
 
 
 # ---- the variants
