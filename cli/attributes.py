@@ -12,7 +12,7 @@ from roamcast.cli.errors import UserError
 
 MAX_QUOTED = 60  # characters of input in an error message
 BARE_VALUE = "value"  # the attribute for a line that has only a value
-NUMBER = re.compile(r"[+-]?([0-9]+\.?[0-9]*|\.[0-9]+)([eE][+-]?[0-9]+)?")
+NUMBER = re.compile(r"[+-]?([0-9]+(\.[0-9]*)?|\.[0-9]+)([eE][+-]?[0-9]+)?")
 PADDED = re.compile(r"\+|-?0[0-9]")  # the beginning of a number that JSON refuses
 TRUTH_VALUES = {"true": True, "false": False}
 
@@ -65,6 +65,10 @@ def _parse_number(text: str) -> int | float:
 
 
 def _parse_words(line: str) -> Attributes:
+    from roamcast.node.wire.codec import MAX_EVENT
+
+    if len(line) > MAX_EVENT:  # shlex takes a minute for a word of 2 MB
+        raise UserError(f"{_shorten(line)}: found more than {MAX_EVENT:,} bytes, the limit of an event; split it")
     try:
         attributes = parse_attributes(words := shlex.split(line))
     except ValueError as error:

@@ -73,6 +73,7 @@ def test_a_line_has_words_json_or_a_bare_value(line, attributes):
         (b"1e999", "must be finite"),
         (b"9007199254740993", "cannot hold all these digits"),
         (b"\xff\xfe21", "not UTF-8"),
+        pytest.param(b"7" * 290_000 + b"x", "more than 290,000 bytes, the limit of an event", id="too long"),
     ],
 )
 def test_a_bad_line_is_refused_with_its_cause(line, message):
