@@ -18,7 +18,7 @@ import numpy as np
 import pytest
 
 from roamcast import mobility
-from roamcast.emulation import addresses, rundir
+from roamcast.emulation import addresses
 from roamcast.emulation.capture import pcap
 from roamcast.emulation.linux import kernel
 from roamcast.emulation.realtime import probe
@@ -501,7 +501,7 @@ def test_an_overloaded_run_is_reported(tmp_path):
 def test_a_full_disk_ends_the_run_and_keeps_what_was_written(tmp_path):
     scenario = runs.scenario_file(tmp_path, CHAIN.replace("duration = 5", "duration = 60"))
     out = tmp_path / "run"
-    limit = rundir.MANIFEST_BYTES + 2000  # a run does not start unless its final manifest fits
+    limit = 60_000  # bytes; a run does not start unless its final manifest and its schema fit
     done = subprocess.run(
         [sys.executable, "-P", "-m", "roamcast.cli", "run", str(scenario), "--out", str(out), "--no-analysis"],
         env=environment(),
