@@ -26,7 +26,7 @@ from roamcast.analysis.comparison.relevant_metrics import MAIN_METRICS, followin
 from roamcast.analysis.comparison.row_metrics import require_metric
 from roamcast.analysis.definitions.registry import BUILTIN_METRICS, Metric, with_counters
 from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.io.catalog import STUDY_KEYS
+from roamcast.analysis.io.catalog import FORMAT_KEY, STUDY_KEYS
 from roamcast.diagnostics import Diagnostic
 
 ALPHA = 1 - CONFIDENCE
@@ -84,7 +84,17 @@ class Comparison:
     def settings(self) -> dict[str, tuple[object, object]]:
         """The left and right values of each key that differs. None stands for an absent key."""
         left, right = self.left.runs[0], self.right.runs[0]
-        return {key: (left.value(key), right.value(key)) for key in varying_keys([left, right])}
+        return {key: (left.value(key), right.value(key)) for key in _differing_keys(self.left, self.right)}
+
+
+def _differing_keys(left: RunGroup, right: RunGroup) -> list[str]:
+    """Return the keys in which two groups differ, except the node's settings that only one's release had."""
+    runs = [left.runs[0], right.runs[0]]
+    keys = varying_keys(runs)
+    if FORMAT_KEY not in keys:
+        return keys
+    shared = runs[0].keys.keys() & runs[1].keys.keys()
+    return [key for key in keys if key in shared or not key.startswith("node.")]
 
 
 def _default_keys(runs: Runs) -> list[str]:
@@ -138,7 +148,7 @@ def pair_by(runs: Runs, by: Sequence[str] = ()) -> tuple[list[Pair], list[Diagno
     warnings = [Diagnostic("excluded-runs", names, f"no partner for {'; '.join(unpaired)}")] if unpaired else []
     if by and not set(STUDY_KEYS) & set(by):
         related = (*HASH_KEYS, *(key.partition(".")[0] for key in by))
-        differing = {key for left, right in pairs for key in varying_keys([left.runs[0], right.runs[0]])}
+        differing = {key for left, right in pairs for key in _differing_keys(left, right)}
         if confounders := sorted(key for key in differing if not key.startswith(related)):
             warnings.append(Diagnostic("mixed-runs", names, f"the groups also differ in {', '.join(confounders[:6])}"))
     return pairs, warnings
@@ -149,7 +159,9 @@ def pair_sides(left: Runs, right: Runs) -> Pair:
     for side in (left, right):
         for key in factors(side):
             values = " and ".join(dict.fromkeys(format_value(run.value(key)) for run in side))
-            raise AnalysisError(f"{key}: found {values} on one side, whose runs may differ only in their seed")
+            raise AnalysisError(
+                f"{key}: found {values} on one side, whose runs may differ only in their seed; select one of the values"
+            )
     labels = [group.label for group in group_runs([*left, *right], factors([*left, *right]))]
     left_label, right_label = labels if len(labels) == 2 else ("left", "right")
     return RunGroup(left_label, left), RunGroup(right_label, right)

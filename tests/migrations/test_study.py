@@ -184,6 +184,7 @@ def test_a_new_warehouse_takes_all_of_it_and_keeps_two_definitions_apart(archive
             assert runs[key].dropna().to_dict() == {run.run_id: run.metrics["bytes_reconcile"] for run in results.runs}
     sides = old.where(range=100).compare(new.where(range=100), metrics=["ratio", "bytes_reconcile"])
     assert "the earlier ones are kept apart" in str(sides)
+    assert "node.handoff" not in str(sides)  # a setting that earlier releases lacked
     assert roamcast.load(tmp_path / "all").where(study=roamcast.load(tmp_path / "all").runs[0].study).chart("ratio")
 
 
