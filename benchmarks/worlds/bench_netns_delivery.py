@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from benchmarks import measured
+from roamcast.cli.errors import INVALID
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs/results/worlds.md"
@@ -31,7 +32,7 @@ def summaries(world: str, seeds: int, folder: Path) -> list[dict[str, Any]]:
     """The summary of park-30 in one world, seed by seed."""
     out = folder / world
     for seed in range(1, seeds + 1):  # sequentially, because a real-time run needs an idle machine
-        subprocess.run(
+        done = subprocess.run(
             [
                 ROOT / "roamcast",
                 "run",
@@ -44,9 +45,10 @@ def summaries(world: str, seeds: int, folder: Path) -> list[dict[str, Any]]:
                 "--out",
                 out / f"s{seed}",
             ],
-            check=True,
             stdout=subprocess.DEVNULL,
         )
+        if done.returncode != INVALID:
+            done.check_returncode()
     return [json.loads((out / f"s{seed}" / "summary.json").read_text()) for seed in range(1, seeds + 1)]
 
 
