@@ -29,7 +29,7 @@ HELP = "query the tables, records and captures of runs with SQL"
 MAX_ROWS = 1000  # in the format `table`
 # Bytes of input. The shared server holds a whole result in memory, so a larger input is exported by an embedded Spark.
 MAX_SHARED_EXPORT = 16 << 20
-_READS_ONLY = re.compile(r"(?is)(?:[\s(]|--[^\n]*|/\*.*?\*/)*+(?:select|with|from|table|values|show|desc|explain)")
+_READS_ONLY = re.compile(r"(?is)(?>(?:[\s(]|--[^\n]*|/\*.*?\*/)*)(?:select|with|from|table|values|show|desc|explain)")
 _CREATE_VIEW = re.compile(r"(?is)create\s+(?:or\s+replace\s+)?(?:temp(?:orary)?\s+)?view\s+(\w+)\s+as\b(.*)")
 
 
