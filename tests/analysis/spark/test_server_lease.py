@@ -11,6 +11,7 @@ import pytest
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.spark import server_lease
 from roamcast.analysis.spark.server_lease import Lease
+from tests.node.support.host.field_hosts import until
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the shared server needs Linux")
 
@@ -27,7 +28,10 @@ def start(folder, name="java"):
     program = folder.with_name(name)
     if not program.exists():
         program.symlink_to(shutil.which("sleep"))
-    return subprocess.Popen(["sleep", "600"], executable=program, env={server_lease.MARKER: str(folder)})
+    process = subprocess.Popen(["sleep", "600"], executable=program, env={server_lease.MARKER: str(folder)})
+    # Popen can return before the kernel shows the new environment.
+    until(lambda: process.pid in server_lease.processes(folder), "the process does not appear")
+    return process
 
 
 def use(folder, circumstances="same", idle_seconds=600):
