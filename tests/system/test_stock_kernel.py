@@ -12,8 +12,10 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
+import numpy as np
 import pandas as pd
 import pytest
+from scipy.sparse.csgraph import connected_components
 
 from roamcast.analysis.io.run import read
 from roamcast.analysis.pipeline.driver import analyse_run
@@ -32,12 +34,14 @@ pytestmark = [
     pytest.mark.skipif(platform.machine() != "x86_64", reason="the root is built for this machine's processor"),
 ]
 WORLDS = ["hwsim", "mininet"]
-EIGHT_HOSTS = """
-run = { duration = 32, warm_up = 7, deadline = 5 }
-hosts.count = 8
-mobility = { model = "random_waypoint", area = [450, 450], speed = 10, pause = 0 }
+HOSTS = 8
+DEADLINE = 5  # s
+EIGHT_HOSTS = f"""
+run = {{ duration = 32, warm_up = 7, deadline = {DEADLINE} }}
+hosts.count = {HOSTS}
+mobility = {{ model = "random_waypoint", area = [450, 450], speed = 10, pause = 0 }}
 radio.range = 150
-workload = { kinds = 2, subscriptions = 1, publish_interval = 1 }
+workload = {{ kinds = 2, subscriptions = 1, publish_interval = 1 }}
 """
 # Two radios of the same module stand for the machine's own Wi-Fi and its access point.
 OWN_WIFI = """
@@ -102,15 +106,31 @@ def mininet() -> None:
     require_mininet()
 
 
-def delivered_shares(run: Path) -> dict[str, float]:
-    """Return the shares of an analysed run's pairs that do not depend on the phases of the beacons.
+def stays_connected(pair, contacts: pd.DataFrame) -> bool:
+    """Return whether a path joins a pair's hosts at the publication, and after each break until the deadline."""
+    breaks = contacts["down"][contacts["down"].between(pair.published, pair.published + DEADLINE)]
+    for time in (pair.published, *breaks):
+        links = contacts[(contacts["up"] <= time) & (time < contacts["down"])]
+        near = np.zeros((HOSTS, HOSTS))
+        near[links["i"], links["j"]] = 1
+        _, partition = connected_components(near, directed=False)
+        if partition[pair.source] != partition[pair.node]:
+            return False
+    return True
 
-    Those phases decide whether an event that waits for a contact meets its deadline. In the simulator alone, they move
-    the delivery ratio of EIGHT_HOSTS by ten points.
+
+def delivered_shares(run: Path) -> dict[str, float]:
+    """Return the shares of an analysed run's pairs that hardly depend on the phases of the beacons.
+
+    Those phases decide whether an event that waits for a contact meets its deadline, and whether two trees merge during
+    a contact of two seconds. In the simulator alone, they move the delivery ratio of EIGHT_HOSTS by ten points.
     """
     pairs = pd.read_parquet(run / "tables/outcomes").query("not local")
+    contacts = pd.read_parquet(run / "tables/contacts")
+    lasting = [stays_connected(pair, contacts) for pair in pairs.itertuples()]
+    assert sum(lasting) > 100
     return {
-        "in time, if connected at the publication": pairs.query("connected")["in_time"].mean(),
+        "in time, if connected until the deadline": pairs[lasting]["in_time"].mean(),
         "by the end of the run": pairs["delivered"].notna().mean(),
     }
 
