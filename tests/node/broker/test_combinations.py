@@ -28,15 +28,16 @@ NODES = 5
 
 def combinations():
     """Yield the valid combinations in which every choice has an effect. Most are in the extended tier."""
+    on_a_tree = asdict(NodeConfig(tree="maodv"))
     for values in product(*CHOICES.values()):
         chosen = {key: value for key, value in zip(CHOICES, values) if value != config.defaults()[key]}
-        settings = NodeConfig(tree="maodv", **chosen)
-        if any(settings.conflicts()) or any(
-            chosen.keys() & set(keys) for keys, _ in config.unused_keys(asdict(settings))
-        ):
+        settings = on_a_tree | chosen
+        if any(config.conflicts(settings)):
             continue
-        if "reconcile" not in chosen or settings.strategy == "subscription":
-            quick = settings.forwarding in ("simple", "merging") and len(chosen) == 2 and "reconcile" not in chosen
+        if any(chosen.keys() & set(keys) for keys, _ in config.unused_keys(settings)):
+            continue
+        if "reconcile" not in chosen or settings["strategy"] == "subscription":
+            quick = settings["forwarding"] in ("simple", "merging") and len(chosen) == 2 and "reconcile" not in chosen
             name = ",".join(f"{key}={value}" for key, value in chosen.items())
             yield pytest.param(chosen, id=name, marks=() if quick else pytest.mark.extended)
 
