@@ -61,6 +61,17 @@ def pytest_itemcollected(item: pytest.Item) -> None:
             item.add_marker(tier)
 
 
+@pytest.hookimpl(wrapper=True, tryfirst=True)
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> Iterator[None]:
+    """Put the default tier's few tests on Spark first, so that only one process starts a JVM for them."""
+    yield
+    items.sort(key=_is_default_spark_test, reverse=True)
+
+
+def _is_default_spark_test(item: pytest.Item) -> bool:
+    return "spark" in item.fixturenames and not any(item.get_closest_marker(tier) for tier in TIER_HINTS)
+
+
 def pytest_runtest_setup(item: pytest.Item) -> None:
     """Tests that start programs outside Python name them in the marker `needs`; absent ones skip the test."""
     for marker in item.iter_markers("needs"):
