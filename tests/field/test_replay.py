@@ -62,6 +62,7 @@ def rebooting_walk(folder, clients):
     return collect([logs], folder / "walk", scenario=walk)
 
 
+@pytest.mark.extended
 def test_durable_subscribers_catch_up_after_a_reboot_as_on_the_walk(tmp_path):
     result = rebooting_walk(tmp_path, dict.fromkeys(range(3), "resuming-a"))
     walk = analyse_run(result.path).numbers

@@ -63,6 +63,7 @@ def readable(name, content):
     return content
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("kind", fixtures.KINDS)
 def test_no_fixture_names_a_path_of_the_machine_that_wrote_it(kind):
     found = {}

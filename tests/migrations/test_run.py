@@ -54,7 +54,7 @@ class Sample:
         self.result = analyse_run(self.path, report=True)
 
 
-@pytest.fixture(scope="module", params=ARCHIVES, ids=stored.name_of)
+@pytest.fixture(scope="module", params=stored.tiered(ARCHIVES), ids=stored.name_of)
 def sample(request, tmp_path_factory):
     return Sample(request.param, tmp_path_factory.mktemp("stored"))
 
@@ -76,7 +76,7 @@ def test_the_ratios_are_those_that_were_stored(sample):
     assert contents(sample.path).items() >= sample.files.items()
 
 
-@pytest.mark.parametrize("archive", ARCHIVES, ids=stored.name_of)
+@pytest.mark.parametrize("archive", stored.tiered(ARCHIVES), ids=stored.name_of)
 def test_opening_a_run_keeps_the_results_of_its_release(archive, tmp_path):
     path = stored.unpack(archive, tmp_path) / "sample"
     (path / "report.html").write_text("earlier")

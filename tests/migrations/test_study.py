@@ -23,7 +23,7 @@ from roamcast.migrations.tables import TABLES, table_names
 from tests.migrations.writers import study as writer
 from tests.support.command import here
 from tests.support.inputs.study import sweep_in_turn
-from tests.support.stored import archives, name_of, unpack, version_of
+from tests.support.stored import archives, name_of, tiered, unpack, version_of
 
 ARCHIVES = archives("study")
 EARLIER = [archive for archive in ARCHIVES if version_of(archive) < TABLES.version]
@@ -71,7 +71,7 @@ def test_every_stored_number_is_unchanged(archive, stored):
     assert list(results.delivery()["ratio"]) == pytest.approx(list(table.groupby("setting")["ratio"].mean()))
 
 
-@pytest.mark.parametrize("archive", WITH_TABLES, ids=name_of)
+@pytest.mark.parametrize("archive", tiered(WITH_TABLES), ids=name_of)
 @pytest.mark.parametrize("path", ["study", "study/tables", "kept", "warehouse"])
 def test_every_stored_row_and_column_is_there(archive, stored, path):
     results = roamcast.load(stored / path)
@@ -153,7 +153,7 @@ def test_queries_find_the_stored_ratios_beside_new_runs(archive, stored, fresh, 
         assert outages >= len(pd.read_parquet(stored / "study/tables/outages")) > 0
 
 
-@pytest.mark.parametrize("archive", EARLIER, ids=name_of)
+@pytest.mark.parametrize("archive", tiered(EARLIER), ids=name_of)
 def test_a_sweep_or_an_analysis_into_it_is_refused_with_a_way_that_works(archive, stored, fresh, tmp_path):
     refusal = f"has version {version_of(archive)} of the format .* writes version {TABLES.version}"
     with pytest.raises(roamcast.AnalysisError, match=f"{refusal}.* another `out=`, and then give both"):
@@ -167,7 +167,7 @@ def test_a_sweep_or_an_analysis_into_it_is_refused_with_a_way_that_works(archive
     assert both.charts()
 
 
-@pytest.mark.parametrize("archive", EARLIER, ids=name_of)
+@pytest.mark.parametrize("archive", tiered(EARLIER), ids=name_of)
 def test_a_new_warehouse_takes_all_of_it_and_keeps_two_definitions_apart(archive, stored, fresh, tmp_path):
     old, new = roamcast.load(stored / "study"), roamcast.load(fresh)
     for _ in range(2):

@@ -3,13 +3,24 @@
 import tarfile
 from pathlib import Path
 
+import pytest
+
 STORED = Path(__file__).parents[1] / "data" / "stored"
 SUFFIX = ".tar.xz"
+DEFAULT_RELEASES = ("4e880993", "d4a10aaa")  # the first with numbered tables, and 0.3.0
 
 
 def archives(kind):
     """Return the archives of a kind of stored data, oldest format first."""
     return sorted((STORED / kind).glob(f"*{SUFFIX}"), key=lambda archive: (version_of(archive), archive.name))
+
+
+def tiered(archives):
+    """Return archives as the parameters of a slow test. Only DEFAULT_RELEASES are in the default tier."""
+    return [
+        pytest.param(archive, marks=() if name_of(archive).endswith(DEFAULT_RELEASES) else pytest.mark.extended)
+        for archive in archives
+    ]
 
 
 def name_of(archive):

@@ -123,6 +123,7 @@ def test_split_and_merge_splits_and_merges():
     assert _partitions(scenario, 231.0).max() == 0
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("path", sorted(FOLDER.rglob("*.toml")), ids=lambda path: path.stem)
 def test_no_shipped_scenario_or_study_has_a_warning(path):
     if study.is_study(path):

@@ -37,6 +37,7 @@ def test_observed_contacts_date_a_break_to_one_beacon_interval(tmp_path):
     assert_close(walk, truth, ["broke", "no_path_seconds"], 0.5)
 
 
+@pytest.mark.extended
 def test_without_contacts_no_time_without_a_broker_is_given_that_lacks_the_detection(tmp_path):
     walk, truth = walk_and_truth(tmp_path, {"workload.roam": [5], "node.strategy": "subscription"})
     assert truth.numbers["roam_away"] > 0.3

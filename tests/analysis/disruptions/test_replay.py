@@ -31,7 +31,8 @@ def random_scenario(seed: int) -> dict:
     }
 
 
-@pytest.mark.parametrize("seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.extended) for seed in range(2, 12))])
+@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.extended_after(1)
 def test_the_episodes_and_their_pairs_agree_with_brute_force(tmp_path, seed):
     result = analyse_run(runner.run(topologies.build(random_scenario(seed)), tmp_path / "run"))
     oracle = Oracle(result)

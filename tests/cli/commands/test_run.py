@@ -82,6 +82,7 @@ def test_a_run_prints_its_directory_and_progress(tmp_path):
     assert "exists already" in again.stderr
 
 
+@pytest.mark.extended
 @pytest.mark.expensive_after(1)
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 def test_ctrl_c_keeps_what_was_recorded(tmp_path, number):

@@ -1,5 +1,7 @@
 """Which edits make a compiled build stale."""
 
+import pytest
+
 from roamcast import compiled
 from roamcast.cli.compiler import build
 
@@ -19,6 +21,7 @@ def test_a_build_depends_on_its_modules_and_their_imports():
     assert names(build.source_files()) >= names(build.compiled_files()) | imported | {build.MODULE_LIST}
 
 
+@pytest.mark.extended
 def test_a_build_does_not_depend_on_unrelated_modules():
     unrelated = {
         "node/strategies/baselines/aodv.py",

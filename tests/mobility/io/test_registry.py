@@ -272,6 +272,7 @@ def test_real_files_match_their_expected_values(path):
         assert (len(places), (near.sum() - len(places)) // 2) == (fact.get("present", len(movement)), fact["links"])
 
 
+@pytest.mark.extended
 def test_no_real_file_is_claimed_by_two_formats():
     for path in TRACES.glob("*/*.*"):
         head = Head(path)

@@ -217,6 +217,7 @@ def expected_filters(world, subscribed, node, to):
     return minimal_cover(filters) if world.config.forwarding == "covering" else filters
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("forwarding", ["identity", "covering"])
 @pytest.mark.parametrize("seed", range(3))
 @pytest.mark.expensive_after(2)

@@ -33,6 +33,7 @@ def numbers(name: str, overrides: dict) -> dict[str, float]:
     return result | {"closed_in_range": repairs.closed_in_range(changes)}
 
 
+@pytest.mark.extended
 @pytest.mark.expensive_after(1)
 @pytest.mark.parametrize("secret", ["", "emulated"])
 def test_a_burst_closes_no_link(secret):

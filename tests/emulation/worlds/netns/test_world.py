@@ -182,6 +182,7 @@ def test_a_fault_of_the_root_hits_the_current_one(tmp_path):
     assert 4 <= len(published) <= 11, "it skips the events of its downtime"
 
 
+@pytest.mark.extended
 def test_faults_occur_on_time_and_records_survive_a_crash(tmp_path):
     text = (
         CHAIN.replace("duration = 5", "duration = 6")

@@ -16,6 +16,7 @@ def test_events_arrive_once_and_in_order():
     assert counts["queued"] > 100
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("faults", ["links", "brokers"])
 def test_faults_lose_no_event_and_leave_no_state(faults):
     counts = sweep(range(18), faults)
@@ -33,6 +34,7 @@ def sweep_without_backfill(seeds, recovery):
     return sweep(seeds, "links", recovery=recovery, gossip_interval=FAST_GOSSIP, backfill_window=window)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("recovery", sorted(RECOVERIES))
 @pytest.mark.expensive_after(1)
 def test_recovery_does_not_disturb_an_exchange_or_its_order(recovery):

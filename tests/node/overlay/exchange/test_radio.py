@@ -15,11 +15,11 @@ NODES = 5
 EVENTS = 150
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("forwarding", "recovery"),
     [("simple", "none"), ("identity", "none"), ("covering", "none"), ("identity", "push"), ("covering", "combined")],
 )
-@pytest.mark.extended_after(1)
 def test_retransmissions_and_digests_disturb_neither_the_order_nor_the_tables(forwarding, recovery):
     long_timeouts = {"hello_interval": 0.2, "hello_losses": 12, "channel_give_up": 5.0, "exchange_wait": 10.0}
     world = RadioWorld(

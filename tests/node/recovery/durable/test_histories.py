@@ -398,7 +398,7 @@ def check_history(seed, kind=History):
     history.check_messages()
 
 
-@pytest.mark.seeds(12)
+@pytest.mark.seeds(4, extended=12)
 def test_each_event_is_delivered_or_reported(seed):
     check_history(seed)
 
@@ -409,7 +409,7 @@ def test_each_event_is_delivered_or_reported_despite_the_faults_of_a_raspberry_p
     check_history(seed, PiHistory)
 
 
-@pytest.mark.seeds(6, extended=24)
+@pytest.mark.seeds(3, extended=24)
 def test_each_event_is_delivered_or_reported_while_filters_change_between_events(seed, monkeypatch):
     monkeypatch.setattr(chain_table, "HEARTBEAT_LINKS", 1)
     check_history(seed, ChangingHistory)

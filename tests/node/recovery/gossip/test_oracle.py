@@ -101,8 +101,8 @@ def partitioned(recovery: str, exclusive: int = 0, make=Broker, **config) -> Rec
     return world
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("recovery", ALGORITHMS)
-@pytest.mark.extended_after(2)
 def test_partitions_exchange_their_missed_events(recovery):
     assert len(partitioned("none").missing()) == 60
     assert partitioned(recovery).missing() == []
