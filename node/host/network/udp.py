@@ -9,6 +9,7 @@ Received datagrams wait in one FIFO queue, which holds a longer burst than the k
 from __future__ import annotations
 
 import errno
+import math
 import socket
 import struct
 from collections import deque
@@ -209,11 +210,11 @@ class UdpTransport:
         if self._queue:
             env.callbacks.call_soon(self._read_slice)
 
-    def read(self, env: InputClock, broker: Receiver) -> None:
-        """Pass received datagrams to the broker for one time slice."""
+    def read(self, env: InputClock, broker: Receiver, duration: float = TIME_SLICE) -> None:
+        """Pass the datagrams that have arrived so far to the broker, for at most `duration` seconds."""
         self._fetch(env)
         queue = self._queue
-        end = env.tick() + TIME_SLICE
+        end = env.tick() + duration
         while queue:
             self._sender_address, source_port, datagram = queue.popleft()
             self._dispatch(broker, datagram, self._source_of(self._sender_address, source_port))
@@ -334,9 +335,13 @@ class UdpTransport:
         current = connection(self.interface, self._family)
         is_new = current is not None and current != self._connection
         self._connection = current
-        if is_new:
-            tick()
-            self._on_link_up()
+        if not is_new:
+            return
+        if self._listener is not None:
+            # Read later, a datagram from the old cell would pass for a sign that its broker is still in range.
+            self.read(*self._listener, duration=math.inf)
+        tick()
+        self._on_link_up()
 
     def _changed(self, state: InterfaceState | None, tick: Callable[[], object]) -> None:
         before = self._state

@@ -1,6 +1,7 @@
 """The addresses and records of the UDP transport. The peers are sockets on other loopback addresses."""
 
 import errno
+import itertools
 import select
 import socket
 from contextlib import ExitStack, closing
@@ -38,12 +39,16 @@ class Host:
 
     def hear(self, address, node, counter=1, handle=lambda: True):
         """Receive a datagram from a loopback address, and call `handle` as the broker."""
+        self.arrive(address, node, counter, handle)
+        self.transport.read(CLOCK, self)
+
+    def arrive(self, address, node, counter=1, handle=lambda: True):
+        """Like `hear`, but leave the datagram in the socket."""
         self._handle = handle
         with socket.socket(type=socket.SOCK_DGRAM) as peer:
             peer.bind((address, 0))
             peer.sendto(datagram(node, counter), ("127.0.0.1", self.transport.port))
         assert select.select([self.transport._socket], [], [], PATIENCE)[0]
-        self.transport.read(CLOCK, self)
 
 
 @pytest.fixture
@@ -148,6 +153,23 @@ def test_a_roaming_client_is_told_of_each_new_connection_once(host, monkeypatch)
     for current in (first, None, first, first, roamed, roamed):  # noqa: B007
         host.transport.refresh(CLOCK.tick)
     assert reported == [first, roamed]
+
+
+def test_the_datagrams_of_the_old_cell_reach_a_roaming_client_before_it_is_told_of_the_new_one(host, monkeypatch):
+    current = Connection(1, "127.0.0.1", 4, b"a")
+    monkeypatch.setattr(udp, "connection", lambda name, family: current)
+    seconds = itertools.count()  # each datagram uses up a time slice
+    callbacks = SimpleNamespace(watch=lambda *_: None, unwatch=lambda fd: None)
+    clock = SimpleNamespace(tick=lambda: next(seconds), callbacks=callbacks)
+    inputs = []
+    host.transport.listen(clock, host)
+    host.transport.watch_connection(lambda: inputs.append("link up"))
+    for cell in (b"b", b"c"):
+        for counter in range(3):
+            host.arrive("127.0.0.2", 5, counter, handle=lambda: inputs.append("datagram"))
+        current = current._replace(cell=cell)
+        host.transport.refresh(clock.tick)
+    assert inputs == 2 * ["datagram", "datagram", "datagram", "link up"]
 
 
 def test_a_replugged_interface_gets_a_new_socket_that_the_node_reads(host, monkeypatch):
